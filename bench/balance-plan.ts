@@ -1,5 +1,5 @@
-// node bench/balance-plan.ts: plans for 100,000 partitions of three replicas on 100 brokers, ten of them new. It prints the
-// CPU time of the plan and of its longest step, between which the event loop is free.
+// node bench/balance-plan.ts: plans for 100,000 partitions of three replicas on 100 brokers, ten of them new. It prints
+// the CPU time of the plan and of its longest step, between which the event loop is free.
 import { createPrng } from '../packages/base/src/index.ts'
 import { balanceSteps, type Steps } from '../packages/placement/src/index.ts'
 

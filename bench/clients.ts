@@ -1,7 +1,8 @@
 // npm run bench -- --part clients [--quick] [--rounds N] [--only TEXT] [--broker apache]
 //
-// Compares five clients with the same records against one broker: Odradek's, @platformatic/kafka, kafkajs, librdkafka with Python, and
-// Java's. Also compares the duration of the commands of Odradek and of Apache Kafka. Results go to bench/results/clients.{md,json}.
+// Compares five clients with the same records against one broker: Odradek's, @platformatic/kafka, kafkajs, librdkafka
+// with Python, and Java's. Also compares the duration of the commands of Odradek and of Apache Kafka. Results go to
+// bench/results/clients.{md,json}.
 import { spawnSync } from 'node:child_process'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { cpus } from 'node:os'

@@ -1,7 +1,8 @@
 // npm run bench -- --part connect [--quick] [--rounds N] [--only source|sink|mirror] [--built]
 //
-// Connect and MirrorMaker, ours and Java's 4.3.1, in turn with the same properties against Odradek's brokers. Rates and CPU time count from the
-// first delivered record to the last, in a new process; memory is resident at the last. Results go to bench/results/connect.{md,json}.
+// Connect and MirrorMaker, ours and Java's 4.3.1, in turn with the same properties against Odradek's brokers. Rates and
+// CPU time count from the first delivered record to the last, in a new process; memory is resident at the last. Results
+// go to bench/results/connect.{md,json}.
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdirSync, mkdtempDisposableSync, statSync, writeFileSync } from 'node:fs'

@@ -1,4 +1,5 @@
-// Measures the console's search in records for each second of CPU time, which includes the broker and the HTTP requests.
+// Measures the console's search in records for each second of CPU time, which includes the broker and the HTTP
+// requests.
 //
 //   node bench/console-search.ts
 import { startConsole } from '@odradek/testkit/console'

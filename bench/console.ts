@@ -1,4 +1,5 @@
-// Measures the console: its memory beside an idle broker (Linux), a live tail in Chromium, a search, and its first pages with 10,000 topics.
+// Measures the console: its memory beside an idle broker (Linux), a live tail in Chromium, a search, and its first
+// pages with 10,000 topics.
 //
 //   node bench/console.ts [EXECUTABLE]     default: the sources; for the package: dist/odradek/lib/bin/odradek.mjs
 import { spawn } from 'node:child_process'

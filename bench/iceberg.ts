@@ -1,7 +1,7 @@
 // npm run bench -- --part iceberg [--quick] [--rounds N] [--only odradek|apache] [--partitions N] [--built]
 //
-// Our Iceberg sink and Apache's 1.12.0, in turn with the same settings, broker and REST catalog. Each worker first writes
-// a load that is not counted, so that its code is compiled. Results go to bench/results/iceberg.{md,json}.
+// Our Iceberg sink and Apache's 1.12.0, in turn with the same settings, broker and REST catalog. Each worker first
+// writes a load that is not counted, so that its code is compiled. Results go to bench/results/iceberg.{md,json}.
 import { execFileSync } from 'node:child_process'
 import { mkdirSync, mkdtempDisposableSync, writeFileSync } from 'node:fs'
 import { cpus, tmpdir } from 'node:os'

@@ -1,4 +1,5 @@
-// Measures the schema registry in CPU time: a schema by id, the load of 100,000 versions, the broker's check of ids, and startKafka.
+// Measures the schema registry in CPU time: a schema by id, the load of 100,000 versions, the broker's check of ids,
+// and startKafka.
 //
 //   node bench/registry.ts [id] [load] [check] [start]     Linux
 import { execFileSync, spawn } from 'node:child_process'

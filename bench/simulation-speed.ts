@@ -1,6 +1,7 @@
-// node bench/simulation-speed.ts: the virtual time that `simulateKafka` covers in a second of CPU time. Three brokers replicate the
-// records of a producer, which a consumer group reads. Each figure is one virtual minute of a new cluster, including its start.
-// The first line shows how the speed grows while V8 compiles the brokers; the other lines are medians after that.
+// node bench/simulation-speed.ts: the virtual time that `simulateKafka` covers in a second of CPU time. Three brokers
+// replicate the records of a producer, which a consumer group reads. Each figure is one virtual minute of a new
+// cluster, including its start. The first line shows how the speed grows while V8 compiles the brokers; the other lines
+// are medians after that.
 import assert from 'node:assert/strict'
 import { type SimulatedFault, simulateKafka, string, topic } from '../packages/odradek/src/index.ts'
 

@@ -1,5 +1,5 @@
-// node bench/stopped-consumer.ts [SECONDS]: memory of a consumer that stops reading for a minute (or so long) under full load, for poll,
-// stream and run: at most 100 MB above idle.
+// node bench/stopped-consumer.ts [SECONDS]: memory of a consumer that stops reading for a minute (or so long) under
+// full load, for poll, stream and run: at most 100 MB above idle.
 
 import { measure } from '../test/client/consumer/stopped-consumer.ts'
 import { serverJavaFlags, startBroker } from '../test/interop/support/brokers.ts'

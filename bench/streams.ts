@@ -1,7 +1,7 @@
 // npm run bench -- --part streams [--quick] [--rounds N] [--only REGEXP] [--broker apache] [--built]
 //
-// Kafka Streams, ours and Java's 4.4.0, in turn against one broker: the same topology, one thread, stores on disk. Results go to
-// bench/results/streams.{md,json}.
+// Kafka Streams, ours and Java's 4.4.0, in turn against one broker: the same topology, one thread, stores on disk.
+// Results go to bench/results/streams.{md,json}.
 
 import { execFileSync, spawn } from 'node:child_process'
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -40,13 +40,19 @@ const scenarios = [
 ].filter(({ name }) => new RegExp(values.only).test(name))
 type Scenario = (typeof scenarios)[number]
 
-/** Both runtimes let their heaps grow by default. Each is measured once more with flags for a small process, Node with those of the guide. */
+/**
+ * Both runtimes let their heaps grow by default. Each is measured once more with flags for a small process, Node with
+ * those of the guide.
+ */
 const smallHeap = ['--max-semi-space-size=4', '--heap-growing-percent=30']
 const smallJavaHeap = ['-XX:+UseSerialGC', '-Xms32m', '-Xmx192m']
 
 const text = { key: string(), value: string() }
 
-/** The application runs on the package as it is installed, like Java on its jars. `--built` takes the last `npm run build`. */
+/**
+ * The application runs on the package as it is installed, like Java on its jars. `--built` takes the last
+ * `npm run build`.
+ */
 function installApplication(): string {
   const root = join(import.meta.dirname, '..')
   if (!values.built) execFileSync(process.execPath, [join(root, 'scripts/build/build.mjs')])

@@ -1,7 +1,8 @@
-// npm run bench -- --part tiered [--megabytes N] [--segments N] [--only odradek|apache] [--measure transfers|starts|unused] [--built | --sources]
+// npm run bench -- --part tiered [--megabytes N] [--segments N] [--only odradek|apache] [--measure
+// transfers|starts|unused] [--built | --sources]
 //
-// Tiered storage of Odradek and of Apache Kafka 4.4 in turn, both with LocalTieredStorage in a folder of this machine. Ours runs as it is
-// installed; `--built` takes the last `npm run build`.
+// Tiered storage of Odradek and of Apache Kafka 4.4 in turn, both with LocalTieredStorage in a folder of this machine.
+// Ours runs as it is installed; `--built` takes the last `npm run build`.
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
@@ -191,7 +192,9 @@ async function measureNewReplicas(
   return figures
 }
 
-/** Makes the directory that of a broker that has copied one segment for each offset. The store is never asked for them. */
+/**
+ * Makes the directory that of a broker that has copied one segment for each offset. The store is never asked for them.
+ */
 function writeRemoteSegments(dataDir: string, topicIdPartition: TopicIdPartition): void {
   const replaceLog = (name: string, baseOffset: number, bytes: Buffer): void => {
     for (const file of globSync(join(dataDir, name, '0*'))) rmSync(file)

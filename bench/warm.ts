@@ -58,7 +58,9 @@ function readPlan() {
   }
 }
 
-/** Runs this program again where loopback has Ethernet's packets. Reno does not pace, and every namespace may choose it. */
+/**
+ * Runs this program again where loopback has Ethernet's packets. Reno does not pace, and every namespace may choose it.
+ */
 function enterNamespace(): void {
   const setUp = 'ip link set lo mtu 1500 up && echo reno > /proc/sys/net/ipv4/tcp_congestion_control && exec "$@"'
   const unshare = ['unshare', process.getuid?.() === 0 ? '-n' : '-rn', 'sh', '-c', setUp, 'sh']

@@ -1,8 +1,9 @@
 // npm run bench -- --part zookeeper [--rounds N] [--requests N] [--built | --sources]
 //
-// One ZooKeeper service, ours and Apache's in turn, under the same clients. Each load runs twice and the second run counts, so that both
-// compilers are warm. The table has the median of the rounds, and their range. Ours runs as it is installed (`--built` takes the last
-// `npm run build`), because stripping the types of the sources (`--sources`) costs time at the start, and memory.
+// One ZooKeeper service, ours and Apache's in turn, under the same clients. Each load runs twice and the second run
+// counts, so that both compilers are warm. The table has the median of the rounds, and their range. Ours runs as it is
+// installed (`--built` takes the last `npm run build`), because stripping the types of the sources (`--sources`) costs
+// time at the start, and memory.
 import { execFileSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'

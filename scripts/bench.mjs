@@ -1,4 +1,5 @@
-// npm run bench [-- --part brokers|clients|node-clients|queue|warm|streams|connect|backup|iceberg|tiered|zookeeper] [-- ARGUMENTS]: see the files of bench/; warm without --part.
+// npm run bench [-- --part brokers|clients|node-clients|queue|warm|streams|connect|backup|iceberg|tiered|zookeeper] [--
+// ARGUMENTS]: see the files of bench/; warm without --part.
 import { join } from 'node:path'
 import { installMissing, root, runInNode } from './setup.mjs'
 

@@ -1,5 +1,5 @@
-// npm runs this after `npm ci` in a checkout, and wherever it makes a package of the repository: for a project that installs its git URL,
-// and for `npm pack`. Other package managers run it, or `prepack`, for the same purpose.
+// npm runs this after `npm ci` in a checkout, and wherever it makes a package of the repository: for a project that
+// installs its git URL, and for `npm pack`. Other package managers run it, or `prepack`, for the same purpose.
 import { isAbsolute, relative } from 'node:path'
 import { buildInPlace } from './build/build.mjs'
 import { linkSources, prepareCheckout, root } from './setup.mjs'

@@ -1,5 +1,6 @@
-// The setup for `npm start` and `npm test`, in plain JavaScript for any Node. It installs missing dependencies and finds a Node
-// that runs the sources. Where the running one is too old, a newer one is installed from npm (scripts/node).
+// The setup for `npm start` and `npm test`, in plain JavaScript for any Node. It installs missing dependencies and
+// finds a Node that runs the sources. Where the running one is too old, a newer one is installed from npm
+// (scripts/node).
 import { spawn, spawnSync } from 'node:child_process'
 import {
   existsSync,
@@ -54,7 +55,10 @@ function npmCi(cwd) {
   return spawnSync(command, [...args, '--no-audit', '--no-fund', '--loglevel=error'], options).status === 0
 }
 
-/** Prepares a checkout after its dependencies are installed; quick when nothing is missing. `npm ci` calls it too (scripts/prepare.mjs). */
+/**
+ * Prepares a checkout after its dependencies are installed; quick when nothing is missing. `npm ci` calls it too
+ * (scripts/prepare.mjs).
+ */
 export function prepareCheckout() {
   linkSources()
   if (runsSources(process.versions.node)) return
@@ -67,8 +71,8 @@ export function prepareCheckout() {
 }
 
 /**
- * package.json names the files of the published package, in lib. In a checkout these lead to the sources, so that a program here that
- * imports 'odradek' runs the current sources.
+ * package.json names the files of the published package, in lib. In a checkout these lead to the sources, so that a
+ * program here that imports 'odradek' runs the current sources.
  */
 export function linkSources() {
   const { exports, bin } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
@@ -142,11 +146,13 @@ export function runInNode(args) {
     process.on(signal, () => {
       // The console of Windows signals the child itself, and `kill` would end it at once.
       if (process.platform === 'win32') return
-      // A terminal sends SIGINT to the child directly. Forwarding it would deliver it twice, and a second signal forces an exit.
+      // A terminal sends SIGINT to the child directly. Forwarding it would deliver it twice, and a second signal forces
+      // an exit.
       if (signal !== 'SIGINT' || !process.stdin.isTTY) child.kill(signal)
     })
   }
-  // npm signals only its shell, which dies without forwarding the signal. The end of the parent therefore counts as a signal.
+  // npm signals only its shell, which dies without forwarding the signal. The end of the parent therefore counts as a
+  // signal.
   const parent = process.ppid
   const watch = setInterval(() => {
     if (process.ppid === parent) return

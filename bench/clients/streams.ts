@@ -1,4 +1,5 @@
-// SCENARIO BROKERS RECORDS APPLICATION STATE_DIR: runs a topology and prints its speed. test/interop/java/StreamsLoad.java does the same.
+// SCENARIO BROKERS RECORDS APPLICATION STATE_DIR: runs a topology and prints its speed.
+// test/interop/java/StreamsLoad.java does the same.
 import { number, string, topic } from 'odradek'
 import { JoinWindows, KafkaStreams, StreamsBuilder } from 'odradek/streams'
 

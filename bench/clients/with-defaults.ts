@@ -1,5 +1,5 @@
-// A client with its default settings, used as its guide shows: with-defaults.ts CLIENT MODE BOOTSTRAP TOPIC RECORDS SIZE prints one
-// JSON line. The clock starts after the first record, so the figures include the compiler's warm-up.
+// A client with its default settings, used as its guide shows: with-defaults.ts CLIENT MODE BOOTSTRAP TOPIC RECORDS
+// SIZE prints one JSON line. The clock starts after the first record, so the figures include the compiler's warm-up.
 const [name, mode, bootstrap, topic, recordsText, sizeText] = process.argv.slice(2)
 const [records, size] = [Number(recordsText), Number(sizeText)]
 const brokers = [bootstrap]

@@ -1,5 +1,5 @@
-// Three nodes, each a broker and a controller: the cost of a record that all of them store, and the waiting time of clients when one of
-// them fails.
+// Three nodes, each a broker and a controller: the cost of a record that all of them store, and the waiting time of
+// clients when one of them fails.
 import { rmSync } from 'node:fs'
 
 import { type Admin, Kafka } from '../../packages/client/src/index.ts'

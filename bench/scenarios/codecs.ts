@@ -1,5 +1,6 @@
-// Records as applications have them: JSON of 1 KB in 6 partitions, with each codec. A topic is read once right after it was written
-// (recent), and once after all other topics were written (cold). Repeated reads would find warm caches that users do not have.
+// Records as applications have them: JSON of 1 KB in 6 partitions, with each codec. A topic is read once right after it
+// was written (recent), and once after all other topics were written (cold). Repeated reads would find warm caches that
+// users do not have.
 import type { BrokerProcess } from '../../test/interop/support/brokers.ts'
 import { createReadyTopic, type Figures, librdkafka, measured, type Scenario, withBroker } from '../support.ts'
 

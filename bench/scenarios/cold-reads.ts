@@ -1,4 +1,5 @@
-// Consumers that catch up: records with keys in many partitions, files that are not in the page cache, and several readers at once.
+// Consumers that catch up: records with keys in many partitions, files that are not in the page cache, and several
+// readers at once.
 import { execFileSync } from 'node:child_process'
 import type { BrokerProcess } from '../../test/interop/support/brokers.ts'
 import { createReadyTopic, type Figures, librdkafka, measured, type Scenario, withBroker } from '../support.ts'

@@ -1,4 +1,5 @@
-// Many clients with small requests at a fixed rate: the CPU that the broker needs for them, and the time from producer to consumer.
+// Many clients with small requests at a fixed rate: the CPU that the broker needs for them, and the time from producer
+// to consumer.
 import { spawn } from 'node:child_process'
 import { createInterface } from 'node:readline'
 import { builtGo } from '../../test/interop/support/toolchains.ts'

@@ -1,4 +1,5 @@
-// One broker leads many partitions that a second one follows, and no client is connected: the cost of partitions that do nothing.
+// One broker leads many partitions that a second one follows, and no client is connected: the cost of partitions that
+// do nothing.
 import { readFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Kafka } from '../../packages/client/src/index.ts'
@@ -14,7 +15,9 @@ const OTHER_FILES = 1000
 /** So many partitions nearly fill the usual heap of 1 GB. */
 const JAVA_FLAGS = [...serverJavaFlags, '-Xmx4g']
 
-/** Apache Kafka keeps a file open for each partition, so a low limit of the machine lowers the number for both brokers. */
+/**
+ * Apache Kafka keeps a file open for each partition, so a low limit of the machine lowers the number for both brokers.
+ */
 function partitionsMax(): number {
   const limit = Number(/^Max open files\s+\S+\s+(\d+)/m.exec(readFileSync('/proc/self/limits', 'utf8'))?.[1])
   return Math.min(20_000, (limit || Infinity) - OTHER_FILES)
@@ -38,7 +41,8 @@ export const idleLeaderScenario: Scenario = {
   async run(kind, quick) {
     const topics = quick ? 2 : Math.floor(partitionsMax() / TOPIC_PARTITIONS)
     const nodes = (['controller', 'broker', 'broker'] as const).map((roles) => ({ kind, roles }))
-    // A broker that creates thousands of logs on a busy machine is late with its heartbeats, and has to stay the leader.
+    // A broker that creates thousands of logs on a busy machine is late with its heartbeats, and has to stay the
+    // leader.
     const overrides = { 'broker.session.timeout.ms': '60000' }
     await using cluster = await ProcessCluster.start(nodes, overrides, { javaFlags: JAVA_FLAGS })
     await fill(cluster, topics)

@@ -1,4 +1,5 @@
-// Groups of the new protocols, committed offsets and idle groups, with raw protocol requests, so that no client library is the limit.
+// Groups of the new protocols, committed offsets and idle groups, with raw protocol requests, so that no client library
+// is the limit.
 import {
   ConsumerGroupHeartbeatRequest,
   ConsumerGroupHeartbeatResponse,

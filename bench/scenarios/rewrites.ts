@@ -1,4 +1,5 @@
-// Work in which the broker compresses records itself: topics with a `compression.type` of their own, and the compaction of compressed topics.
+// Work in which the broker compresses records itself: topics with a `compression.type` of their own, and the compaction
+// of compressed topics.
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'

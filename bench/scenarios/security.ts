@@ -27,7 +27,9 @@ async function createLoadTopic({ port }: BrokerProcess): Promise<void> {
   await setTimeout(SETTLE_MS)
 }
 
-/** Literal and prefixed entries of other users, a tenth of them on the topic of the load, and one that allows the load. */
+/**
+ * Literal and prefixed entries of other users, a tenth of them on the topic of the load, and one that allows the load.
+ */
 async function createAcls({ port }: BrokerProcess): Promise<void> {
   const all = Array.from({ length: ACLS }, (_, index) => ({
     resourceType: ResourceType.TOPIC,

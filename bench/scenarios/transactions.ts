@@ -1,5 +1,5 @@
-// Small transactions of one producer, one after the other: a record, then the commit. Uses raw protocol requests, so that only the broker
-// is measured.
+// Small transactions of one producer, one after the other: a record, then the commit. Uses raw protocol requests, so
+// that only the broker is measured.
 import {
   EndTxnRequest,
   EndTxnResponse,

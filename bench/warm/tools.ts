@@ -61,8 +61,9 @@ export class Tools implements Disposable {
   }
 
   /**
-   * A virtual machine returns free pages to its host, and getting them back can cost more than all the work of a broker.
-   * A broker that has run for some time reuses its pages, as a load does after this file has been written and deleted.
+   * A virtual machine returns free pages to its host, and getting them back can cost more than all the work of a
+   * broker. A broker that has run for some time reuses its pages, as a load does after this file has been written and
+   * deleted.
    */
   touchMemory(bytes: number): void {
     const file = openSync(this.path('pages'), 'w')

@@ -1,9 +1,10 @@
-// npm run build [-- --out FOLDER --pack]: the packages as they are installed, plain JavaScript with types for Node 22.15 and later, in
-// dist/<package>; --pack makes their tarballs in dist/packs too.
+// npm run build [-- --out FOLDER --pack]: the packages as they are installed, plain JavaScript with types for Node
+// 22.15 and later, in dist/<package>; --pack makes their tarballs in dist/packs too.
 //
-// The sources are TypeScript that Node 24 runs as it is; a built package contains each module that it imports, compiled by tsc and bundled, in
-// lib/<source package>. So every package stands alone: none needs another one of this repository. This script is plain JavaScript for any
-// Node, because npm runs it when the repository is installed by its git URL (prepare.mjs).
+// The sources are TypeScript that Node 24 runs as it is; a built package contains each module that it imports, compiled
+// by tsc and bundled, in lib/<source package>. So every package stands alone: none needs another one of this
+// repository. This script is plain JavaScript for any Node, because npm runs it when the repository is installed by its
+// git URL (prepare.mjs).
 import { spawnSync } from 'node:child_process'
 import { chmodSync, cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join, relative, resolve, sep } from 'node:path'
@@ -79,7 +80,10 @@ function readEntries() {
 
 const specifiers = /((?:\bfrom |\bimport |\bimport\((?:\/\*[^*]*\*\/ )?)['"])([^'"\n]+)(['"])/g
 
-/** Writes `modules` and all that they import into `lib`, with relative paths between them. Returns the packages that they come from. */
+/**
+ * Writes `modules` and all that they import into `lib`, with relative paths between them. Returns the packages that
+ * they come from.
+ */
 function writeModules(emitted, lib, modules) {
   const entries = readEntries()
   // Code and declarations are followed apart: bundled code has fewer files.
@@ -153,7 +157,9 @@ async function writeLib(emitted, to, modules, folders) {
   return parts
 }
 
-/** Builds a package other than `odradek` from the sources in `folder`. `changes` overrides fields of its package.json. */
+/**
+ * Builds a package other than `odradek` from the sources in `folder`. `changes` overrides fields of its package.json.
+ */
 async function buildOther(emitted, to, folder, changes = {}) {
   const source = { ...readJson(root, 'packages', folder, 'package.json'), ...changes }
   const { name, version, description, license, type, exports, bin = {} } = source
@@ -247,7 +253,8 @@ async function buildAll(out, isPacked) {
   await buildPublished(emitted, join(out, 'odradek'))
   for (const folder of ['client', 'cli', 'opentelemetry', 'schema-registry'])
     await buildOther(emitted, join(out, folder), folder)
-  // This package is installed under the name `kafkajs`. Its version is that of the kafkajs interface, which dependents check.
+  // This package is installed under the name `kafkajs`. Its version is that of the kafkajs interface, which dependents
+  // check.
   const asKafkajs = {
     name: '@odradek/kafkajs',
     version: '2.2.4',

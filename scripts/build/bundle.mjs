@@ -1,5 +1,5 @@
-// Joins the modules of each package into a few files, because Node needs longer to find and link 600 modules than the broker needs to start.
-// Packages stay apart, so that each class exists once, whichever entry point imports it.
+// Joins the modules of each package into a few files, because Node needs longer to find and link 600 modules than the
+// broker needs to start. Packages stay apart, so that each class exists once, whichever entry point imports it.
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { isAbsolute, join, relative, sep } from 'node:path'
 
@@ -22,7 +22,10 @@ const brokerPackages = [
 /** The packages that programs load whole. Commands and connectors are loaded one by one, when they are used. */
 export const bundledPackages = [...brokerPackages, 'client', 'streams']
 
-/** Replaces the compiled `entries` (`./src/node/index.ts`) of the package in `folder`. Their shared code goes to `src/part-….js`. */
+/**
+ * Replaces the compiled `entries` (`./src/node/index.ts`) of the package in `folder`. Their shared code goes to
+ * `src/part-….js`.
+ */
 export async function bundle(folder, entries) {
   const { build } = await import('rolldown')
   const names = entries.map((entry) => entry.replace(/^\.\/src\/(.*)\.ts$/, '$1'))
@@ -52,8 +55,9 @@ const brokerScript = new RegExp(
 )
 
 /**
- * Joins the server entries of a built package with all that they import, at once or later, into scripts in `lib`/scripts, and replaces each
- * entry by a call of their loader (packages/cli/src/server-scripts.ts). Only a script can cache the code that it has compiled while it ran.
+ * Joins the server entries of a built package with all that they import, at once or later, into scripts in
+ * `lib`/scripts, and replaces each entry by a call of their loader (packages/cli/src/server-scripts.ts). Only a script
+ * can cache the code that it has compiled while it ran.
  */
 export async function bundleServers(lib) {
   const { build } = await import('rolldown')
@@ -69,7 +73,8 @@ export async function bundleServers(lib) {
       minifyInternalExports: false,
       entryFileNames: '[name]-[hash].js',
       chunkFileNames: '[name]-[hash].js',
-      // A single character beyond Latin-1 doubles the memory of a source. Lines and names stay, for the stacks of errors.
+      // A single character beyond Latin-1 doubles the memory of a source. Lines and names stay, for the stacks of
+      // errors.
       minify: { compress: false, mangle: false, codegen: { removeWhitespace: false, asciiOnly: true } },
       codeSplitting: {
         groups: [{ name: 'broker', test: (file) => brokerScript.test(`/${relative(lib, file).replaceAll(sep, '/')}`) }]

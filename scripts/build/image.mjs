@@ -1,9 +1,10 @@
-// npm run image [-- --out FILE --name NAME --folder DIR]: an image of Odradek for containers, made without Docker, as a tarball that
-// `docker load`, `podman load` and `ctr image import` take. --folder writes its file system to a folder instead, for inspection or a
-// chroot.
+// npm run image [-- --out FILE --name NAME --folder DIR]: an image of Odradek for containers, made without Docker, as a
+// tarball that `docker load`, `podman load` and `ctr image import` take. --folder writes its file system to a folder
+// instead, for inspection or a chroot.
 //
-// Its first layer has Node and a small shell, taken from this machine with the libraries that they need: Linux with glibc. The second has the
-// built package. Settings of the image are those of deploy/Dockerfile, which makes the same image from images of Node.
+// Its first layer has Node and a small shell, taken from this machine with the libraries that they need: Linux with
+// glibc. The second has the built package. Settings of the image are those of deploy/Dockerfile, which makes the same
+// image from images of Node.
 import { execFileSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import {
@@ -47,7 +48,10 @@ const links = {
   'usr/bin/ub': 'cub',
   'usr/bin/dub': 'cub'
 }
-/** Files belong to appuser and the group root. They are group-writable, because Kubernetes may choose another user of that group. */
+/**
+ * Files belong to appuser and the group root. They are group-writable, because Kubernetes may choose another user of
+ * that group.
+ */
 const owned = { user: 1000, group: 0, mode: 0o775 }
 
 function addTree(entries, from, to) {
@@ -137,7 +141,8 @@ function productLayer(built) {
   addTree(entries, join(root, 'deploy/image'), '')
   for (const path of ['etc/kafka', 'etc/kafka/secrets', 'var/lib/kafka', 'var/lib/kafka/data', 'mnt/shared/config'])
     entries.set(path, { folder: true, ...owned })
-  // Testcontainers starts a ZooKeeper here, and a new volume at Bitnami's path gets the owner of the folder in the image.
+  // Testcontainers starts a ZooKeeper here, and a new volume at Bitnami's path gets the owner of the folder in the
+  // image.
   const volumes = ['var/lib/zookeeper', 'var/lib/zookeeper/data', 'bitnami', 'bitnami/kafka', 'bitnami/zookeeper']
   for (const path of volumes) entries.set(path, { folder: true, ...owned })
   for (const [path, link] of Object.entries(links)) entries.set(path, { link })

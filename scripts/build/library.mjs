@@ -1,4 +1,5 @@
-// Fits the modules of a built package to the tools of applications: bundlers, Jest, TypeScript, and a Node that is too old.
+// Fits the modules of a built package to the tools of applications: bundlers, Jest, TypeScript, and a Node that is too
+// old.
 import assert from 'node:assert/strict'
 import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { isBuiltin } from 'node:module'
@@ -12,7 +13,9 @@ const scriptName = (module) => module.replace(/\.js$/, '').replaceAll('/', '-')
 const toLib = (module) => '../'.repeat(module.split('/').length - 1)
 const edit = (file, change) => writeFileSync(file, change(readFileSync(file, 'utf8')))
 
-/** The value in `exports` for a module. A `require` that can load an ES module gets it, so that each class exists once. */
+/**
+ * The value in `exports` for a module. A `require` that can load an ES module gets it, so that each class exists once.
+ */
 export function conditionsOf(module) {
   const file = `./lib/${module}`
   return {
@@ -50,7 +53,9 @@ if (!process.versions.bun && !process.versions.deno && process.versions.node.loc
 const restoreGlobals = `for (const name of ['AbortController', 'AbortSignal', 'performance'])
   globalThis[name] ??= require('vm').runInThisContext(name);`
 
-/** Writes `modules` and all that they import to `lib`/cjs, for loaders without `require` of ES modules, such as Jest's. */
+/**
+ * Writes `modules` and all that they import to `lib`/cjs, for loaders without `require` of ES modules, such as Jest's.
+ */
 export async function writeCommonJs(lib, modules) {
   const { build } = await import('rolldown')
   await build({
@@ -94,7 +99,10 @@ export function refuseOldNode(lib, modules, oldestNode) {
     edit(file, (code) => code.replace(newNames, late))
 }
 
-/** Lets bundlers leave out the broker's tables. Modules have no mutable state, so a constant that nothing reads is not needed. */
+/**
+ * Lets bundlers leave out the broker's tables. Modules have no mutable state, so a constant that nothing reads is not
+ * needed.
+ */
 export async function markConstantsPure(lib) {
   const { parseAst } = await import('rolldown/parseAst')
   for (const file of modulesIn(lib, (folder) => bundledPackages.includes(folder)))
@@ -114,7 +122,10 @@ export async function markConstantsPure(lib) {
 
 const protocolEnums = ['ApiKey', 'BatchLayout', 'ErrorCode', 'ExtensionTag', 'ExtensionValue']
 
-/** Writes the numbers of those enums where they are used, as TypeScript does for a `const enum`, so that bundles need no names. */
+/**
+ * Writes the numbers of those enums where they are used, as TypeScript does for a `const enum`, so that bundles need no
+ * names.
+ */
 export async function inlineEnums(lib) {
   const { parseAst } = await import('rolldown/parseAst')
   const { Visitor } = await import('rolldown/utils')

@@ -1,5 +1,5 @@
-// npm run release [-- --out FOLDER]: builds the tarballs, the Helm chart and the image of this version, and tries the files that it wrote.
-// It needs Linux with glibc, helm and unshare, and uploads nothing.
+// npm run release [-- --out FOLDER]: builds the tarballs, the Helm chart and the image of this version, and tries the
+// files that it wrote. It needs Linux with glibc, helm and unshare, and uploads nothing.
 import { execFileSync, spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'

@@ -1,11 +1,12 @@
-// Writes tar archives (POSIX ustar) whose bytes depend on their content alone: sorted, without times and owners of this machine.
+// Writes tar archives (POSIX ustar) whose bytes depend on their content alone: sorted, without times and owners of this
+// machine.
 import { readFileSync } from 'node:fs'
 
 const BLOCK = 512
 
 /**
- * An entry is a folder (`folder: true`), a link (`link`), or a file (`text`, `bytes`, or `source`, a path here). `mode` as in chmod; `user` and
- * `group` are numbers, 0 by default.
+ * An entry is a folder (`folder: true`), a link (`link`), or a file (`text`, `bytes`, or `source`, a path here). `mode`
+ * as in chmod; `user` and `group` are numbers, 0 by default.
  */
 export function* tarOf(entries) {
   for (const [path, entry] of [...entries].sort(([a], [b]) => (a < b ? -1 : 1))) {

@@ -1,6 +1,7 @@
-// npm run chaos [-- --seconds N --seed N --zero-copy] runs a cluster of three processes. In each round it kills, suspends, disconnects or slows down
-// nodes, or fills, freezes, wipes or damages their disks. Real clients run the loads of the simulation (test/cluster/loads) and check their guarantees at the end of
-// the round. The last line lists the checks. It needs Linux, because each machine of the cluster is a set of namespaces.
+// npm run chaos [-- --seconds N --seed N --zero-copy] runs a cluster of three processes. In each round it kills,
+// suspends, disconnects or slows down nodes, or fills, freezes, wipes or damages their disks. Real clients run the
+// loads of the simulation (test/cluster/loads) and check their guarantees at the end of the round. The last line lists
+// the checks. It needs Linux, because each machine of the cluster is a set of namespaces.
 import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -102,7 +103,10 @@ const faults: Record<string, (machine: Machine, random: Prng) => () => unknown> 
 
 const count = (name: string): void => void counts.set(name, (counts.get(name) ?? 0) + 1)
 
-/** The node must refuse the empty disk, and start after a format. A disk is wiped only while the other nodes have all its records. */
+/**
+ * The node must refuse the empty disk, and start after a format. A disk is wiped only while the other nodes have all
+ * its records.
+ */
 async function wipe(machine: Machine, random: Prng): Promise<void> {
   await whenInSync()
   count('wiped disk')

@@ -1,4 +1,5 @@
-// A small file system of a machine's own, which can be filled, frozen and wiped: ext4 in a file where the user may mount one, else tmpfs.
+// A small file system of a machine's own, which can be filled, frozen and wiped: ext4 in a file where the user may
+// mount one, else tmpfs.
 import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdirSync, rmSync, statfsSync, writeFileSync } from 'node:fs'

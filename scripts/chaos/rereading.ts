@@ -1,4 +1,5 @@
-// Large records are read again and again, while retention deletes their segments. Each has the right bytes, and always the same offset.
+// Large records are read again and again, while retention deletes their segments. Each has the right bytes, and always
+// the same offset.
 import assert from 'node:assert/strict'
 import { attempt, type Clients, type Load, readAll } from '../../test/cluster/loads/clients.ts'
 

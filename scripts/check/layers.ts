@@ -1,8 +1,12 @@
-// The table of the layers (see ARCHITECTURE.md), and the check of imports against it. test/house/layers.test.ts runs it.
+// The table of the layers (see ARCHITECTURE.md), and the check of imports against it. test/house/layers.test.ts runs
+// it.
 import { globSync, readFileSync } from 'node:fs'
 import { dirname, join, relative } from 'node:path'
 
-/** The lowest layer comes first. A package may import the packages named here and their imports. `testkit` is for tests only. */
+/**
+ * The lowest layer comes first. A package may import the packages named here and their imports. `testkit` is for tests
+ * only.
+ */
 export const layers: Readonly<Record<string, { layer: number; mayImport: readonly string[] }>> = {
   base: { layer: 0, mayImport: [] },
   opentelemetry: { layer: 0, mayImport: [] },
@@ -39,7 +43,8 @@ export const layers: Readonly<Record<string, { layer: number; mayImport: readonl
   odradek: { layer: 9, mayImport: ['cli', 'embedded', 'kafkajs', 'backup'] }
 }
 
-// The outside world is reached through ports: in sources only world/src/node may touch it, and the entry files of the commands.
+// The outside world is reached through ports: in sources only world/src/node may touch it, and the entry files of the
+// commands.
 const outsideAllowed = /^packages\/(world\/src\/node|(server|embedded|kafkajs|cli|odradek|testkit)\/src)\//
 // The simulated world drives the real event loop and guards the globals, so it needs the real functions.
 const globalsAllowed = /^packages\/world\/src\/sim\//

@@ -1,5 +1,5 @@
-// Numbers that may only fall. A file has at most 700 lines, a function at most 70 (in sources and scripts; a test suite is one function).
-// No file imports itself through the values of others, and ever fewer through their types.
+// Numbers that may only fall. A file has at most 700 lines, a function at most 70 (in sources and scripts; a test suite
+// is one function). No file imports itself through the values of others, and ever fewer through their types.
 // ratchet.json holds today's exceptions; test/house/ratchet.slow.test.ts compares. After making something smaller:
 //
 //   node scripts/check/ratchet.ts --write
@@ -14,7 +14,10 @@ export const functionLinesMax = 70
 const root = join(import.meta.dirname, '../..')
 export const ratchetFile = join(import.meta.dirname, 'ratchet.json')
 
-/** By file: its lines, and those of its longest function, when they are too many. By package: its files in circles of imports. */
+/**
+ * By file: its lines, and those of its longest function, when they are too many. By package: its files in circles of
+ * imports.
+ */
 export type Ratchet = Record<
   string,
   { lines?: number; functionLines?: number; filesInCircles?: number; filesInTypeCircles?: number }

@@ -1,15 +1,21 @@
-// Public methods of classes whose name occurs nowhere else. knip finds unused exports, but not these. The search is by name, so a method
-// that shares its name with a used one is missed.
+// Public methods of classes whose name occurs nowhere else. knip finds unused exports, but not these. The search is by
+// name, so a method that shares its name with a used one is missed.
 import { globSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 
 const METHOD = /^ {2}(?:(?:static|override|async|get|set) )*\*?([a-zA-Z]\w*)(?:<.*>)?\(/
 const KEYWORDS = new Set(['constructor', 'if', 'for', 'while', 'switch', 'super'])
-/** Users call the methods of these classes, so a test counts as their caller. Elsewhere a method that only tests call is dead. */
+/**
+ * Users call the methods of these classes, so a test counts as their caller. Elsewhere a method that only tests call is
+ * dead.
+ */
 const LIBRARIES = /^packages\/(client|streams|kafkajs|embedded|schema-registry|opentelemetry|testkit|world\/src\/sim)\//
 const TESTS = /(^|\/)test\/|^scripts\/mutants\//
 
-/** `texts` has the contents of all files by their paths. Returns `path: method` for the classes in the sources of packages. */
+/**
+ * `texts` has the contents of all files by their paths. Returns `path: method` for the classes in the sources of
+ * packages.
+ */
 export function findUnusedMethods(texts: ReadonlyMap<string, string>): string[] {
   const methods = [...texts]
     .filter(([file]) => /^packages\/[^/]+\/src\//.test(file) && !file.includes('/generated/'))

@@ -2,8 +2,8 @@
 //
 //   npm run definitions -- VERSION [--write]
 //
-// Prints one line for each difference, and with --write stores them. Only facts are taken, no texts. Nothing is removed: what the release
-// no longer has is printed, and stays for older peers and stored data.
+// Prints one line for each difference, and with --write stores them. Only facts are taken, no texts. Nothing is
+// removed: what the release no longer has is printed, and stays for older peers and stored data.
 import { execFileSync } from 'node:child_process'
 import { globSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -35,7 +35,10 @@ const keptNames: Readonly<Record<string, string>> = {
   'StreamsGroupHeartbeatResponse.AcceptableRecoveryLagLegacy': 'AcceptableRecoveryLag',
   'StreamsGroupHeartbeatResponse.AcceptableRecoveryLag': 'AcceptableRecoveryLagOffsets'
 }
-/** The facts of a known setting that are compared. The text of its validator is not, because definitions/ has more than Java prints. */
+/**
+ * The facts of a known setting that are compared. The text of its validator is not, because definitions/ has more than
+ * Java prints.
+ */
 const SETTING_FACTS = ['name', 'type', 'default', 'importance']
 
 const { rawJSON } = JSON as unknown as { rawJSON(text: string): unknown }

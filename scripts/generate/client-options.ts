@@ -1,5 +1,6 @@
-// Generates packages/client/src/generated/options.ts: the settings of the clients and of topics as their users write them, each with the
-// values that it may have and a description for editors. Made from the definitions and docs of packages/config.
+// Generates packages/client/src/generated/options.ts: the settings of the clients and of topics as their users write
+// them, each with the values that it may have and a description for editors. Made from the definitions and docs of
+// packages/config.
 //
 //   node scripts/generate/client-options.ts [--check]
 import { readFileSync, writeFileSync } from 'node:fs'

@@ -1,4 +1,5 @@
-// Writes COMPATIBILITY.md and docs/reference/settings.md from the broker's handler tables and the settings with an effect.
+// Writes COMPATIBILITY.md and docs/reference/settings.md from the broker's handler tables and the settings with an
+// effect.
 //
 //   node scripts/generate/compatibility.ts [--check]
 

@@ -2,9 +2,9 @@
 //
 //   node scripts/generate/configs.ts [--check] [CONFIGS_DIR]
 //
-// `*-rows.ts` hold one row per setting (data only), `settings.ts` the type of every setting by its name (erased at run time).
-// Doc lines are not generated: packages/config/src/docs has them, in our own words.
-// With --check nothing is written and the exit code says whether the committed files are fresh.
+// `*-rows.ts` hold one row per setting (data only), `settings.ts` the type of every setting by its name (erased at run
+// time). Doc lines are not generated: packages/config/src/docs has them, in our own words. With --check nothing is
+// written and the exit code says whether the committed files are fresh.
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 
@@ -35,7 +35,9 @@ if (!existsSync(factsDir)) {
   process.exit(2)
 }
 
-/** Kafka derives the value of these unset settings; BrokerConfig.get returns the derived value, so they are never null. */
+/**
+ * Kafka derives the value of these unset settings; BrokerConfig.get returns the derived value, so they are never null.
+ */
 const resolvedSettings = new Set([
   'log.retention.ms',
   'log.roll.ms',

@@ -1,5 +1,5 @@
-// Bundles the script, the style and the icon of the console's pages into a module, so that a checkout and every package serve them without
-// a build step or a file of their own.
+// Bundles the script, the style and the icon of the console's pages into a module, so that a checkout and every package
+// serve them without a build step or a file of their own.
 //
 //   node scripts/generate/console.ts [--check]
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'

@@ -2,8 +2,8 @@
 //
 //   node scripts/generate/messages.ts [--check] [SCHEMA_DIR]
 //
-// `client-schemas.json` and `server-schemas.json` define each message once, data only: the codec compiler reads them at run time.
-// `types.ts` holds the TypeScript shapes (erased at run time) and `codecs.ts` one typed codec per message.
+// `client-schemas.json` and `server-schemas.json` define each message once, data only: the codec compiler reads them at
+// run time. `types.ts` holds the TypeScript shapes (erased at run time) and `codecs.ts` one typed codec per message.
 // With --check nothing is written and the exit code says whether the committed files are fresh.
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'

@@ -1,4 +1,5 @@
-// Takes the screenshots of the console's guide. With a folder it takes every page there, in both themes, wide and narrow.
+// Takes the screenshots of the console's guide. With a folder it takes every page there, in both themes, wide and
+// narrow.
 //
 //   node scripts/generate/screenshots.ts [FOLDER]
 import { mkdirSync, mkdtempDisposableSync, writeFileSync } from 'node:fs'
@@ -18,7 +19,8 @@ await using kafka = await startKafka({ brokers: 3, topics: ['clicks'], logLevel:
 await using client = new Kafka({ brokers: kafka.bootstrapServers })
 const admin = client.admin()
 const producer = client.producer()
-// The clock of the brokers runs fast, so that the charts show a quarter of an hour. The shop starts later, because its sessions would expire.
+// The clock of the brokers runs fast, so that the charts show a quarter of an hour. The shop starts later, because its
+// sessions would expire.
 for (let minute = 1; minute <= 13; minute++) {
   await kafka.clock.advance(60_000)
   await producer.sendBatch('clicks', ordersOf(Math.round(3000 + 1500 * Math.sin(minute / 2))))

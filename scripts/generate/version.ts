@@ -1,4 +1,5 @@
-// Copies the version of package.json, its one source, to the packages, the lock file, the chart, the image and the manual.
+// Copies the version of package.json, its one source, to the packages, the lock file, the chart, the image and the
+// manual.
 //
 //   node scripts/generate/version.ts [--check]
 import { globSync, readFileSync, writeFileSync } from 'node:fs'

@@ -1,5 +1,5 @@
-// Compiles the files of packages/protocol/wasm with AssemblyScript, which it gets from npm into a folder of its own, and writes each module
-// as text into packages/protocol/src/generated.
+// Compiles the files of packages/protocol/wasm with AssemblyScript, which it gets from npm into a folder of its own,
+// and writes each module as text into packages/protocol/src/generated.
 //
 //   node scripts/generate/wasm.ts
 import { execFileSync } from 'node:child_process'
@@ -19,7 +19,8 @@ try {
   run('npm', ['install', '--no-audit', '--no-fund', COMPILER])
   for (const name of ['blocks', 'fold']) {
     const source = readFileSync(join(root, `packages/protocol/wasm/${name}.ts`), 'utf8')
-    // A call for each copy would take a third of the time. The decorator is not valid TypeScript, so it is not in the source.
+    // A call for each copy would take a third of the time. The decorator is not valid TypeScript, so it is not in the
+    // source.
     writeFileSync(join(folder, `${name}.ts`), source.replaceAll(/^function /gm, '@inline\nfunction '))
     const options = ['-O3', '--noAssert', '--runtime', 'stub', '--enable', 'simd', '--importMemory', '--noExportMemory']
     run(process.execPath, ['node_modules/assemblyscript/bin/asc.js', `${name}.ts`, ...options, '-o', `${name}.wasm`])

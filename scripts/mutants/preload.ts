@@ -1,5 +1,5 @@
-// Preloaded (`node --import`): plants the bug that the environment variable MUTANT describes into the source as it is loaded. The files stay
-// as they are.
+// Preloaded (`node --import`): plants the bug that the environment variable MUTANT describes into the source as it is
+// loaded. The files stay as they are.
 import { registerHooks } from 'node:module'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'

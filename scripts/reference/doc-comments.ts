@@ -1,4 +1,5 @@
-// Reads the doc comments of classes and interfaces. The formatter puts every member on a line of its own, behind two blanks.
+// Reads the doc comments of classes and interfaces. The formatter puts every member on a line of its own, behind two
+// blanks.
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'

@@ -1,7 +1,7 @@
 // Decides when each test file starts. Tests with real sockets and other programs spend half of their time waiting, but
-// in between they need whole cores, so two of them run at a time. Two more lanes start a file only while a core is idle,
-// so a slow machine is given no more load than a fast one.
-// Simulations have no real deadlines. They run at a low priority, where they fill every pause and delay no other test.
+// in between they need whole cores, so two of them run at a time. Two more lanes start a file only while a core is
+// idle, so a slow machine is given no more load than a fast one. Simulations have no real deadlines. They run at a low
+// priority, where they fill every pause and delay no other test.
 import { availableParallelism, cpus, getPriority } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
 

@@ -1,4 +1,5 @@
-// With METADATA_DELAY_MS, each broker in the process of a test learns of the controller's decisions that late, from its first request on.
+// With METADATA_DELAY_MS, each broker in the process of a test learns of the controller's decisions that late, from its
+// first request on.
 import { BrokerServer } from '@odradek/broker'
 import { MetadataDelay } from '../../packages/embedded/src/metadata-delay.ts'
 

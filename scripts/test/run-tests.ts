@@ -2,9 +2,9 @@
 //
 //   node scripts/test/run-tests.ts [--all] [--only KIND[,KIND]] [PATH_PART …]
 //
-// Kinds are suffixes: unit (*.test.ts), golden (*.golden.test.ts), sim (*.sim.ts), fuzz (*.fuzz.ts), e2e (*.e2e.ts). With a kind or a part of
-// a path only matching test files run. Without any, those that finish within minutes run; all of them with --all or CI=true.
-// Quiet when green; the last line is `N passed, N failed, N skipped`.
+// Kinds are suffixes: unit (*.test.ts), golden (*.golden.test.ts), sim (*.sim.ts), fuzz (*.fuzz.ts), e2e (*.e2e.ts).
+// With a kind or a part of a path only matching test files run. Without any, those that finish within minutes run; all
+// of them with --all or CI=true. Quiet when green; the last line is `N passed, N failed, N skipped`.
 
 import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
@@ -89,8 +89,8 @@ console.log(`${totals.passed} passed, ${totals.failed} failed, ${totals.skipped}
 process.exit(totals.failed > 0 || files.length === 0 ? 1 : 0)
 
 /**
- * Prepares Apache Kafka's jars and class archive once for all tests, and for a whole run the other toolchains too, each in a process of its own.
- * If that fails, each test that needs them reports it.
+ * Prepares Apache Kafka's jars and class archive once for all tests, and for a whole run the other toolchains too, each
+ * in a process of its own. If that fails, each test that needs them reports it.
  */
 async function prepareToolchains(): Promise<void> {
   const program = join(root, 'test/interop/support/toolchains.ts')

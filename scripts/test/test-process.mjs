@@ -1,6 +1,6 @@
-// Loaded before each test file. It shortens the loading of the sources, and ends a process that exceeds its time, for example because a test that
-// timed out still waits in a loop. Otherwise the run would never print its summary.
-// The long runs of `npm run fuzz` and `npm run sim` have no such limit.
+// Loaded before each test file. It shortens the loading of the sources, and ends a process that exceeds its time, for
+// example because a test that timed out still waits in a loop. Otherwise the run would never print its summary. The
+// long runs of `npm run fuzz` and `npm run sim` have no such limit.
 import { existsSync, readdirSync } from 'node:fs'
 import { getPriority, setPriority } from 'node:os'
 import { isMainThread, Worker } from 'node:worker_threads'

@@ -1,5 +1,5 @@
-// Consume, transform, produce in transactions by members on simulated nodes that are killed or suspended while others take over. Each
-// record is copied once, and a transaction exists completely or not at all.
+// Consume, transform, produce in transactions by members on simulated nodes that are killed or suspended while others
+// take over. Each record is copied once, and a transaction exists completely or not at all.
 import assert from 'node:assert/strict'
 import { type ConsumerOptions, type Kafka, KafkaError, string, topic } from '@odradek/client'
 import type { SimNode, Simulation } from '@odradek/world/sim'

@@ -1,5 +1,6 @@
-// Consume, transform, produce by three processes in one group, which are killed at random, and so is the broker. Each record has to be there
-// once. COPIED_RECORDS says how many there are (4,000 in the usual run; 100,000 take some minutes).
+// Consume, transform, produce by three processes in one group, which are killed at random, and so is the broker. Each
+// record has to be there once. COPIED_RECORDS says how many there are (4,000 in the usual run; 100,000 take some
+// minutes).
 import assert from 'node:assert/strict'
 import { type ChildProcess, spawn } from 'node:child_process'
 import { rmSync } from 'node:fs'
@@ -141,7 +142,8 @@ test(`${records} records are copied exactly once by processes that are killed, a
     const world = createNodeWorld({ logger: createNodeLogger({ level: 'OFF' }) })
     const read = () =>
       readLog({ world, host: 'localhost', port, topic: 'copies', partitions: PARTITIONS, isReadCommitted: true })
-    // The open transaction of the last killed copier hides later records until the coordinator aborts it after a minute.
+    // The open transaction of the last killed copier hides later records until the coordinator aborts it after a
+    // minute.
     let found = await read()
     for (let tries = 0; found.length < records && tries < 750; tries++) {
       await sleep(100)

@@ -1,5 +1,5 @@
-// A simulated world for tests of the client among faults: Odradek's broker, a fault proxy before it that looks like three brokers, and
-// clients on nodes of their own. Everything that can go wrong is drawn from the seed.
+// A simulated world for tests of the client among faults: Odradek's broker, a fault proxy before it that looks like
+// three brokers, and clients on nodes of their own. Everything that can go wrong is drawn from the seed.
 import { Kafka, type KafkaOptions } from '@odradek/client'
 import { ApiKey, decodeRecords, iterateBatches, type OffsetCommitRequest, type ProduceRequest } from '@odradek/protocol'
 import { SimBroker } from '@odradek/testkit/broker'

@@ -14,7 +14,10 @@ const pages = ['guides/client', 'reference/client', 'guides/from-kafkajs', 'guid
   (name) => `docs/${name}.md`
 )
 
-/** A snippet that ends itself after some seconds gets its signal from the test instead, when it has printed its first line. */
+/**
+ * A snippet that ends itself after some seconds gets its signal from the test instead, when it has printed its first
+ * line.
+ */
 const OWN_SIGNAL = /(process\.kill\(process\.pid, 'SIGTERM'\)), \d+\)/
 
 interface Snippet {

@@ -1,4 +1,5 @@
-// A consumer that stops reading under full load stays near the memory that it has when idle. bench/stopped-consumer.ts does it for a minute.
+// A consumer that stops reading under full load stays near the memory that it has when idle. bench/stopped-consumer.ts
+// does it for a minute.
 import assert from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'
 import { type BrokerProcess, startBroker } from '../interop/support/brokers.ts'
@@ -28,9 +29,11 @@ describe('a consumer that stops reading under full load', { timeout: 300_000 }, 
         megabytesMin: 20
       })
       assert.ok(result.producedMegabytes > 20, JSON.stringify(result))
-      // Up to 64 MB of buffers that were read can still wait for the collector, so the figures are those after a collection.
+      // Up to 64 MB of buffers that were read can still wait for the collector, so the figures are those after a
+      // collection.
       assert.ok(result.heldMegabytes <= LIMIT_MEGABYTES, JSON.stringify(result))
-      // The process keeps the freed memory of decompressed batches: for compressed records only the memory in use shows the consumer's share.
+      // The process keeps the freed memory of decompressed batches: for compressed records only the memory in use shows
+      // the consumer's share.
       if (mode !== 'kafkajs')
         assert.ok(result.collectedMegabytes - result.idleMegabytes <= LIMIT_MEGABYTES, JSON.stringify(result))
     })

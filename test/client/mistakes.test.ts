@@ -1,4 +1,5 @@
-// Common mistakes of applications end in the intended result or in an error that names the correction, never in silently wrong data.
+// Common mistakes of applications end in the intended result or in an error that names the correction, never in
+// silently wrong data.
 import assert from 'node:assert/strict'
 import { after, test } from 'node:test'
 import { inspect } from 'node:util'

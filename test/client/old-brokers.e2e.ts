@@ -1,5 +1,5 @@
-// The client and the commands with old releases of Apache Kafka. A call either works or, for a request that the release lacks, is refused with
-// UNSUPPORTED_VERSION. `since` is the first release with which the call works in Java's client.
+// The client and the commands with old releases of Apache Kafka. A call either works or, for a request that the release
+// lacks, is refused with UNSUPPORTED_VERSION. `since` is the first release with which the call works in Java's client.
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { connect } from 'node:net'

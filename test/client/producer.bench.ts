@@ -1,5 +1,6 @@
-// The throughput of the producer itself: 100-byte records, acks=1, against a broker in another process. ODRADEK_INTEROP_BROKER=apache for
-// Apache Kafka; RECORDS, BATCH_BYTES, LINGER_MS and MODE (flush: nothing is awaited but memory and the end; await: every promise, 10 000 at a time; batches: sendBatch of 10 000) as wished.
+// The throughput of the producer itself: 100-byte records, acks=1, against a broker in another process.
+// ODRADEK_INTEROP_BROKER=apache for Apache Kafka; RECORDS, BATCH_BYTES, LINGER_MS and MODE (flush: nothing is awaited
+// but memory and the end; await: every promise, 10 000 at a time; batches: sendBatch of 10 000) as wished.
 
 import { Kafka } from '@odradek/client'
 import { defaultKind, serverJavaFlags, startBroker } from '../interop/support/brokers.ts'

@@ -1,5 +1,5 @@
-// A broker with listeners of every kind of security, its certificates, and its users: alice in PLAIN and SCRAM. With OAUTHBEARER Apache Kafka
-// accepts any unsigned token, which Odradek never does.
+// A broker with listeners of every kind of security, its certificates, and its users: alice in PLAIN and SCRAM. With
+// OAUTHBEARER Apache Kafka accepts any unsigned token, which Odradek never does.
 import { readFileSync, rmSync } from 'node:fs'
 import { Kafka } from '@odradek/client'
 import { type BrokerKind, type BrokerProcess, freePort, startBroker, temporaryDir } from '../interop/support/brokers.ts'

@@ -1,5 +1,5 @@
-// KIP-714 against Apache Kafka itself: with a receiver (a plugin that prints what is pushed, decoded by Kafka's own library). security.e2e.ts
-// has a broker without one.
+// KIP-714 against Apache Kafka itself: with a receiver (a plugin that prints what is pushed, decoded by Kafka's own
+// library). security.e2e.ts has a broker without one.
 import assert from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'
 import { Kafka } from '@odradek/client'

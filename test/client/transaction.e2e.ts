@@ -10,7 +10,10 @@ import { eventually } from './eventually.ts'
 
 const COUNT = 600
 
-/** A process that copies `in` to `out`, some records in each transaction, and may kill itself within one that is not its first. */
+/**
+ * A process that copies `in` to `out`, some records in each transaction, and may kill itself within one that is not its
+ * first.
+ */
 const worker = (brokers: string, isKilled: boolean): string => `
   import { Kafka } from '@odradek/client'
   const kafka = new Kafka({ brokers: '${brokers}' })

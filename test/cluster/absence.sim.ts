@@ -1,5 +1,5 @@
-// Replicas of a compacted topic are away for longer than tombstones and markers are kept, while leaders change and replicas move. Each
-// in-sync replica must then show a read_committed reader the same keys as a plain model (O4).
+// Replicas of a compacted topic are away for longer than tombstones and markers are kept, while leaders change and
+// replicas move. Each in-sync replica must then show a read_committed reader the same keys as a plain model (O4).
 import assert from 'node:assert/strict'
 import type { Prng } from '@odradek/base'
 import {
@@ -132,7 +132,8 @@ async function beAway(steps: Incident, writer: Writer, random: Prng): Promise<vo
   await writer.endTransaction()
   for (let count = 0; count < 4; count++) await writer.change()
   if (random.below(2) === 0) await writer.beginTransaction().then(() => writer.endTransaction())
-  // Records go with the first pass, markers get their horizon with the next, and both the horizon and the hold end with the jump.
+  // Records go with the first pass, markers get their horizon with the next, and both the horizon and the hold end with
+  // the jump.
   await writer.clean(4)
   if (random.below(4) > 0) for (const { node } of servers) node.clockOffsetMs += 2 * DAY_MS
   await writer.clean(3)

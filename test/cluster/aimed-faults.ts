@@ -1,5 +1,5 @@
-// Faults at the moments when replication is most fragile: a leader has just been elected, or the in-sync replicas have just changed. Faults
-// at random times seldom hit these few milliseconds.
+// Faults at the moments when replication is most fragile: a leader has just been elected, or the in-sync replicas have
+// just changed. Faults at random times seldom hit these few milliseconds.
 import { type FaultKind, type PlannedFault, scheduleFaults } from '@odradek/testkit'
 import type { FaultBudget } from './fault-budget.ts'
 import type { Registration } from './log-oracle.ts'
@@ -9,7 +9,10 @@ type Blow = Pick<PlannedFault, 'kind' | 'node' | 'other'> & { readonly afterMs?:
 
 const OF_ONE_NODE: readonly FaultKind[] = ['kill', 'power-loss', 'suspend', 'disk-stall']
 
-/** Strikes partition 0 at once, and then after changes of its state, `count` times in all or until the cluster is healed. */
+/**
+ * Strikes partition 0 at once, and then after changes of its state, `count` times in all or until the cluster is
+ * healed.
+ */
 export function aimFaults(cluster: SimCluster, budget: FaultBudget, count: number): void {
   const { sim } = cluster
   const random = sim.prng.fork('aimed faults')

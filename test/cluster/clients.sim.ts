@@ -1,5 +1,5 @@
-// All kinds of clients with a cluster whose brokers crash, stall and are isolated: groups, share groups, compaction, deleted records,
-// recreated topics. Each load checks its own guarantees (loads/).
+// All kinds of clients with a cluster whose brokers crash, stall and are isolated: groups, share groups, compaction,
+// deleted records, recreated topics. Each load checks its own guarantees (loads/).
 import { createPrng } from '@odradek/base'
 import { drawFaultPlan, type FaultKind, type PlannedFault, scheduleFaults, sweepSeeds } from '@odradek/testkit'
 import type { Simulation } from '@odradek/world/sim'

@@ -1,12 +1,15 @@
-// Faults that leave no eligible leader, or a replica without its disk. They begin in a whole cluster, and each lets one replica lose
-// records at most, so that D1, D2 and L7 demand all committed records.
+// Faults that leave no eligible leader, or a replica without its disk. They begin in a whole cluster, and each lets one
+// replica lose records at most, so that D1, D2 and L7 demand all committed records.
 import type { Prng } from '@odradek/base'
 import type { SimCluster, SimServer } from './sim-cluster.ts'
 
 export const DISASTERS = ['wiped disk', 'blackout', 'blackout with a wiped disk'] as const
 export type Disaster = (typeof DISASTERS)[number]
 
-/** The metadata log has a disk of its own, which survives: a static voter that forgets its log breaks the promises of Raft. */
+/**
+ * The metadata log has a disk of its own, which survives: a static voter that forgets its log breaks the promises of
+ * Raft.
+ */
 export const DISASTER_SETTINGS = { 'metadata.log.dir': '/metadata', 'odradek.unclean.recovery.timeout.ms': '2000' }
 
 export async function strike(

@@ -1,4 +1,5 @@
-// Disks that fill up, hang, are not mounted, come back or are replaced. Each broker has the metadata on /a, and logs on /a and /b.
+// Disks that fill up, hang, are not mounted, come back or are replaced. Each broker has the metadata on /a, and logs on
+// /a and /b.
 import assert from 'node:assert/strict'
 import type { Prng } from '@odradek/base'
 import { BrokerServer } from '@odradek/broker'

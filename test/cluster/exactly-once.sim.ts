@@ -1,6 +1,6 @@
-// Consume, transform, produce in transactions in a cluster of three brokers, where the coordinators of transactions and groups and the leaders
-// of partitions are killed, cut off and suspended in mid-transaction: each record is copied once, a transaction is visible completely or not at
-// all, and none stays open.
+// Consume, transform, produce in transactions in a cluster of three brokers, where the coordinators of transactions and
+// groups and the leaders of partitions are killed, cut off and suspended in mid-transaction: each record is copied
+// once, a transaction is visible completely or not at all, and none stays open.
 import assert from 'node:assert/strict'
 import { Kafka } from '@odradek/client'
 import { drawFaultPlan, type FaultKind, scheduleFaults, sweepSeeds } from '@odradek/testkit'

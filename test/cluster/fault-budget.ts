@@ -1,5 +1,5 @@
-// Apache Kafka keeps acknowledged records only while a limited number of replicas lose unsynced data at the same time. Faults beyond that
-// limit are left out, because a loss would not be a bug.
+// Apache Kafka keeps acknowledged records only while a limited number of replicas lose unsynced data at the same time.
+// Faults beyond that limit are left out, because a loss would not be a bug.
 import type { PlannedFault } from '@odradek/testkit'
 import type { SimCluster } from './sim-cluster.ts'
 
@@ -19,7 +19,10 @@ export class FaultBudget {
     this.#lossesMax = lossesMax
   }
 
-  /** While one broker has lost records, no other is killed: the controller would assume a loss there too, and might have no replica to elect. */
+  /**
+   * While one broker has lost records, no other is killed: the controller would assume a loss there too, and might have
+   * no replica to elect.
+   */
   allows({ kind, node }: PlannedFault): boolean {
     if (this.#lossesMax === 'any' || !UNCLEAN_STOPS.includes(kind) || node === this.#cluster.controller?.node.name)
       return true

@@ -1,5 +1,6 @@
-// The steps of an incident in a simulated cluster: an operator's commands, and brokers that stop and start. Each step runs virtual time
-// until it is done. The topic is not watched by the oracles, because some incidents lose records on purpose.
+// The steps of an incident in a simulated cluster: an operator's commands, and brokers that stop and start. Each step
+// runs virtual time until it is done. The topic is not watched by the oracles, because some incidents lose records on
+// purpose.
 
 import assert from 'node:assert/strict'
 import type { BrokerServer } from '@odradek/broker'

@@ -1,5 +1,6 @@
-// Logs that nobody reads are written from the memory of requests and responses, and later sent by zero copy. That takes megabytes, which
-// the other sweeps never reach. Every acknowledged record must be there once and in order, with its own bytes, on every replica.
+// Logs that nobody reads are written from the memory of requests and responses, and later sent by zero copy. That takes
+// megabytes, which the other sweeps never reach. Every acknowledged record must be there once and in order, with its
+// own bytes, on every replica.
 import assert from 'node:assert/strict'
 import { createPrng } from '@odradek/base'
 import { Kafka } from '@odradek/client'

@@ -1,6 +1,7 @@
-// Checks the replicas of one partition after every event: committed records stay, replicas have the same batches up to their high
-// watermarks, and two batches with the same offset and epoch are equal and have the same log before them. It reads the logs directly from
-// the simulated disks, so that it does not influence the run. docs/internals/guarantees.md explains codes like L1.
+// Checks the replicas of one partition after every event: committed records stay, replicas have the same batches up to
+// their high watermarks, and two batches with the same offset and epoch are equal and have the same log before them. It
+// reads the logs directly from the simulated disks, so that it does not influence the run. docs/internals/guarantees.md
+// explains codes like L1.
 import assert from 'node:assert/strict'
 import { readBatchHeader } from '@odradek/protocol'
 import type { PartitionLog, Segment } from '@odradek/storage'
@@ -172,7 +173,10 @@ export class LogOracle {
     }
   }
 
-  /** O1, L1, L2: the records that a replica treats as committed are the committed ones, and all in-sync replicas have them. */
+  /**
+   * O1, L1, L2: the records that a replica treats as committed are the committed ones, and all in-sync replicas have
+   * them.
+   */
   #checkCommitted(
     id: number,
     partition: Partition,
@@ -191,7 +195,8 @@ export class LogOracle {
       view.checked++
     ) {
       const batch = view.batches[view.checked]
-      // A leader has no epochs before its start, so a follower's diverged records there are deleted instead of truncated.
+      // A leader has no epochs before its start, so a follower's diverged records there are deleted instead of
+      // truncated.
       if (!hasLed && batch.nextOffset <= view.log.logStartOffset) continue
       const known = this.#committed.get(batch.baseOffset)
       if (known !== undefined) {
@@ -211,7 +216,8 @@ export class LogOracle {
           `leader ${id} commits ${keyOf(batch)}, which in-sync replica ${other.id} has not`
         )
       }
-      // A replica whose broker is still starting is not visible. It is assumed to have the batch when it is in sync, or was until now.
+      // A replica whose broker is still starting is not visible. It is assumed to have the batch when it is in sync, or
+      // was until now.
       const electable = [...partition.isr, ...(registration.elr ?? [])]
       const isUnseen = (replica: number): boolean =>
         electable.includes(replica) && !replicas.some((other) => other.id === replica)

@@ -1,5 +1,5 @@
-// The daily work on a cluster, done while faults happen: replicas move, moves are cancelled, preferred leaders are elected, and nodes are
-// restarted. Each seed draws its own kinds of work and the shape of its cluster.
+// The daily work on a cluster, done while faults happen: replicas move, moves are cancelled, preferred leaders are
+// elected, and nodes are restarted. Each seed draws its own kinds of work and the shape of its cluster.
 import { createPrng, type Prng } from '@odradek/base'
 import { AlterPartitionReassignmentsRequest, ElectLeadersRequest } from '@odradek/protocol'
 import type { ClusterOptions, SimCluster, SimServer } from './sim-cluster.ts'

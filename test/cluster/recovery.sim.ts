@@ -1,4 +1,5 @@
-// Incidents that lose records in Apache Kafka or leave a replica stuck, and the lines that tell the operator about them.
+// Incidents that lose records in Apache Kafka or leave a replica stuck, and the lines that tell the operator about
+// them.
 import assert from 'node:assert/strict'
 import { CreateTopicsRequest, CreateTopicsResponse } from '@odradek/protocol'
 import { SimClient } from '../../packages/testkit/test/support/sim-client.ts'

@@ -1,6 +1,6 @@
-// A cluster of Apache Kafka becomes one of Odradek node by node, and then one of Apache Kafka again, while a Java producer writes with
-// acks=all. On the way each program leads partitions and the quorum for the other one.
-// It takes minutes, so `npm test` leaves it out: node test/cluster/replacement.long.ts
+// A cluster of Apache Kafka becomes one of Odradek node by node, and then one of Apache Kafka again, while a Java
+// producer writes with acks=all. On the way each program leads partitions and the quorum for the other one. It takes
+// minutes, so `npm test` leaves it out: node test/cluster/replacement.long.ts
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { type Admin, Kafka } from '../../packages/client/src/index.ts'

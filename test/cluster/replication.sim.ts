@@ -1,5 +1,6 @@
-// Three brokers replicate under the faults that a seed has drawn. Records acknowledged with acks=all are there afterwards, once and in order;
-// the replicas are the same batch for batch; records that a leader has once shown as committed stay (log-oracle.ts checks after every event).
+// Three brokers replicate under the faults that a seed has drawn. Records acknowledged with acks=all are there
+// afterwards, once and in order; the replicas are the same batch for batch; records that a leader has once shown as
+// committed stay (log-oracle.ts checks after every event).
 import assert from 'node:assert/strict'
 import { createPrng } from '@odradek/base'
 import { drawFaultPlan, type FaultKind, type PlannedFault, scheduleFaults, sweepSeeds } from '@odradek/testkit'
@@ -163,7 +164,8 @@ sweepSeeds(
     const random = createPrng(seed).fork('disasters')
     const disasters = [random.pick(DISASTERS), 'blackout with a wiped disk' as const]
     const menu = menuOf(seed)
-    // A disaster waits for a whole ISR. On a slow network, followers that fetch one batch at a time never stay within a short lag together.
+    // A disaster waits for a whole ISR. On a slow network, followers that fetch one batch at a time never stay within a
+    // short lag together.
     const lagMaxMs = menu.fetchBytesMax === 1 ? 3_000 : menu.lagMaxMs
     return replicate(sim, { ...menu, lagMaxMs, minInsyncReplicas: 2, faults: [], aimed: 0, disasters })
   }

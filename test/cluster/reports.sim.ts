@@ -1,4 +1,5 @@
-// Incidents of the kinds that operators of Kafka clusters report. A number in a title names the report in Apache Kafka's tracker.
+// Incidents of the kinds that operators of Kafka clusters report. A number in a title names the report in Apache
+// Kafka's tracker.
 import assert from 'node:assert/strict'
 import { CONFIG_RESOURCE_BROKER, replicaDirectory } from '@odradek/metadata'
 import { DeleteTopicsRequest, UpdateFeaturesRequest } from '@odradek/protocol'

@@ -1,4 +1,5 @@
-// A disk writes batches to the wrong place of their segment. They have valid checksums there, and only their offsets give them away.
+// A disk writes batches to the wrong place of their segment. They have valid checksums there, and only their offsets
+// give them away.
 import assert from 'node:assert/strict'
 import { encodeBatch } from '@odradek/protocol'
 import { sweepSeeds } from '@odradek/testkit'

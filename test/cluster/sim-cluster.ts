@@ -1,4 +1,5 @@
-// Real nodes of one cluster in the simulated world, and the oracles that watch the replicas of a topic after every event.
+// Real nodes of one cluster in the simulated world, and the oracles that watch the replicas of a topic after every
+// event.
 import assert from 'node:assert/strict'
 import { BrokerServer } from '@odradek/broker'
 import { loadBrokerConfig } from '@odradek/config'

@@ -1,4 +1,5 @@
-// The rates of throttled reassignments. Apache Kafka 4.3.1 reaches the same ones on average: see docs/internals/broker.md.
+// The rates of throttled reassignments. Apache Kafka 4.3.1 reaches the same ones on average: see
+// docs/internals/broker.md.
 import assert from 'node:assert/strict'
 import { CONFIG_RESOURCE_BROKER } from '@odradek/metadata'
 import { incident } from './incident.ts'

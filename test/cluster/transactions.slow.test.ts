@@ -1,4 +1,5 @@
-// One transaction over several brokers, whose topics are truncated, deleted and recreated, or lose a leader, while it is open.
+// One transaction over several brokers, whose topics are truncated, deleted and recreated, or lose a leader, while it
+// is open.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Kafka } from '@odradek/client'

@@ -1,4 +1,5 @@
-// Clients of simulated clusters: a producer that tries again until it has the response, and a reader that follows the leaders.
+// Clients of simulated clusters: a producer that tries again until it has the response, and a reader that follows the
+// leaders.
 import assert from 'node:assert/strict'
 import type { Prng } from '@odradek/base'
 import {
@@ -108,8 +109,8 @@ export class Producer {
 }
 
 /**
- * Writes to one broker with acks=1 whenever it believes it is the leader, also when the rest of the cluster has another one, so that logs
- * diverge. Its own connection has no faults.
+ * Writes to one broker with acks=1 whenever it believes it is the leader, also when the rest of the cluster has another
+ * one, so that logs diverge. Its own connection has no faults.
  */
 export class CarelessProducer {
   readonly #world: World

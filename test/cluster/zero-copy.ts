@@ -1,4 +1,5 @@
-// A real broker sends by zero copy, and writes from the memory of requests, only after megabytes. This brings both to small logs.
+// A real broker sends by zero copy, and writes from the memory of requests, only after megabytes. This brings both to
+// small logs.
 import type { SimCluster } from './sim-cluster.ts'
 
 export function useZeroCopy({ sim, brokers }: SimCluster): void {

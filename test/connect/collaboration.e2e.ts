@@ -1,5 +1,5 @@
-// The README of examples/collaboration, step by step in a browser. Commands and typed texts come from the README itself.
-// SCREENSHOT=examples/collaboration/page.png renews its picture.
+// The README of examples/collaboration, step by step in a browser. Commands and typed texts come from the README
+// itself. SCREENSHOT=examples/collaboration/page.png renews its picture.
 import assert from 'node:assert/strict'
 import { type ChildProcess, exec, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'

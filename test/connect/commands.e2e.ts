@@ -1,4 +1,5 @@
-// The commands as processes: the snippets of the guides as they stand, and a worker with the files and packages of its users.
+// The commands as processes: the snippets of the guides as they stand, and a worker with the files and packages of its
+// users.
 import assert from 'node:assert/strict'
 import type { ChildProcess } from 'node:child_process'
 import { once } from 'node:events'

@@ -1,7 +1,7 @@
-// The largest, deepest and most frequent requests to each route of a Connect worker, and of a broker's console and schema registry, with
-// and without a login. Worker and brokers have heaps of 256 MB. All processes
-// live and go on serving, and no turn of the worker's or the broker's event loop is long. Runs FUZZ_SECONDS (3) for each, in the order of
-// FUZZ_SEED (1), or until all inputs are sent; FUZZ_ONLY is a regular expression for their names.
+// The largest, deepest and most frequent requests to each route of a Connect worker, and of a broker's console and
+// schema registry, with and without a login. Worker and brokers have heaps of 256 MB. All processes live and go on
+// serving, and no turn of the worker's or the broker's event loop is long. Runs FUZZ_SECONDS (3) for each, in the order
+// of FUZZ_SEED (1), or until all inputs are sent; FUZZ_ONLY is a regular expression for their names.
 import assert from 'node:assert/strict'
 import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'

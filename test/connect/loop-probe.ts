@@ -1,5 +1,5 @@
-// Loaded before a forked program. Each message of the parent is answered with the longest turn of the event loop since the last one, in
-// CPU time, scaled to a machine that is not slowed down by others.
+// Loaded before a forked program. Each message of the parent is answered with the longest turn of the event loop since
+// the last one, in CPU time, scaled to a machine that is not slowed down by others.
 const CALIBRATION_MS = 2.1
 
 function cpuMs(): number {

@@ -49,8 +49,8 @@ const isOwnSetting = (item?: { name?: string; value?: { name?: string } }): bool
 const connectors = mirrorConnectors(createNodeWorld(), '4.3.1')
 
 /**
- * Files are in the folder of the worker; stacks, descriptions and further plug-ins are its own. A cluster answers a change before its tasks
- * are there.
+ * Files are in the folder of the worker; stacks, descriptions and further plug-ins are its own. A cluster answers a
+ * change before its tasks are there.
  */
 function comparable({ method, response }: Pick<Line, 'method' | 'response'>, folder: string): unknown {
   const shared = Array.isArray(response)

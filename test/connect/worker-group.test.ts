@@ -1,4 +1,5 @@
-// The rounds of a leader whose members leave, return, lag behind or keep their work. The test stands in for the coordinator.
+// The rounds of a leader whose members leave, return, lag behind or keep their work. The test stands in for the
+// coordinator.
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import { FakeCalls } from '@odradek/testkit/fake-calls'

@@ -1,4 +1,5 @@
-// Variables, mounts and commands that compose files for Apache's, Confluent's and Bitnami's images have. Each has its effect or stops the container.
+// Variables, mounts and commands that compose files for Apache's, Confluent's and Bitnami's images have. Each has its
+// effect or stops the container.
 import assert from 'node:assert/strict'
 import { chmodSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'

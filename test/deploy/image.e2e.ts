@@ -1,5 +1,5 @@
-// Tests the container image without a container engine: its files are unpacked into a folder, and its start script runs with that folder as
-// root, the way Testcontainers calls it.
+// Tests the container image without a container engine: its files are unpacked into a folder, and its start script runs
+// with that folder as root, the way Testcontainers calls it.
 import assert from 'node:assert/strict'
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'

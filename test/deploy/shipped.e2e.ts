@@ -34,7 +34,9 @@ async function deploy(t: TestContext, family: 4 | 6): Promise<{ deployment: Depl
   return { deployment, folder: network.folder }
 }
 
-/** Java's client and librdkafka go on through a rolling restart and the loss of a host with its disk, and lose nothing. */
+/**
+ * Java's client and librdkafka go on through a rolling restart and the loss of a host with its disk, and lose nothing.
+ */
 async function survives(deployment: Deployment, nodes: readonly Service[], bootstrapServers: string): Promise<void> {
   const { outside } = deployment
   const odradek = (...args: string[]) => deployment.container(nodes[0]).exec('odradek', ...args, '-b', bootstrapServers)

@@ -1,4 +1,5 @@
-// The quickstarts of Apache Kafka 2, 3 and 4 run as printed, in a folder with the files of config/. Only ports and /tmp are replaced.
+// The quickstarts of Apache Kafka 2, 3 and 4 run as printed, in a folder with the files of config/. Only ports and /tmp
+// are replaced.
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { cpSync, existsSync, globSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'

@@ -1,5 +1,6 @@
-// The transcripts of the guides, as a reader types them: in a terminal, outside the checkout, and on a host of their own
-// where the printed ports are free. The guides that need more, such as PostgreSQL, run in the tests of their subject.
+// The transcripts of the guides, as a reader types them: in a terminal, outside the checkout, and on a host of their
+// own where the printed ports are free. The guides that need more, such as PostgreSQL, run in the tests of their
+// subject.
 import assert from 'node:assert/strict'
 import { readFileSync, symlinkSync } from 'node:fs'
 import { dirname, join } from 'node:path'

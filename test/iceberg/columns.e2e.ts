@@ -1,4 +1,5 @@
-// The options of `odradek table` for columns and bad records, on a real broker. DuckDB's view of them is in guide.e2e.ts.
+// The options of `odradek table` for columns and bad records, on a real broker. DuckDB's view of them is in
+// guide.e2e.ts.
 import assert from 'node:assert/strict'
 import { existsSync, mkdtempSync, realpathSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'

@@ -1,5 +1,5 @@
-// Prints what tables cost: the size of our files beside those of Apache's sink, and the CPU time for GitHub's sample events.
-// `node test/iceberg/costs.long.ts` needs Java, and takes about a minute.
+// Prints what tables cost: the size of our files beside those of Apache's sink, and the CPU time for GitHub's sample
+// events. `node test/iceberg/costs.long.ts` needs Java, and takes about a minute.
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { globSync, mkdtempDisposableSync, readFileSync, statSync } from 'node:fs'

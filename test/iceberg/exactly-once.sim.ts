@@ -1,6 +1,6 @@
-// Real sink tasks on a simulated broker, against a map of the rows that the tables must have. Workers are killed or frozen
-// before and after any request, join and leave; requests and responses are lost, late or doubled; another writer commits,
-// tags and expires; the topic is created again.
+// Real sink tasks on a simulated broker, against a map of the rows that the tables must have. Workers are killed or
+// frozen before and after any request, join and leave; requests and responses are lost, late or doubled; another writer
+// commits, tags and expires; the topic is created again.
 import assert from 'node:assert/strict'
 import { isDeepStrictEqual } from 'node:util'
 import { BrokerServer } from '@odradek/broker'

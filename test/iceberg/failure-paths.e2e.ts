@@ -231,7 +231,9 @@ test('a file on a disk is created once, under a lock that a failure releases, an
     await assert.rejects(broken[call]('/t/new', Buffer.of()).catch(ignoreMissing), /EIO/)
 })
 
-/** Runs the command's loop over the values. The registry has `schema`, or throws it. Polls throw the `failures` first. */
+/**
+ * Runs the command's loop over the values. The registry has `schema`, or throws it. Polls throw the `failures` first.
+ */
 async function follow(values: (string | Buffer)[], schema?: object, failures: Error[] = []) {
   const task = await open()
   const source = { topic: 't', partition: 0 }

@@ -29,7 +29,10 @@ const NAMES = Object.keys(TABLES)
 const SIDES = ['ours', 'apache']
 const rowText = (row: JudgedRow) => inspect(row, { sorted: true, depth: null })
 
-/** Apache's sink drops an empty list that has no column yet. Ours has made the column for a later record of the delivery. */
+/**
+ * Apache's sink drops an empty list that has no column yet. Ours has made the column for a later record of the
+ * delivery.
+ */
 const withEmptyList = (row: JudgedRow): JudgedRow => (row.list === null ? { ...row, list: [] } : row)
 
 /** A scan has no order, and the copies of a record differ where a column was added between them. */
@@ -158,7 +161,9 @@ async function compareInPython({ catalog }: Lake): Promise<void> {
   }
 }
 
-/** Apache's sink stops with files that its task has announced, and its coordinator has committed to only some tables. */
+/**
+ * Apache's sink stops with files that its task has announced, and its coordinator has committed to only some tables.
+ */
 async function continueApache(lake: Lake): Promise<void> {
   // Java cannot append to a table with this property.
   const updates = [{ action: 'set-properties', updates: { 'commit.manifest.target-size-bytes': 'unreadable' } }]

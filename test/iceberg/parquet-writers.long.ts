@@ -1,5 +1,5 @@
-// Compares the two ways in which Parquet is written: the pages of the Iceberg sink, and hyparquet-writer as the S3 sink uses it.
-// `node test/iceberg/parquet-writers.long.ts` takes about 20 s. docs/internals/iceberg.md has the result.
+// Compares the two ways in which Parquet is written: the pages of the Iceberg sink, and hyparquet-writer as the S3 sink
+// uses it. `node test/iceberg/parquet-writers.long.ts` takes about 20 s. docs/internals/iceberg.md has the result.
 import { globSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { parquetWriteBuffer } from 'hyparquet-writer'

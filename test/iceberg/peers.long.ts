@@ -51,7 +51,10 @@ const sorted = (rows: Iterable<JudgedRow>): JudgedRow[] =>
     (a, b) => Number(a.id) - Number(b.id) || Number(a.round) - Number(b.round)
   )
 
-/** Each round is a run of the command for a table of all records and for one of upserts, and adds a column. Returns the warnings. */
+/**
+ * Each round is a run of the command for a table of all records and for one of upserts, and adds a column. Returns the
+ * warnings.
+ */
 async function live({ uri, env, readers }: Peer, namespace: string): Promise<string[]> {
   await using broker = await startKafka()
   await using kafka = new Kafka({ brokers: broker.bootstrapServers })

@@ -1,4 +1,5 @@
-// Public samples of real events go through `odradek table` without an option for their columns, and DuckDB reads them back.
+// Public samples of real events go through `odradek table` without an option for their columns, and DuckDB reads them
+// back.
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { globSync, mkdtempDisposableSync, readFileSync, statSync } from 'node:fs'

@@ -1,4 +1,5 @@
-// The client of the REST catalog against what the specification, and public reports on Glue and Polaris, let a catalog do.
+// The client of the REST catalog against what the specification, and public reports on Glue and Polaris, let a catalog
+// do.
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import { AwsCredentialsSource } from '@odradek/aws'

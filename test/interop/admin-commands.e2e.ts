@@ -1,5 +1,5 @@
-// The same command lines through Apache Kafka's tools and through our commands, against the same Apache Kafka: the same text, the same
-// exit codes. ADMIN_COMMANDS=kafka-acls runs only those of that command.
+// The same command lines through Apache Kafka's tools and through our commands, against the same Apache Kafka: the same
+// text, the same exit codes. ADMIN_COMMANDS=kafka-acls runs only those of that command.
 import assert from 'node:assert/strict'
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'

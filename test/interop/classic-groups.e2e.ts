@@ -1,5 +1,5 @@
-// A broker answers scripts of group requests over sockets as Apache Kafka 4.3.1 did when they were recorded, and the state that was
-// committed is there after kill -9.
+// A broker answers scripts of group requests over sockets as Apache Kafka 4.3.1 did when they were recorded, and the
+// state that was committed is there after kill -9.
 import assert from 'node:assert/strict'
 import { readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'

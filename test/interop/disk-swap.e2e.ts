@@ -84,7 +84,8 @@ describe('a log directory moves between brokers', { concurrency: 2 }, () => {
       test(`${second} opens the log directory that ${first} left after ${crash ? 'kill -9' : 'a clean stop'}, writes to it, and ${first} opens it again`, {
         timeout: 500_000
       }, async (t) => {
-        // Kafka 4.3 must go on opening our directories, so each release has one case with clean stops and one with kills.
+        // Kafka 4.3 must go on opening our directories, so each release has one case with clean stops and one with
+        // kills.
         const classPath = toolchain(
           t,
           'Java with Maven',

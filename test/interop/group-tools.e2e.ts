@@ -1,5 +1,5 @@
-// Apache's tools about groups and settings, and ours, with the same command lines on the same Apache Kafka: the same text and exit
-// codes. All of Java's runs share one JVM.
+// Apache's tools about groups and settings, and ours, with the same command lines on the same Apache Kafka: the same
+// text and exit codes. All of Java's runs share one JVM.
 import assert from 'node:assert/strict'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -19,7 +19,10 @@ import { kafkaClassPath, toolchain, useKafka43 } from './support/toolchains.ts'
 // Our commands print the help and the texts of 4.3.
 useKafka43()
 
-/** Streams members need no second heartbeat here; other members get their partitions with their second one, so its interval is short. */
+/**
+ * Streams members need no second heartbeat here; other members get their partitions with their second one, so its
+ * interval is short.
+ */
 const settings = {
   'log.retention.ms': '-1',
   'group.consumer.min.heartbeat.interval.ms': '500',
@@ -131,7 +134,10 @@ const subtopologies = (application: string) => {
   ]
 }
 
-/** Groups of Kafka Streams: a member of `st-live` stays, that of `st-empty` leaves. Their metadata has the format of Kafka Streams. */
+/**
+ * Groups of Kafka Streams: a member of `st-live` stays, that of `st-empty` leaves. Their metadata has the format of
+ * Kafka Streams.
+ */
 async function startStreams(admin: Admin, client: RawClient): Promise<void> {
   const join = {
     endpointInformationEpoch: 0,

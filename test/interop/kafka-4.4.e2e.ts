@@ -1,5 +1,6 @@
-// Apache Kafka 4.4.0 as the judge: log directories both ways, mixed clusters and quorums, an upgrade from 4.3 under load, and Java's
-// clients with the new request versions. Kafka 4.3 appears where a cluster or a directory must still work with it.
+// Apache Kafka 4.4.0 as the judge: log directories both ways, mixed clusters and quorums, an upgrade from 4.3 under
+// load, and Java's clients with the new request versions. Kafka 4.3 appears where a cluster or a directory must still
+// work with it.
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { readFileSync, rmSync } from 'node:fs'

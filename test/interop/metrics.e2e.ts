@@ -1,5 +1,5 @@
-// The values of /metrics after each step of a fixed workload. The expected values are those of Apache Kafka 4.3.1 behind the JMX exporter
-// with Strimzi's rules; metrics-load.ts says how to run the test against it.
+// The values of /metrics after each step of a fixed workload. The expected values are those of Apache Kafka 4.3.1
+// behind the JMX exporter with Strimzi's rules; metrics-load.ts says how to run the test against it.
 import { test } from 'node:test'
 import { defaultKind } from './support/brokers.ts'
 import { MetricsLoad } from './support/metrics-load.ts'

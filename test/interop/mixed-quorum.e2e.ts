@@ -1,4 +1,5 @@
-// Controllers of Apache Kafka and of Odradek vote in one quorum: each becomes the leader in turn, and has all committed records.
+// Controllers of Apache Kafka and of Odradek vote in one quorum: each becomes the leader in turn, and has all committed
+// records.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { type Admin, Kafka, type QuorumInfo } from '@odradek/client'
@@ -34,8 +35,8 @@ async function read(admin: Admin): Promise<string | null | undefined> {
 }
 
 /**
- * Only a voter with all committed records can be elected. The third voter misses one, and it starts after the leader has ended: it could get the
- * record from a leader that is still stopping, and win.
+ * Only a voter with all committed records can be elected. The third voter misses one, and it starts after the leader
+ * has ended: it could get the record from a leader that is still stopping, and win.
  */
 async function makeLeader(quorum: Controllers, admin: Admin, id: number, value: number): Promise<void> {
   const { leaderId } = await settled(admin)

@@ -1,5 +1,5 @@
-// The packages as they are installed: as a tarball and from the repository, into empty projects, and used there by ES modules, CommonJS and
-// TypeScript, by the oldest supported Node, and by Bun and Deno.
+// The packages as they are installed: as a tarball and from the repository, into empty projects, and used there by ES
+// modules, CommonJS and TypeScript, by the oldest supported Node, and by Bun and Deno.
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -95,7 +95,10 @@ test('the topic is there', async () => {
 })
 `
 
-/** Against a broker in another process: the client alone, with the features that differ most between runtimes (sockets, zstd, timers). */
+/**
+ * Against a broker in another process: the client alone, with the features that differ most between runtimes (sockets,
+ * zstd, timers).
+ */
 const clientOnly = `
 import { Kafka } from '@odradek/client'
 const [brokers, name] = process.argv.slice(2)
@@ -188,7 +191,10 @@ async function runIn(program: string, args: string[]): Promise<string> {
   return stdout
 }
 
-/** Runs `odradek start` with `node`, calls `use` with the addresses that it prints, and expects a clean stop and no errors. */
+/**
+ * Runs `odradek start` with `node`, calls `use` with the addresses that it prints, and expects a clean stop and no
+ * errors.
+ */
 async function served(
   node: string,
   args: string[],

@@ -1,7 +1,7 @@
 // node test/interop/record-group-answers.ts [4.3 | 4.4]
 //
-// Records the responses of Apache Kafka for packages/broker/test/groups/group-answers.e2e.ts. Members of streams groups behave as in 4.4. Other
-// groups count their epochs as in 4.3, and the messages about settings are those of 4.3.
+// Records the responses of Apache Kafka for packages/broker/test/groups/group-answers.e2e.ts. Members of streams groups
+// behave as in 4.4. Other groups count their epochs as in 4.3, and the messages about settings are those of 4.3.
 import { readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { playAll, RECORDED } from '../../packages/broker/test/group-answers/play.ts'
 import { startBroker, temporaryDir } from './support/brokers.ts'

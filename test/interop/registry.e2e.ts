@@ -1,4 +1,5 @@
-// Odradek's schema registry with unmodified clients for Python, Node.js and Go, and its verdicts beside those of Apache Avro's Java library.
+// Odradek's schema registry with unmodified clients for Python, Node.js and Go, and its verdicts beside those of Apache
+// Avro's Java library.
 import assert from 'node:assert/strict'
 import { globSync } from 'node:fs'
 import { delimiter, dirname, join } from 'node:path'

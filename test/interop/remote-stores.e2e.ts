@@ -1,4 +1,5 @@
-// The stores of tiered storage without a broker: beside the Java plug-ins whose objects they share, and against a real S3 server.
+// The stores of tiered storage without a broker: beside the Java plug-ins whose objects they share, and against a real
+// S3 server.
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { globSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'

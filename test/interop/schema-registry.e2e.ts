@@ -1,4 +1,5 @@
-// The serdes with a registry and with other serdes: Apicurio Registry, whose storage is Odradek, and Confluent's serdes for Python.
+// The serdes with a registry and with other serdes: Apicurio Registry, whose storage is Odradek, and Confluent's serdes
+// for Python.
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { after, before, describe, test } from 'node:test'

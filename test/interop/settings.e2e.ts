@@ -1,5 +1,5 @@
-// Settings that affect each other, in Apache Kafka and in Odradek: the records that are kept, and the effective values, while they run, after a
-// restart with other settings in the file, and after kill -9.
+// Settings that affect each other, in Apache Kafka and in Odradek: the records that are kept, and the effective values,
+// while they run, after a restart with other settings in the file, and after kill -9.
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import {

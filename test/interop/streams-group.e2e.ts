@@ -1,5 +1,5 @@
-// An application of Kafka Streams 4.4 with group.protocol=streams (KIP-1071): the broker makes its internal topics and shares its tasks out over
-// two instances. Tasks, counts and the group itself outlive a kill of the broker.
+// An application of Kafka Streams 4.4 with group.protocol=streams (KIP-1071): the broker makes its internal topics and
+// shares its tasks out over two instances. Tasks, counts and the group itself outlive a kill of the broker.
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'

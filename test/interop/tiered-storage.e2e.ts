@@ -1,4 +1,5 @@
-// Tiered topics that Apache Kafka and Odradek hand to each other or share, and `odradek start --tier` with a real S3 server.
+// Tiered topics that Apache Kafka and Odradek hand to each other or share, and `odradek start --tier` with a real S3
+// server.
 import assert from 'node:assert/strict'
 import { execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -70,7 +71,8 @@ class Ledger {
       await (part === 'aborted' ? producer.abortTransaction() : producer.commitTransaction())
       if (part !== 'aborted') this.#committed.push(...sent)
     }
-    // A commit is acknowledged before its marker is written. After a kill in between, Apache Kafka can skip the marker (KAFKA-20734).
+    // A commit is acknowledged before its marker is written. After a kill in between, Apache Kafka can skip the marker
+    // (KAFKA-20734).
     await eventually(async () => {
       const [{ state }] = (await kafka.admin().describeTransactions([`writer-${round}`])).values()
       assert.equal(state, 'CompleteCommit')
@@ -121,7 +123,10 @@ async function readCommitted(kafka: Kafka, count: number) {
 
 type Turn = readonly [kind: BrokerKind, end?: 'stop' | 'kill']
 
-/** Each broker reads what all before it have written, and writes more. One that is killed leaves records that are not copied yet. */
+/**
+ * Each broker reads what all before it have written, and writes more. One that is killed leaves records that are not
+ * copied yet.
+ */
 async function handOver(dataDir: string, classPath: string, settings: Record<string, string>, turns: readonly Turn[]) {
   const topic = new Ledger()
   const overrides = { ...settings, ...quickTiering(1), ...shortBrokerSessions }

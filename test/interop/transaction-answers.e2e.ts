@@ -1,5 +1,5 @@
-// Sends the same scripts of transaction requests to Odradek and Apache Kafka, in each version of the protocol, and compares responses and
-// logs line by line.
+// Sends the same scripts of transaction requests to Odradek and Apache Kafka, in each version of the protocol, and
+// compares responses and logs line by line.
 import assert from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'
 import {
@@ -17,7 +17,10 @@ type Script = (session: TransactionSession, kind: BrokerKind) => Promise<void>
 
 const NEVER = 'never'
 
-/** Clients use transaction.version 2 only if the cluster has it. At level 1 both brokers accept such requests, at level 0 only Odradek. */
+/**
+ * Clients use transaction.version 2 only if the cluster has it. At level 1 both brokers accept such requests, at level
+ * 0 only Odradek.
+ */
 const scripts: Record<string, Script> = {
   'a client that adds partitions by itself': async (session) => {
     const topic = await session.topic('a')

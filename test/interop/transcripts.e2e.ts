@@ -1,6 +1,6 @@
-// The recorded runs of Apache Kafka's tools, in their order, run again with our commands against Apache Kafka: the same text, the same
-// exit codes. TRANSCRIPT_TOOLS=kafka-configs,kafka-acls compares only those; for the others only the runs that change something are
-// made then.
+// The recorded runs of Apache Kafka's tools, in their order, run again with our commands against Apache Kafka: the same
+// text, the same exit codes. TRANSCRIPT_TOOLS=kafka-configs,kafka-acls compares only those; for the others only the
+// runs that change something are made then.
 import { test } from 'node:test'
 import { openGoldens } from '@odradek/testkit'
 import {

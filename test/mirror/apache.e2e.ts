@@ -1,4 +1,5 @@
-// An Apache Kafka and an Odradek cluster that copy each other, and Java's MirrorMaker that takes over one direction for a while.
+// An Apache Kafka and an Odradek cluster that copy each other, and Java's MirrorMaker that takes over one direction for
+// a while.
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { test } from 'node:test'

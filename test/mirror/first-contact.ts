@@ -1,5 +1,5 @@
-// Connect, MirrorMaker, Streams, the console and the commands on a cluster that has none of their topics. No step waits for the brokers to
-// learn of the step before it: that is the work of the product.
+// Connect, MirrorMaker, Streams, the console and the commands on a cluster that has none of their topics. No step waits
+// for the brokers to learn of the step before it: that is the work of the product.
 import assert from 'node:assert/strict'
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'

@@ -67,7 +67,8 @@ test('a group continues in the other cluster at its position, and misses no reco
   const committedOffset = async (group: string) =>
     (await east.admin().listConsumerGroupOffsets([group])).get(group)?.offsets.get('west.orders-0')?.offset
   await eventually(async () => assert.equal(await committedOffset('billing'), 20))
-  // The offset syncs are (10, 0) and (29, 19). The distance from the first would give 2, and skip records where the topic has gaps.
+  // The offset syncs are (10, 0) and (29, 19). The distance from the first would give 2, and skip records where the
+  // topic has gaps.
   await eventually(async () => assert.equal(await committedOffset('shipping'), 1))
   await maker.stop()
 })

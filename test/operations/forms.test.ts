@@ -398,7 +398,10 @@ test('a record has no form to edit it if a form would change its bytes', async (
   }
 })
 
-/** `orders-1` has the offsets 0 to 2, with billing and a transaction at 1. `dead-1` has two letters for it, of which one was replayed. */
+/**
+ * `orders-1` has the offsets 0 to 2, with billing and a transaction at 1. `dead-1` has two letters for it, of which one
+ * was replayed.
+ */
 function withSecondPartitions(cluster: FakeCluster): void {
   const producers = [{ producerId: 7, producerEpoch: 2, coordinatorEpoch: 4, currentTransactionStartOffset: 1 }]
   cluster.add('orders', [2, 1], { records: records(3), producers })

@@ -1,5 +1,5 @@
-// Lists the names that programs and scripts can depend on: exports with their members, types, commands, options, routes, connectors and
-// settings with an effect.
+// Lists the names that programs and scripts can depend on: exports with their members, types, commands, options,
+// routes, connectors and settings with an effect.
 import { execFileSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
@@ -51,7 +51,10 @@ export async function publicNames(): Promise<Record<string, string[]>> {
   )
 }
 
-/** Types do not exist at run time, so their names come from the source of the entry point, and of those that it passes on. */
+/**
+ * Types do not exist at run time, so their names come from the source of the entry point, and of those that it passes
+ * on.
+ */
 function exportedTypes(path: string): string[] {
   const source = readFileSync(path, 'utf8')
   const listed = [...source.matchAll(/^export (?:type )?\{([^}]*)\}/gm)].flatMap(

@@ -1,5 +1,5 @@
-// A program that uses only the interface of release 0.1.0. record.ts ran it in that release to write the stored log directories, and
-// release.test.ts runs it today, so it must not be adapted to later changes.
+// A program that uses only the interface of release 0.1.0. record.ts ran it in that release to write the stored log
+// directories, and release.test.ts runs it today, so it must not be adapted to later changes.
 import assert from 'node:assert/strict'
 import { createHash } from 'node:crypto'
 import { type Admin, backoff, json, type Kafka, string, topic } from '@odradek/client'
@@ -15,7 +15,10 @@ export const settings = {
   'producer.id.expiration.ms': 2 ** 31 - 1
 }
 
-/** Leaves topics with rolled segments, every codec, tombstones and deleted records, changed settings, and offsets of two groups. */
+/**
+ * Leaves topics with rolled segments, every codec, tombstones and deleted records, changed settings, and offsets of two
+ * groups.
+ */
 export async function fill(kafka: Kafka): Promise<void> {
   const admin = kafka.admin()
   await admin.createTopics([

@@ -1,5 +1,5 @@
-// Records a release for release.test.ts: its public names, and log directories that it wrote, with their content. Run it in a checkout of
-// the release, and commit the files in fixtures/<name>. The name is the version unless it is given:
+// Records a release for release.test.ts: its public names, and log directories that it wrote, with their content. Run
+// it in a checkout of the release, and commit the files in fixtures/<name>. The name is the version unless it is given:
 //
 //   node test/release/record.ts [NAME]
 import { execFileSync, spawn } from 'node:child_process'

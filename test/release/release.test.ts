@@ -1,5 +1,5 @@
-// The promises to users of earlier releases: their programs, scripts and settings keep working, and their log directories open whole.
-// record.ts wrote the fixtures, in a checkout of each release.
+// The promises to users of earlier releases: their programs, scripts and settings keep working, and their log
+// directories open whole. record.ts wrote the fixtures, in a checkout of each release.
 import assert from 'node:assert/strict'
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -46,7 +46,8 @@ for (const version of readdirSync(fixtures))
         await using kafka = new Kafka({ brokers: broker.bootstrapServers, logger })
         assert.deepEqual(await stateOf(kafka), expected)
 
-        // The release had neither transactions nor groups of KIP-848, and its directories must serve them without being formatted again.
+        // The release had neither transactions nor groups of KIP-848, and its directories must serve them without being
+        // formatted again.
         const producer = kafka.producer({ transactionalId: 'after-upgrade' })
         const { offset } = await producer.transaction((transaction) =>
           transaction.send('prices', { key: 'tea', value: '2' })

@@ -1,4 +1,5 @@
-// Builds a cluster of three with a release, and upgrades it node by node to this checkout and back, under a client's load.
+// Builds a cluster of three with a release, and upgrades it node by node to this checkout and back, under a client's
+// load.
 //
 //   node test/release/rolling-upgrade.ts CHECKOUT_OF_THE_RELEASE [FIRST_PORT]
 

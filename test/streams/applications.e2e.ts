@@ -1,4 +1,5 @@
-// Runs the tests of streams.slow.test.ts, on a broker in its own process: Odradek's, or Apache Kafka's with `--broker apache`.
+// Runs the tests of streams.slow.test.ts, on a broker in its own process: Odradek's, or Apache Kafka's with
+// `--broker apache`.
 import { withoutKafka } from '../client/broker-of-suite.ts'
 import { defaultKind, startBroker } from '../interop/support/brokers.ts'
 import { testApplications } from './applications.ts'

@@ -1,4 +1,5 @@
-// Tests of applications: streams.slow.test.ts runs them with an embedded broker, and applications.e2e.ts with a separate process.
+// Tests of applications: streams.slow.test.ts runs them with an embedded broker, and applications.e2e.ts with a
+// separate process.
 import assert from 'node:assert/strict'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'

@@ -1,4 +1,5 @@
-// Instances in Java and in TypeScript are one application: they share its tasks, and each continues with the counts and windows of the other.
+// Instances in Java and in TypeScript are one application: they share its tasks, and each continues with the counts and
+// windows of the other.
 import assert from 'node:assert/strict'
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'

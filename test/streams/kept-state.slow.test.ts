@@ -47,7 +47,10 @@ describe('state that outlives an application', { timeout: 300_000 }, () => {
     rmSync(stateDir, { recursive: true, force: true })
   })
 
-  /** An application with a source topic of the same name. `run` starts and closes it, and returns its store `s` and the restored count. */
+  /**
+   * An application with a source topic of the same name. `run` starts and closes it, and returns its store `s` and the
+   * restored count.
+   */
   async function application(name: string, program: (builder: StreamsBuilder) => unknown, numPartitions = 1) {
     const [admin, producer] = [kafka.admin(), kafka.producer()]
     const create = () => admin.createTopics([{ name, numPartitions }])

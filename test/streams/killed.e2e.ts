@@ -1,5 +1,5 @@
-// Exactly once, through processes that are killed in the middle of their work: every count of every word is there, once, and in order, and
-// a global store on disk has the effect of each record once.
+// Exactly once, through processes that are killed in the middle of their work: every count of every word is there,
+// once, and in order, and a global store on disk has the effect of each record once.
 
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
@@ -31,7 +31,10 @@ const worker = (brokers: string, lastCount: number): string => `
   await streams.start()`
 
 const SUMS = 3000
-/** Adds the numbers of a topic in a global store, and kills itself in the middle of its `lastCall`. Large entries make it write often. */
+/**
+ * Adds the numbers of a topic in a global store, and kills itself in the middle of its `lastCall`. Large entries make
+ * it write often.
+ */
 const summer = (brokers: string, lastCall: number): string => `
   import { KafkaStreams, keyValueStore, StreamsBuilder } from '@odradek/streams'
   import { text } from './word-count.ts'

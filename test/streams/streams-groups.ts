@@ -1,5 +1,5 @@
-// Applications with group.protocol=streams (KIP-1071): streams.slow.test.ts runs them with a broker in the process, and applications.e2e.ts with one
-// beside it.
+// Applications with group.protocol=streams (KIP-1071): streams.slow.test.ts runs them with a broker in the process, and
+// applications.e2e.ts with one beside it.
 import assert from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'

@@ -1,8 +1,8 @@
 // The objects of one bucket, for tiered storage, backups and the sinks.
 //
-// A status of success is not enough. A listing must be whole, a range must be the one that was asked for, and an object is missing
-// only when S3 says NoSuchKey. A proxy's page or a cut response would otherwise pass for an empty folder or a deleted object.
-// The owner decides how often a request is repeated, and which type its errors have.
+// A status of success is not enough. A listing must be whole, a range must be the one that was asked for, and an object
+// is missing only when S3 says NoSuchKey. A proxy's page or a cut response would otherwise pass for an empty folder or
+// a deleted object. The owner decides how often a request is repeated, and which type its errors have.
 import { hash } from 'node:crypto'
 import type { HttpResponse } from '@odradek/world'
 import { isS3Success, S3Client, type S3ClientOptions, type S3Request } from './s3-client.ts'

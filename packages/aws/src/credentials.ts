@@ -1,5 +1,6 @@
-// Credentials for AWS, for Amazon MSK and S3. AWS's own package finds them (files, SSO, web identities, containers, instances) and makes
-// its own requests for that. It is an optional peer, loaded on first use; keys in the environment need no package.
+// Credentials for AWS, for Amazon MSK and S3. AWS's own package finds them (files, SSO, web identities, containers,
+// instances) and makes its own requests for that. It is an optional peer, loaded on first use; keys in the environment
+// need no package.
 import { errorText, OdradekError } from '@odradek/base'
 import type { World } from '@odradek/world'
 import { createNodeProviderSources, processTrust } from '@odradek/world/node'
@@ -35,7 +36,10 @@ interface CredentialProviders {
 }
 
 const PACKAGE = '@aws-sdk/credential-providers'
-/** Credentials are renewed this long before they expire. Those without an expiry are read again as often, because files get replaced. */
+/**
+ * Credentials are renewed this long before they expire. Those without an expiry are read again as often, because files
+ * get replaced.
+ */
 const RENEWAL_MS = 300_000
 const SEARCH_MS = 30_000
 

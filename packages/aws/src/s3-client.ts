@@ -1,5 +1,6 @@
-// Signed requests to one bucket of S3, or of a store that speaks its protocol. Redirects are not followed, so that data reaches no other
-// host. A request is sent again at once when another time, region or key cures its refusal. Waiting out a busy store is left to the caller.
+// Signed requests to one bucket of S3, or of a store that speaks its protocol. Redirects are not followed, so that data
+// reaches no other host. A request is sent again at once when another time, region or key cures its refusal. Waiting
+// out a busy store is left to the caller.
 import { hash } from 'node:crypto'
 import type { Clock, HttpRequest, HttpResponse } from '@odradek/world'
 import type { AwsCredentials } from './credentials.ts'

@@ -1,5 +1,5 @@
-// The meaning of S3's errors. The code in the body decides, because 400 and 403 each stand for causes with different cures. The status
-// counts only where there is no known code, as in the response to a HEAD or that of a proxy.
+// The meaning of S3's errors. The code in the body decides, because 400 and 403 each stand for causes with different
+// cures. The status counts only where there is no known code, as in the response to a HEAD or that of a proxy.
 import type { HttpResponse } from '@odradek/world'
 
 const KINDS = {

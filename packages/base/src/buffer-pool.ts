@@ -1,6 +1,7 @@
-// Reused buffers: a new MiB costs more in page faults than its copy, and garbage outside of V8's heap triggers collections. The holder of
-// a buffer calls `release` at most once, when nothing refers to it any more, including sockets. A buffer that is never released is
-// collected as garbage. Sizes are powers of two; `keepBytes` limits the unused buffers, and `trim` lets them go after a load.
+// Reused buffers: a new MiB costs more in page faults than its copy, and garbage outside of V8's heap triggers
+// collections. The holder of a buffer calls `release` at most once, when nothing refers to it any more, including
+// sockets. A buffer that is never released is collected as garbage. Sizes are powers of two; `keepBytes` limits the
+// unused buffers, and `trim` lets them go after a load.
 
 const SMALLEST = 16 * 1024
 /** Memory that was not needed for this long belongs to a load that has ended. */
@@ -46,7 +47,10 @@ export class BufferPool {
     this.#freeBytes += length
   }
 
-  /** Drops the buffers that have been unused for {@link UNUSED_MEMORY_MS}. The owner calls this from a timer that it has anyway. */
+  /**
+   * Drops the buffers that have been unused for {@link UNUSED_MEMORY_MS}. The owner calls this from a timer that it has
+   * anyway.
+   */
   trim(nowMs: number): void {
     for (const [size, { buffers, sinceMs }] of this.#free) {
       while (sinceMs.length < buffers.length) sinceMs.push(nowMs)

@@ -4,9 +4,15 @@
 type NativeCrc32c = (input: Uint8Array, initial?: number) => number
 
 const POLYNOMIAL = 0x82f63b78
-/** Below this many bytes the tables are faster than the call into native code and the view it needs (docs/internals/protocol-records.md). */
+/**
+ * Below this many bytes the tables are faster than the call into native code and the view it needs
+ * (docs/internals/protocol-records.md).
+ */
 const NATIVE_BYTES_MIN = 224
-/** Loading the native package takes milliseconds and a megabyte. The tables take large ranges of this total size, such as those of a start. */
+/**
+ * Loading the native package takes milliseconds and a megabyte. The tables take large ranges of this total size, such
+ * as those of a start.
+ */
 const BYTES_BEFORE_NATIVE = 8192
 
 const table = createTable()
@@ -55,8 +61,8 @@ export function crc32cPlain(buffer: Uint8Array, start = 0, end = buffer.length, 
 }
 
 /**
- * Eight tables of 256 in one array: table k advances a byte by k more bytes of zeros. Long loops here would start V8's optimising compiler,
- * which adds 5 MB to a process that is otherwise idle.
+ * Eight tables of 256 in one array: table k advances a byte by k more bytes of zeros. Long loops here would start V8's
+ * optimising compiler, which adds 5 MB to a process that is otherwise idle.
  */
 function createTable(): Int32Array {
   const first = new Int32Array(256).map((_, byte) => {

@@ -1,5 +1,6 @@
-// A figure of the last day, one point a minute: a total, and its parts by name (topics or groups). The memory is bounded: each series is a
-// ring of 5.8 kB, and a part gets one only while it was other than 0 within the day. NaN stands for an unknown value.
+// A figure of the last day, one point a minute: a total, and its parts by name (topics or groups). The memory is
+// bounded: each series is a ring of 5.8 kB, and a part gets one only while it was other than 0 within the day. NaN
+// stands for an unknown value.
 
 export const MINUTE_MS = 60_000
 export const DAY_MINUTES = 1440

@@ -1,5 +1,5 @@
-// The rule for every deletion of records: each offset is either unwanted by its owner, or was just seen in another copy. Metadata that
-// lists a copy is no evidence, and neither is a check that was made hours ago.
+// The rule for every deletion of records: each offset is either unwanted by its owner, or was just seen in another
+// copy. Metadata that lists a copy is no evidence, and neither is a check that was made hours ago.
 import { assert } from './assert.ts'
 
 export interface OffsetSpan {
@@ -15,7 +15,10 @@ export interface SeenCopy extends OffsetSpan {
 }
 
 export interface DeletionGrounds {
-  /** Given up by retention, compaction, DeleteRecords, the deletion of the topic or an unclean election, or never acknowledged. */
+  /**
+   * Given up by retention, compaction, DeleteRecords, the deletion of the topic or an unclean election, or never
+   * acknowledged.
+   */
   readonly unwanted?: readonly OffsetSpan[]
   readonly copies?: readonly SeenCopy[]
   /** On the monotonic clock; needed with `copies`. */

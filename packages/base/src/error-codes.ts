@@ -3,12 +3,13 @@
 /** In alphabetical order, each with its cause and its remedy. */
 interface OperationalCodes {
   /**
-   * The file of `odradek.audit.log` cannot be written when a node starts. Remedy: Correct the setting, or the permissions of the folder.
+   * The file of `odradek.audit.log` cannot be written when a node starts. Remedy: Correct the setting, or the
+   * permissions of the folder.
    */
   AUDIT_LOG_UNWRITABLE: true
   /**
-   * No credentials for AWS were found, or a role could not be assumed. Remedy: Provide them as for AWS's own tools, and install
-   * `@aws-sdk/credential-providers`.
+   * No credentials for AWS were found, or a role could not be assumed. Remedy: Provide them as for AWS's own tools, and
+   * install `@aws-sdk/credential-providers`.
    */
   AWS_CREDENTIALS_MISSING: true
   /**
@@ -22,14 +23,20 @@ interface OperationalCodes {
   BROKER_ENDED: true
   /** An embedded broker stopped after a fault. Remedy: Read the cause; start another. */
   BROKER_HALTED: true
-  /** An embedded broker was stopped or closed. Remedy: Call `start()`; after `close()` start a new broker with `startKafka()`. */
+  /**
+   * An embedded broker was stopped or closed. Remedy: Call `start()`; after `close()` start a new broker with
+   * `startKafka()`.
+   */
   BROKER_NOT_RUNNING: true
   /**
-   * The controllers of a node belong to another cluster than its log directories. Remedy: Correct the addresses of the controllers, or
-   * format the node with the id of their cluster.
+   * The controllers of a node belong to another cluster than its log directories. Remedy: Correct the addresses of the
+   * controllers, or format the node with the id of their cluster.
    */
   CLUSTER_MISMATCH: true
-  /** The odradek command gets no response from a cluster. Remedy: Start a broker there, or name another one with `--brokers`. */
+  /**
+   * The odradek command gets no response from a cluster. Remedy: Start a broker there, or name another one with
+   * `--brokers`.
+   */
   CLUSTER_UNREACHABLE: true
   /** A setting is missing, malformed or contradicts another. Remedy: Correct the setting that the message names. */
   CONFIG_INVALID: true
@@ -44,8 +51,8 @@ interface OperationalCodes {
   /** A connector, transform or converter of Connect failed. Remedy: The status of its task has the cause. */
   CONNECTOR_FAILED: true
   /**
-   * The console or the schema registry cannot listen at its address, or would bypass ACLs there. Remedy: Choose another port or address
-   * (`--console`, `odradek.console.listener`; `--port` and `--host` of `odradek console`).
+   * The console or the schema registry cannot listen at its address, or would bypass ACLs there. Remedy: Choose another
+   * port or address (`--console`, `odradek.console.listener`; `--port` and `--host` of `odradek console`).
    */
   CONSOLE_ADDRESS: true
   /** Too many logins wait for their check. Remedy: Try again. */
@@ -53,13 +60,15 @@ interface OperationalCodes {
   /** Another controller with this `node.id` takes part in the quorum. Remedy: Give each node its own id. */
   CONTROLLER_DOUBLED: true
   /**
-   * A partition of an internal topic cannot be loaded by its coordinator. Remedy: Retried automatically; check the disk if the error
-   * persists.
+   * A partition of an internal topic cannot be loaded by its coordinator. Remedy: Retried automatically; check the disk
+   * if the error persists.
    */
   COORDINATOR_LOAD: true
   /** The data directory holds other files, or another node. Remedy: Choose another directory with `--data`. */
   DATA_DIR_FOREIGN: true
-  /** Bytes cannot be decoded: a truncated frame, a wrong length. Remedy: The sender is at fault; its connection closes. */
+  /**
+   * Bytes cannot be decoded: a truncated frame, a wrong length. Remedy: The sender is at fault; its connection closes.
+   */
   DECODE: true
   /** A value that does not fit its field on the wire. Remedy: Shorten the value. */
   ENCODE: true
@@ -75,113 +84,146 @@ interface OperationalCodes {
   ITEMS_FAILED: true
   /** A machine cannot join the cluster. Remedy: The message names the credentials, setting or address that it lacks. */
   JOIN_REFUSED: true
-  /** The Kerberos library is missing, or cannot use a listener's keytab. Remedy: The message has the library's reason. */
+  /**
+   * The Kerberos library is missing, or cannot use a listener's keytab. Remedy: The message has the library's reason.
+   */
   KERBEROS_FAILED: true
   /** An address of `listeners` cannot be bound. Remedy: Free the port, or change `listeners`. */
   LISTENER_BIND_FAILED: true
   /** The metadata quorum could not be started. Remedy: Read the cause; check `metadata.log.dir`. */
   METADATA_FAILED: true
-  /** The metadata log accepts no records, or cannot be read. Remedy: Check the disk of `metadata.log.dir`, then restart. */
+  /**
+   * The metadata log accepts no records, or cannot be read. Remedy: Check the disk of `metadata.log.dir`, then restart.
+   */
   METADATA_LOG_FAILED: true
   /** The metadata log or a snapshot is invalid. Remedy: Restore the directory, or remove the node from the quorum. */
   METADATA_LOG_INVALID: true
   /**
-   * `odradek cluster events` cannot reach the controller, or the directory has no metadata log. Remedy: Give `--controller`, or `--dir` on
-   * a node.
+   * `odradek cluster events` cannot reach the controller, or the directory has no metadata log. Remedy: Give
+   * `--controller`, or `--dir` on a node.
    */
   METADATA_LOG_UNREADABLE: true
   /**
-   * A metadata record contradicts earlier ones. Remedy: Another program wrote the log: restore the directory, or remove the node from the
-   * quorum.
+   * A metadata record contradicts earlier ones. Remedy: Another program wrote the log: restore the directory, or remove
+   * the node from the quorum.
    */
   METADATA_RECORD_INVALID: true
-  /** A cluster cannot be moved away from ZooKeeper in its current state. Remedy: The message names the first step; nothing was changed. */
+  /**
+   * A cluster cannot be moved away from ZooKeeper in its current state. Remedy: The message names the first step;
+   * nothing was changed.
+   */
   MIGRATION_REFUSED: true
   /** This node does not lead the metadata quorum. Remedy: Retried automatically against the leader. */
   NOT_LEADER: true
   /** A principal is not TYPE:NAME. Remedy: Write it as in `User:alice`. */
   PRINCIPAL_INVALID: true
-  /** `ssl.principal.mapping.rules` has an invalid rule. Remedy: Write rules as `RULE:pattern/replacement/`, and `DEFAULT` last. */
+  /**
+   * `ssl.principal.mapping.rules` has an invalid rule. Remedy: Write rules as `RULE:pattern/replacement/`, and
+   * `DEFAULT` last.
+   */
   PRINCIPAL_RULES_INVALID: true
   /**
-   * A function or serde of a streams application failed on a record, or a record cannot be used. Remedy: The message names the processor
-   * and the record; correct the cause, or set a handler.
+   * A function or serde of a streams application failed on a record, or a record cannot be used. Remedy: The message
+   * names the processor and the record; correct the cause, or set a handler.
    */
   PROCESSING_FAILED: true
-  /** The controller returned no producer ids. Remedy: Retried by the producer; check the controller if the error persists. */
+  /**
+   * The controller returned no producer ids. Remedy: Retried by the producer; check the controller if the error
+   * persists.
+   */
   PRODUCER_IDS_UNAVAILABLE: true
   /** The file of profiles is damaged. Remedy: Correct or delete it; the message has its path. */
   PROFILES_UNREADABLE: true
   /** No profile has that name. Remedy: `odradek profile ls` lists the profiles. */
   PROFILE_UNKNOWN: true
   /**
-   * The other side does not speak Kafka's protocol. Remedy: Check that the address is a Kafka listener and not, for example, a TLS or HTTP
-   * port.
+   * The other side does not speak Kafka's protocol. Remedy: Check that the address is a Kafka listener and not, for
+   * example, a TLS or HTTP port.
    */
   PROTOCOL_VIOLATION: true
   /** The file `quorum-state` cannot be read. Remedy: Delete the file while the other controllers have a leader. */
   QUORUM_STATE_INVALID: true
   /** The quorum was recovered without this node. Remedy: Restart a broker; for a voter run `odradek node rejoin`. */
   QUORUM_SUPERSEDED: true
-  /** The node could never find a leader of the metadata quorum. Remedy: Name the controllers, or start the voter's own directory. */
+  /**
+   * The node could never find a leader of the metadata quorum. Remedy: Name the controllers, or start the voter's own
+   * directory.
+   */
   QUORUM_UNSUPPORTED: true
   /** A step in the recovery of a lost quorum is needless, unsafe or unfinished. Remedy: Follow the message. */
   RECOVERY_REFUSED: true
-  /** The controller does not register this broker. Remedy: The message has Kafka's error; correct the cluster id or the node id. */
+  /**
+   * The controller does not register this broker. Remedy: The message has Kafka's error; correct the cluster id or the
+   * node id.
+   */
   REGISTRATION_FAILED: true
   /**
-   * A schema registry returned an error, with an HTTP status and the code of the registry. Remedy: The message has the text of the
-   * registry; 429 and 5xx were retried.
+   * A schema registry returned an error, with an HTTP status and the code of the registry. Remedy: The message has the
+   * text of the registry; 429 and 5xx were retried.
    */
   REGISTRY_REFUSED: true
-  /** No address of a schema registry responded in time. Remedy: Check `url`; retried automatically within `retries` and `timeoutMs`. */
+  /**
+   * No address of a schema registry responded in time. Remedy: Check `url`; retried automatically within `retries` and
+   * `timeoutMs`.
+   */
   REGISTRY_UNREACHABLE: true
   /**
-   * The store of tiered storage returns other bytes than were written, or an object that cannot be read. Remedy: Retried automatically;
-   * restore the object that the message names if the error persists.
+   * The store of tiered storage returns other bytes than were written, or an object that cannot be read. Remedy:
+   * Retried automatically; restore the object that the message names if the error persists.
    */
   REMOTE_CORRUPT: true
   /**
-   * The store of tiered storage lacks an object of a segment. Remedy: Check that all brokers name the same store and prefix, and that no
-   * lifecycle rule deletes objects.
+   * The store of tiered storage lacks an object of a segment. Remedy: Check that all brokers name the same store and
+   * prefix, and that no lifecycle rule deletes objects.
    */
   REMOTE_NOT_FOUND: true
   /**
-   * The store of tiered storage is away, slow or full, or refuses a request. Remedy: Retried automatically, and local segments are kept;
-   * the message has the reason.
+   * The store of tiered storage is away, slow or full, or refuses a request. Remedy: Retried automatically, and local
+   * segments are kept; the message has the reason.
    */
   REMOTE_UNAVAILABLE: true
-  /** A request got no response in time. Remedy: Retried automatically; raise `request.timeout.ms` for a slow network. */
+  /**
+   * A request got no response in time. Remedy: Retried automatically; raise `request.timeout.ms` for a slow network.
+   */
   REQUEST_TIMEOUT: true
   /**
-   * A broker refuses the credentials of a client, or does not prove that it knows them (SCRAM). Remedy: Correct the credentials; a token
-   * function is called again for an expired token.
+   * A broker refuses the credentials of a client, or does not prove that it knows them (SCRAM). Remedy: Correct the
+   * credentials; a token function is called again for an expired token.
    */
   SASL_AUTHENTICATION_FAILED: true
   /** `sasl.jaas.config` is malformed. Remedy: The message has the reason, without the content. */
   SASL_CONFIG_INVALID: true
   /**
-   * No token for OAUTHBEARER, no Kerberos ticket, or no credentials or region for Amazon MSK. Remedy: Check the endpoint, the file, the
-   * profile or the function that the message names.
+   * No token for OAUTHBEARER, no Kerberos ticket, or no credentials or region for Amazon MSK. Remedy: Check the
+   * endpoint, the file, the profile or the function that the message names.
    */
   SASL_LOGIN_FAILED: true
-  /** A schema is invalid, has missing references, or cannot read another version. Remedy: Correct the schema or its references. */
+  /**
+   * A schema is invalid, has missing references, or cannot read another version. Remedy: Correct the schema or its
+   * references.
+   */
   SCHEMA_INVALID: true
   /**
-   * A record was read before its schema was loaded. Remedy: Try again: consumers load schemas first, but the registry was too slow. For
-   * bytes from other sources await `loadSchemas`.
+   * A record was read before its schema was loaded. Remedy: Try again: consumers load schemas first, but the registry
+   * was too slow. For bytes from other sources await `loadSchemas`.
    */
   SCHEMA_NOT_LOADED: true
   /** `--add-scram` of kafka-storage is malformed. Remedy: Correct the argument. */
   SCRAM_ARGUMENT_INVALID: true
-  /** A value does not match its schema, or bytes do not match their format. Remedy: Correct the value, or the producer of the bytes. */
+  /**
+   * A value does not match its schema, or bytes do not match their format. Remedy: Correct the value, or the producer
+   * of the bytes.
+   */
   SERIALIZATION_FAILED: true
   /**
-   * The two sides do not agree on TLS, or one does not trust the certificate of the other. Remedy: Check the trust store, the host name in
-   * the certificate, and the client certificate if one is required.
+   * The two sides do not agree on TLS, or one does not trust the certificate of the other. Remedy: Check the trust
+   * store, the host name in the certificate, and the client certificate if one is required.
    */
   SSL_AUTHENTICATION_FAILED: true
-  /** Certificates or keys of `ssl.*` cannot be read. Remedy: Correct the setting or the file that the message names, or its password. */
+  /**
+   * Certificates or keys of `ssl.*` cannot be read. Remedy: Correct the setting or the file that the message names, or
+   * its password.
+   */
   SSL_STORE_INVALID: true
   /** A node was stopped during its start. Remedy: Start it again. */
   START_INTERRUPTED: true
@@ -198,8 +240,8 @@ interface OperationalCodes {
   /** A controller lacks committed metadata. Remedy: Restore it, or delete the files that the message names. */
   STORAGE_METADATA_DAMAGED: true
   /**
-   * A directory of `log.dirs` has a metadata log but is not the metadata directory. Remedy: Name that directory first in `log.dirs`, or in
-   * `metadata.log.dir`.
+   * A directory of `log.dirs` has a metadata log but is not the metadata directory. Remedy: Name that directory first
+   * in `log.dirs`, or in `metadata.log.dir`.
    */
   STORAGE_METADATA_ELSEWHERE: true
   /**
@@ -210,8 +252,8 @@ interface OperationalCodes {
   /** `meta.properties` is missing or malformed. Remedy: Format the directory, or restore the file. */
   STORAGE_META_PROPERTIES_INVALID: true
   /**
-   * A log directory has no `meta.properties`: its disk is not mounted, or new. Remedy: Mount the disk, or run the `kafka-storage format`
-   * of the message.
+   * A log directory has no `meta.properties`: its disk is not mounted, or new. Remedy: Mount the disk, or run the
+   * `kafka-storage format` of the message.
    */
   STORAGE_NOT_FORMATTED: true
   /** No directory of `log.dirs` can be used. Remedy: Repair a directory, or change `log.dirs`. */
@@ -221,28 +263,31 @@ interface OperationalCodes {
   /** kafka-storage failed. Remedy: The message names the missing option or the error. */
   STORAGE_TOOL: true
   /**
-   * The data needs something that Odradek lacks, such as a remote store for tiered logs, or a newer `metadata.version`. Remedy: Run the
-   * node with the program that wrote it; no log was changed.
+   * The data needs something that Odradek lacks, such as a remote store for tiered logs, or a newer `metadata.version`.
+   * Remedy: Run the node with the program that wrote it; no log was changed.
    */
   STORAGE_UNSUPPORTED: true
   /** The log directory belongs to another node or cluster. Remedy: Correct `node.id` or `log.dirs`. */
   STORAGE_WRONG_NODE: true
   /**
-   * A processor uses a store that it is not connected to, or a query reached an instance without the store. Remedy: Name the store when
-   * you add the processor; the message has both names.
+   * A processor uses a store that it is not connected to, or a query reached an instance without the store. Remedy:
+   * Name the store when you add the processor; the message has both names.
    */
   STORE_UNAVAILABLE: true
   /**
-   * The reason of the signal of an async call whose streams task was closed or lost. Remedy: Nothing: the next owner of the task processes
-   * the record again.
+   * The reason of the signal of an async call whose streams task was closed or lost. Remedy: Nothing: the next owner of
+   * the task processes the record again.
    */
   TASK_CLOSED: true
   /**
-   * A command failed: an unknown option, a missing topic, an unreadable file. Remedy: The message has the reason; `--help` lists the
-   * options.
+   * A command failed: an unknown option, a missing topic, an unreadable file. Remedy: The message has the reason;
+   * `--help` lists the options.
    */
   TOOL_FAILED: true
-  /** A test of a topology reads a record when none is left. Remedy: Check `isEmpty()` first, or the output of the topology. */
+  /**
+   * A test of a topology reads a record when none is left. Remedy: Check `isEmpty()` first, or the output of the
+   * topology.
+   */
   TOPIC_EMPTY: true
   /** An embedded broker could not create a topic. Remedy: The message has Kafka's error. */
   TOPIC_NOT_CREATED: true
@@ -257,11 +302,14 @@ interface OperationalCodes {
   /** Wrong arguments of a command. Remedy: See the message and `--help`. */
   USAGE: true
   /**
-   * A broker with `zookeeper.connect` finds log directories or znodes of another cluster or broker. Remedy: The message names the setting
-   * to correct, or the migration.
+   * A broker with `zookeeper.connect` finds log directories or znodes of another cluster or broker. Remedy: The message
+   * names the setting to correct, or the migration.
    */
   ZOOKEEPER_JOIN_REFUSED: true
-  /** The log or a snapshot of the ZooKeeper service is invalid. Remedy: Restore `dataDir` from a backup, or start with an empty one. */
+  /**
+   * The log or a snapshot of the ZooKeeper service is invalid. Remedy: Restore `dataDir` from a backup, or start with
+   * an empty one.
+   */
   ZOOKEEPER_LOG_INVALID: true
   /** A ZooKeeper service refuses a request of a command. Remedy: The message names the reason and the znode. */
   ZOOKEEPER_REFUSED: true

@@ -1,8 +1,8 @@
 import type { OdradekErrorCode } from './error-codes.ts'
 
 /**
- * An operational failure: socket, disk, timeout, bad configuration, hostile bytes. `code` is unique in the project and documented in
- * error-codes.ts. The message says what happened and how to fix it.
+ * An operational failure: socket, disk, timeout, bad configuration, hostile bytes. `code` is unique in the project and
+ * documented in error-codes.ts. The message says what happened and how to fix it.
  */
 export class OdradekError extends Error {
   override readonly name: string = 'OdradekError'
@@ -16,7 +16,10 @@ export class OdradekError extends Error {
   }
 }
 
-/** Bytes that cannot be decoded: a truncated frame, a wrong length, an endless varint. The sender is at fault, never this code. */
+/**
+ * Bytes that cannot be decoded: a truncated frame, a wrong length, an endless varint. The sender is at fault, never
+ * this code.
+ */
 export class DecodeError extends OdradekError {
   override readonly name = 'DecodeError'
   constructor(message: string, options: { cause?: unknown } = {}) {
@@ -24,7 +27,9 @@ export class DecodeError extends OdradekError {
   }
 }
 
-/** Unlike `instanceof Error`, this also holds for Node's own errors within Jest, whose tests have another class `Error`. */
+/**
+ * Unlike `instanceof Error`, this also holds for Node's own errors within Jest, whose tests have another class `Error`.
+ */
 export function isError(value: unknown): value is Error {
   return value instanceof Error || Object.prototype.toString.call(value) === '[object Error]'
 }

@@ -1,5 +1,5 @@
-// Consecutive big-endian fields, for the small formats that Kafka's Java code writes without a message schema: assignments of kafkajs and
-// Connect, records of MirrorMaker. Text has an int16 length, bytes an int32 length.
+// Consecutive big-endian fields, for the small formats that Kafka's Java code writes without a message schema:
+// assignments of kafkajs and Connect, records of MirrorMaker. Text has an int16 length, bytes an int32 length.
 
 export class FieldWriter {
   readonly #parts: Buffer[] = []

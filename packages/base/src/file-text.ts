@@ -1,4 +1,5 @@
-// Text files as editors and shells of any system save them. Windows PowerShell writes UTF-16, Notepad a byte order mark.
+// Text files as editors and shells of any system save them. Windows PowerShell writes UTF-16, Notepad a byte order
+// mark.
 
 const utf8 = new TextDecoder('utf-8', { fatal: true })
 
@@ -15,7 +16,10 @@ export function byteOrderMark(
   return undefined
 }
 
-/** The text without its byte order mark; undefined when it is in none of the encodings of Unicode (Windows-1252, for instance). */
+/**
+ * The text without its byte order mark; undefined when it is in none of the encodings of Unicode (Windows-1252, for
+ * instance).
+ */
 export function fileText(bytes: Uint8Array): string | undefined {
   const encoding = byteOrderMark(bytes)?.encoding ?? unmarkedEncoding(bytes)
   try {
@@ -31,5 +35,8 @@ function unmarkedEncoding([first, second]: Uint8Array): TextEncoding {
   return first === 0 && second !== 0 && second !== undefined ? 'utf-16be' : 'utf-8'
 }
 
-/** Properties files and `docker run --env-file` have no quotes: quotes around a value become part of it, which is never intended. */
+/**
+ * Properties files and `docker run --env-file` have no quotes: quotes around a value become part of it, which is never
+ * intended.
+ */
 export const isQuoted = (value: string): boolean => /^\s*(["']).*\1\s*$/s.test(value)

@@ -3,7 +3,9 @@
 const MURMUR_M = 0x5bd1e995
 const MURMUR_SEED = 0x9747b28c
 
-/** 32-bit murmur2 with Kafka's seed; a signed int32. The default partitioner takes `toPositive` of it modulo partitions. */
+/**
+ * 32-bit murmur2 with Kafka's seed; a signed int32. The default partitioner takes `toPositive` of it modulo partitions.
+ */
 export function murmur2(bytes: Uint8Array): number {
   const length = bytes.length
   const tail = length & ~3

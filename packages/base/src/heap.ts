@@ -1,5 +1,5 @@
-// A binary heap. Equal entries leave it in the same order as a PriorityQueue of Java: Kafka Streams processes records of the same time in
-// that order.
+// A binary heap. Equal entries leave it in the same order as a PriorityQueue of Java: Kafka Streams processes records
+// of the same time in that order.
 
 export class Heap<T> {
   readonly #entries: T[] = []

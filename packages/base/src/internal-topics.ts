@@ -33,8 +33,9 @@ export function findJobsTopic(name: string): string | undefined {
 export const SET_ASIDE_STATE_HEADER = 'aside.state'
 
 /**
- * The retention.ms with which the built-in registry marks the topic that it creates. Any Kafka accepts it, and compaction
- * ignores it. An ordinary topic may well have the largest safe integer, so other names have a number that nobody chooses.
+ * The retention.ms with which the built-in registry marks the topic that it creates. Any Kafka accepts it, and
+ * compaction ignores it. An ordinary topic may well have the largest safe integer, so other names have a number that
+ * nobody chooses.
  */
 export function registryRetentionMs(name: string): string {
   return name === SCHEMAS_TOPIC ? '9007199254740991' : '9007199254708081'

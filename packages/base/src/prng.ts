@@ -1,5 +1,5 @@
-// Seeded random numbers for simulations and tests, never for secrets. Streams have names: `fork(name)` depends only on the seed and the
-// names, not on numbers drawn before, so that removing one fault does not change the others.
+// Seeded random numbers for simulations and tests, never for secrets. Streams have names: `fork(name)` depends only on
+// the seed and the names, not on numbers drawn before, so that removing one fault does not change the others.
 
 export interface Prng {
   readonly seed: string

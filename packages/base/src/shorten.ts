@@ -1,8 +1,8 @@
 const HASH_LENGTH = 12
 
 /**
- * A name from a peer for a label, a key or a log line. A longer name ends in a part of its hash, so that different names stay different.
- * The result shares no memory with a name that was shortened.
+ * A name from a peer for a label, a key or a log line. A longer name ends in a part of its hash, so that different
+ * names stay different. The result shares no memory with a name that was shortened.
  */
 export function shorten(name: string, lengthMax = 255): string {
   if (name.length <= lengthMax) return name

@@ -23,7 +23,10 @@ export function isUuid(text: string): boolean {
   return /^[A-Za-z0-9_-]{21}[AQgw]$/.test(text)
 }
 
-/** Creates a random version-4 UUID like Kafka: never a reserved one, never one with a leading dash. `random` returns 16 bytes. */
+/**
+ * Creates a random version-4 UUID like Kafka: never a reserved one, never one with a leading dash. `random` returns 16
+ * bytes.
+ */
 export function randomUuid(random: (size: number) => Buffer): Uuid {
   for (;;) {
     const bytes = Buffer.from(random(16))

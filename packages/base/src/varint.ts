@@ -1,5 +1,6 @@
-// Variable-length integers as Kafka writes them: base 128, low bits first; signed ones zigzag. The decoders of messages and records have
-// faster, inlined versions. Input may be hostile: a varint that ends early or has more than 5 (or 10) bytes is a DecodeError.
+// Variable-length integers as Kafka writes them: base 128, low bits first; signed ones zigzag. The decoders of messages
+// and records have faster, inlined versions. Input may be hostile: a varint that ends early or has more than 5 (or 10)
+// bytes is a DecodeError.
 import { DecodeError } from './errors.ts'
 
 /** A value and the position after it. */
@@ -38,7 +39,9 @@ export function readVarlong(bytes: Uint8Array, position: number): VarintRead<big
   throw new DecodeError(`a varlong of more than 10 bytes at ${position}`)
 }
 
-/** Writes an int32 or uint32 and returns the position after it. The buffer must have room (see sizeOfUnsignedVarint). */
+/**
+ * Writes an int32 or uint32 and returns the position after it. The buffer must have room (see sizeOfUnsignedVarint).
+ */
 export function writeUnsignedVarint(bytes: Uint8Array, position: number, value: number): number {
   value >>>= 0
   while (value > 0x7f) {

@@ -4,8 +4,8 @@ import { isInternalTopic } from './internal-topics.ts'
 export const counted = (count: number, noun: string): string => `${count} ${noun}${count === 1 ? '' : 's'}`
 
 /**
- * At most `max` of these names (`orders-0`), in their order. Topics take turns, and internal ones give way, so that the many partitions of
- * one topic do not hide that others are affected too.
+ * At most `max` of these names (`orders-0`), in their order. Topics take turns, and internal ones give way, so that the
+ * many partitions of one topic do not hide that others are affected too.
  */
 export function samplePartitions(names: readonly string[], max: number): string[] {
   const topics = Map.groupBy(names, (name) => name.slice(0, name.lastIndexOf('-')))

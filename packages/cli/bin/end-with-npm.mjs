@@ -1,6 +1,6 @@
-// npm runs a command in a shell, and a signal to npm or the shell does not reach the command: `kill` of `npx odradek` would leave the
-// broker running. The command therefore sends itself SIGTERM when either of them ends. (A shell that alone gets SIGINT keeps waiting;
-// Ctrl-C signals all three.)
+// npm runs a command in a shell, and a signal to npm or the shell does not reach the command: `kill` of `npx odradek`
+// would leave the broker running. The command therefore sends itself SIGTERM when either of them ends. (A shell that
+// alone gets SIGINT keeps waiting; Ctrl-C signals all three.)
 import { readFileSync } from 'node:fs'
 import { basename } from 'node:path'
 

@@ -1,5 +1,6 @@
-// Returns the memory of a load to the system when the server has been idle for a while. The pools have dropped their buffers by then, but
-// an idle process has no full collection that would free them, and glibc keeps freed memory that lies below a block in use.
+// Returns the memory of a load to the system when the server has been idle for a while. The pools have dropped their
+// buffers by then, but an idle process has no full collection that would free them, and glibc keeps freed memory that
+// lies below a block in use.
 const { performance } = process.getBuiltinModule('node:perf_hooks')
 const v8 = process.getBuiltinModule('node:v8')
 

@@ -1,7 +1,9 @@
-// The launcher of all Odradek executables. It is plain JavaScript, so that an old Node gets far enough to hand over to a new one.
+// The launcher of all Odradek executables. It is plain JavaScript, so that an old Node gets far enough to hand over to
+// a new one.
 //
-// The first line of each executable is `#!/usr/bin/env node`: the only one that Linux, macOS, Alpine and npm's shims for Windows all
-// understand. That line cannot pass flags to Node, so a server sets them while it runs (server-heap.mjs).
+// The first line of each executable is `#!/usr/bin/env node`: the only one that Linux, macOS, Alpine and npm's shims
+// for Windows all understand. That line cannot pass flags to Node, so a server sets them while it runs
+// (server-heap.mjs).
 import { existsSync } from 'node:fs'
 import module from 'node:module'
 import { dirname, join } from 'node:path'
@@ -10,7 +12,10 @@ import { endWithNpm } from './end-with-npm.mjs'
 
 const oldestNode = '24.0'
 
-/** A broker reports its start (run-server.ts). Other servers, and a broker that waits for its cluster, have loaded their code by then. */
+/**
+ * A broker reports its start (run-server.ts). Other servers, and a broker that waits for its cluster, have loaded their
+ * code by then.
+ */
 const LOADING_MS_MAX = 2000
 /** server-scripts.ts has taken its cache of code by then. */
 const AFTER_START_MS = 100
@@ -20,8 +25,9 @@ export async function launch(entry, { isServer = false } = {}) {
   endWithNpm()
   if (isOld(process.versions.node)) return await handOver()
   if (isServer) prepareServer()
-  // Loading modules makes garbage: a young generation that grows at once needs few collections. A cache that NODE_COMPILE_CACHE has opened
-  // belongs to the flags of the start, though, and V8 would refuse the code that other programs left in it.
+  // Loading modules makes garbage: a young generation that grows at once needs few collections. A cache that
+  // NODE_COMPILE_CACHE has opened belongs to the flags of the start, though, and V8 would refuse the code that other
+  // programs left in it.
   else if (module.getCompileCacheDir() === undefined)
     process.getBuiltinModule('node:v8').setFlagsFromString('--semi-space-growth-factor=16')
   endWithLauncher()
@@ -39,8 +45,9 @@ export async function launch(entry, { isServer = false } = {}) {
 }
 
 /**
- * Node asks the disk about each import, which is a third of a start from the sources. The sources of a checkout are ES modules that name each
- * other by whole paths, without links, so a relative import needs no search, and a package needs only one.
+ * Node asks the disk about each import, which is a third of a start from the sources. The sources of a checkout are ES
+ * modules that name each other by whole paths, without links, so a relative import needs no search, and a package needs
+ * only one.
  */
 export function resolveSourcesQuickly() {
   const folders = ['../../', '../../../test/'].map((path) => new URL(path, import.meta.url).href)

@@ -1,5 +1,6 @@
-// Keeps the heap of a running server small, and its collections out of the way. V8 refuses cached code once one of these flags is set, so
-// launch.mjs loads this file after the start. Flags on Node's command line would need a second start of Node, a quarter of a broker's start.
+// Keeps the heap of a running server small, and its collections out of the way. V8 refuses cached code once one of
+// these flags is set, so launch.mjs loads this file after the start. Flags on Node's command line would need a second
+// start of Node, a quarter of a broker's start.
 import { collectGarbage, watchLoads } from './idle-memory.mjs'
 
 const { PerformanceObserver, performance } = process.getBuiltinModule('node:perf_hooks')
@@ -7,10 +8,16 @@ const v8 = process.getBuiltinModule('node:v8')
 
 /** A semi-space of 8 MB has at least this room. In a smaller one, the requests in flight survive collections. */
 const SEMI_SPACE_BYTES = 7.5 * 1024 * 1024
-/** V8 collects short-lived buffers in the young generation when they reach 32 MB. With less room, they cause full collections instead. */
+/**
+ * V8 collects short-lived buffers in the young generation when they reach 32 MB. With less room, they cause full
+ * collections instead.
+ */
 const OLD_ROOM_BYTES_MIN = 40 * 1024 * 1024
 const GROWTH_STEP_PERCENT = 50
-/** V8 shrinks the heap after 8 quiet seconds, which discards most optimised code. The pools keep their buffers for this time too. */
+/**
+ * V8 shrinks the heap after 8 quiet seconds, which discards most optimised code. The pools keep their buffers for this
+ * time too.
+ */
 const SHRINK_DELAY_MS = 45_000
 const IDLE_MS = 2000
 const IDLE_UTILIZATION_MAX = 0.1
@@ -46,8 +53,8 @@ export function keepHeapSmall() {
 }
 
 /**
- * V8 marks the heap on four threads, whatever the number of cores. On a busy machine they kept the event loop from running for 30 to 50 ms
- * in each full collection. Only Linux has a priority for each thread.
+ * V8 marks the heap on four threads, whatever the number of cores. On a busy machine they kept the event loop from
+ * running for 30 to 50 ms in each full collection. Only Linux has a priority for each thread.
  */
 export function putEventLoopFirst() {
   if (process.platform !== 'linux') return
@@ -71,7 +78,10 @@ function setFlag(name, value) {
   flags.set(name, value)
 }
 
-/** The old generation grows by half between collections (V8 alone: up to fourfold), and a small one by OLD_ROOM_BYTES_MIN. */
+/**
+ * The old generation grows by half between collections (V8 alone: up to fourfold), and a small one by
+ * OLD_ROOM_BYTES_MIN.
+ */
 function oldGrowthPercent(spaces) {
   const usedBytes = spaces.reduce(
     (sum, space) => sum + (space.space_name.startsWith('new_') ? 0 : space.space_used_size),
@@ -81,8 +91,9 @@ function oldGrowthPercent(spaces) {
 }
 
 /**
- * V8 reads its maximum only before any script runs, but the factor of growth each time. Growth cannot stay off, because V8 shrinks the young
- * generation of an idle process. A single long task can pass the limit; V8 takes that memory back when the load ends.
+ * V8 reads its maximum only before any script runs, but the factor of growth each time. Growth cannot stay off, because
+ * V8 shrinks the young generation of an idle process. A single long task can pass the limit; V8 takes that memory back
+ * when the load ends.
  */
 function youngGrowthFactor(spaces) {
   const young = spaces.find(({ space_name }) => space_name === 'new_space')

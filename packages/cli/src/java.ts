@@ -1,12 +1,14 @@
-// Details of Java that are visible in the output of Kafka's tools: nested causes of errors, the order of its hash maps, its dates
-// and durations.
+// Details of Java that are visible in the output of Kafka's tools: nested causes of errors, the order of its hash maps,
+// its dates and durations.
 
 import { javaStringHash, type OdradekError } from '@odradek/base'
 import type { KeyedResult, TopicPartition } from '@odradek/client'
 import { durationToMs, hashTableSize, inHashOrder } from '@odradek/java'
 import { firstOf, javaError, ToolError, unreachable } from './tool/tool.ts'
 
-/** Java's tools print the message of the outermost exception, which consists of the class and the message of its cause. */
+/**
+ * Java's tools print the message of the outermost exception, which consists of the class and the message of its cause.
+ */
 export const executionException = (cause: unknown): ToolError =>
   new ToolError(javaError(cause), 'java.util.concurrent.ExecutionException')
 export const runtimeException = (cause: unknown): ToolError =>
@@ -48,7 +50,10 @@ export async function collectOutcomes<V>(name: string, result: KeyedResult<V>): 
   return { values, errors: new Map([...errors].map(([key, error]) => [key, unreachable(name, error)])) }
 }
 
-/** The order in which Java's HashMap returns its keys, which is visible in the output of Kafka's tools. 16 is its initial size. */
+/**
+ * The order in which Java's HashMap returns its keys, which is visible in the output of Kafka's tools. 16 is its
+ * initial size.
+ */
 export function mapOrder<T>(items: readonly T[], hashOf: (item: T) => number, smallest = 16): T[] {
   return inHashOrder(items, hashOf, hashTableSize(items.length, smallest))
 }

@@ -1,4 +1,5 @@
-// kafka-server-start [-daemon] server.properties [--override property=value]*: runs a node from an unchanged Kafka properties file.
+// kafka-server-start [-daemon] server.properties [--override property=value]*: runs a node from an unchanged Kafka
+// properties file.
 
 import { settingsFromEnvironment, splitOnce } from '@odradek/config'
 import { notifyStarted, startDaemon } from '@odradek/server/daemon'

@@ -1,4 +1,5 @@
-// kafka-storage: formats log directories and prints their content. Flags, output and exit codes are those of Kafka's tool.
+// kafka-storage: formats log directories and prints their content. Flags, output and exit codes are those of Kafka's
+// tool.
 import { existsSync, readFileSync, statSync } from 'node:fs'
 import { OdradekError, randomUuid } from '@odradek/base'
 import { type BrokerConfig, loadBrokerConfig, parseProperties, settingsFromEnvironment } from '@odradek/config'

@@ -1,8 +1,9 @@
-// Loads a broker of the built package from its scripts (scripts/build/bundle.mjs), with the bytecode of an earlier start.
+// Loads a broker of the built package from its scripts (scripts/build/bundle.mjs), with the bytecode of an earlier
+// start.
 //
-// Node's compile cache is taken before a module runs, so it lacks nearly all functions. The cache of this file is taken after a node has
-// started. It is in the folder of Node's cache, whose settings apply. A missing or unusable cache only makes the start slower.
-// A startup snapshot of Node is no alternative: it needs more CPU time and more memory.
+// Node's compile cache is taken before a module runs, so it lacks nearly all functions. The cache of this file is taken
+// after a node has started. It is in the folder of Node's cache, whose settings apply. A missing or unusable cache only
+// makes the start slower. A startup snapshot of Node is no alternative: it needs more CPU time and more memory.
 import { closeSync, fstatSync, openSync, readFileSync, readSync, statSync } from 'node:fs'
 import module from 'node:module'
 import { basename, join } from 'node:path'
@@ -51,7 +52,8 @@ function compile(path: string): Script {
   const source = readFileSync(path, 'utf8')
   const caches = module.getCompileCacheDir()
   if (caches === undefined) return new Script(source, { filename: path })
-  // V8 compares only the length of a source. The name of a script has the hash of its content, and its time shows a later edit.
+  // V8 compares only the length of a source. The name of a script has the hash of its content, and its time shows a
+  // later edit.
   const cache = join(caches, `odradek-${basename(path, '.js')}-${statSync(path).mtimeMs}`)
   const cachedData = readCache(cache)
   const script = new Script(source, { filename: path, cachedData })

@@ -1,5 +1,5 @@
-// Secrets from config.providers: a node and commands get their passwords from the environment, a properties file and a directory. Apache
-// Kafka 4.3.1 accepts the same files.
+// Secrets from config.providers: a node and commands get their passwords from the environment, a properties file and a
+// directory. Apache Kafka 4.3.1 accepts the same files.
 
 import assert from 'node:assert/strict'
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process'

@@ -12,7 +12,9 @@ import { startNode } from './support/node.ts'
 const page = fileURLToPath(new URL('../../../docs/guides/commands.md', import.meta.url))
 const bin = fileURLToPath(new URL('../bin', import.meta.url))
 
-/** Skips lines that need several brokers, an authorizer, or files of the reader. The odradek command has its own tests. */
+/**
+ * Skips lines that need several brokers, an authorizer, or files of the reader. The odradek command has its own tests.
+ */
 const needsMore = /kafka-acls|kafka-reassign-partitions|^odradek /m
 
 test('the commands of the guide work as described', { timeout: 120_000 }, async (t) => {

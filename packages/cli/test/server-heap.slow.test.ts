@@ -1,4 +1,5 @@
-// The flags that the launcher sets in a running server. V8 does not promise that they work after its start, so each is tried.
+// The flags that the launcher sets in a running server. V8 does not promise that they work after its start, so each is
+// tried.
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
 import { getPriority } from 'node:os'

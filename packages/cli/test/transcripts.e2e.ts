@@ -1,5 +1,5 @@
-// The recorded runs of Apache Kafka's tools, run again here in their order, in this process, on a fresh node of Odradek.
-// test/interop/transcripts.e2e.ts runs them all against Apache Kafka.
+// The recorded runs of Apache Kafka's tools, run again here in their order, in this process, on a fresh node of
+// Odradek. test/interop/transcripts.e2e.ts runs them all against Apache Kafka.
 import { test } from 'node:test'
 import { openGoldens } from '@odradek/testkit'
 import { startNode } from './support/node.ts'

@@ -1,5 +1,5 @@
-// Checks that a compiler would do, for programs in JavaScript: an unknown option, or another value in place of a list, is refused with a
-// suggestion.
+// Checks that a compiler would do, for programs in JavaScript: an unknown option, or another value in place of a list,
+// is refused with a suggestion.
 import { closest } from '@odradek/base'
 import { aKind, invalidConfig, quoted } from './options.ts'
 
@@ -11,7 +11,9 @@ type Lists<A> = { readonly [I in keyof A as I extends `${number}` ? I : never]?:
 /** A table with every key of `T`, so that the compiler reports a missing or unknown name. */
 export type NamesOf<T> = T extends readonly unknown[] ? object : Readonly<Record<keyof Extract<T, object>, true>>
 
-/** The number of arguments of a method, the names of its options, and the fields that entries of its lists must have. */
+/**
+ * The number of arguments of a method, the names of its options, and the fields that entries of its lists must have.
+ */
 export type Call<F> = readonly [
   count: ArgumentsOf<F>['length'],
   options: NamesOf<Last<ArgumentsOf<F>>>,
@@ -25,8 +27,8 @@ type AnyCall = readonly [
 export type Calls<C> = { readonly [M in keyof C]?: Call<C[M]> }
 
 /**
- * Adds the checks to the methods of a class. `rejected` converts an error to a rejected result; where it returns undefined, the error is
- * thrown.
+ * Adds the checks to the methods of a class. `rejected` converts an error to a rejected result; where it returns
+ * undefined, the error is thrown.
  */
 export function checkCalls<C extends object>(
   prototype: C,
@@ -85,8 +87,8 @@ export function requireNames(
 const timeouts = ['timeoutMs', 'idleTimeoutMs', 'endTimeoutMs']
 
 /**
- * Time limits often come from the environment: digits count as their number, and null as not set. A deadline that is computed from text or
- * NaN has passed at once, so that `close` would drop unsent records.
+ * Time limits often come from the environment: digits count as their number, and null as not set. A deadline that is
+ * computed from text or NaN has passed at once, so that `close` would drop unsent records.
  */
 export function withTimeouts<O extends object>(what: string, options: O): O {
   for (const name of timeouts) {
@@ -100,7 +102,9 @@ export function withTimeouts<O extends object>(what: string, options: O): O {
   return options
 }
 
-/** Another value of these options would silently select the default, which finishes records early or shows aborted ones. */
+/**
+ * Another value of these options would silently select the default, which finishes records early or shows aborted ones.
+ */
 const choices = { ack: ['auto', 'manual'], isolationLevel: ['read_uncommitted', 'read_committed'] }
 
 function requireChoices(what: string, options: object): void {

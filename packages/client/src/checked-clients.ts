@@ -1,5 +1,5 @@
-// The methods of each client and the names of their options; the compiler compares them with the methods. Other methods are not checked:
-// `send`, because it is called for every record, and methods without options.
+// The methods of each client and the names of their options; the compiler compares them with the methods. Other methods
+// are not checked: `send`, because it is called for every record, and methods without options.
 import { Admin } from './admin/admin.ts'
 import { KeyedResult } from './admin/keyed-result.ts'
 import { type Calls, checkCalls } from './call-checks.ts'

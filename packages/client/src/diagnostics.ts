@@ -1,4 +1,5 @@
-// Events of clients on the `node:diagnostics_channel` channels `odradek:<event>`. A message is only created when there is a subscriber.
+// Events of clients on the `node:diagnostics_channel` channels `odradek:<event>`. A message is only created when there
+// is a subscriber.
 import { type Channel, channel } from 'node:diagnostics_channel'
 
 const events = [

@@ -1,5 +1,6 @@
-// The errors of clients. `code` and `name` are Kafka's name of the error (TOPIC_ALREADY_EXISTS), `errorCode` its number. Failures without
-// a number in Kafka (PROTOCOL_VIOLATION, NO_RESOLVABLE_BOOTSTRAP, …) have that of UNKNOWN_SERVER_ERROR and their own name.
+// The errors of clients. `code` and `name` are Kafka's name of the error (TOPIC_ALREADY_EXISTS), `errorCode` its
+// number. Failures without a number in Kafka (PROTOCOL_VIOLATION, NO_RESOLVABLE_BOOTSTRAP, …) have that of
+// UNKNOWN_SERVER_ERROR and their own name.
 import { isError, OdradekError } from '@odradek/base'
 import { ErrorCode, errorByCode } from '@odradek/protocol'
 
@@ -34,7 +35,10 @@ export class KafkaError extends OdradekError {
   }
 }
 
-/** Some items of one call failed; the others succeeded. `errors` and `values` have the same keys as the result of the call. */
+/**
+ * Some items of one call failed; the others succeeded. `errors` and `values` have the same keys as the result of the
+ * call.
+ */
 export class PartialFailureError<V = unknown> extends KafkaError {
   readonly errors: ReadonlyMap<string, KafkaError>
   readonly values: ReadonlyMap<string, V>
@@ -64,7 +68,9 @@ const transportCodes: Readonly<Record<string, number>> = {
   UNSUPPORTED_VERSION: ErrorCode.UNSUPPORTED_VERSION
 }
 
-/** Converts any error of the client or the connection to a KafkaError; the reason of an AbortSignal remains unchanged. */
+/**
+ * Converts any error of the client or the connection to a KafkaError; the reason of an AbortSignal remains unchanged.
+ */
 export function toKafkaError(error: unknown): KafkaError {
   if (error instanceof KafkaError) return error
   const { code, message } =

@@ -1,4 +1,5 @@
-// The entry point: one object for a cluster, which creates the clients that share its settings. Nothing connects before it is used.
+// The entry point: one object for a cluster, which creates the clients that share its settings. Nothing connects before
+// it is used.
 
 import { randomUuid } from '@odradek/base'
 import {
@@ -53,22 +54,22 @@ import type { CallOptions } from './types.ts'
 
 export interface KafkaOptions extends ClientOptions<Omit<AdminSettings, 'bootstrap.servers'>>, TypedSecurity {
   /**
-   * `bootstrap.servers`: `host:port`, `[::1]:9092` or `PLAINTEXT://host:port`, several with commas or as a list. An admin can name
-   * `bootstrapControllers` instead.
+   * `bootstrap.servers`: `host:port`, `[::1]:9092` or `PLAINTEXT://host:port`, several with commas or as a list. An
+   * admin can name `bootstrapControllers` instead.
    */
   readonly brokers?: string | readonly string[]
   readonly bootstrapServers?: string | readonly string[]
   readonly 'bootstrap.servers'?: string | readonly string[]
   /**
-   * `console`, a logger of pino or winston, or any object with some of `debug`, `info`, `warn` and `error`. Default: warnings and errors,
-   * to standard error.
+   * `console`, a logger of pino or winston, or any object with some of `debug`, `info`, `warn` and `error`. Default:
+   * warnings and errors, to standard error.
    */
   readonly logger?: Logger | LogMethods
   /** Returns the addresses that replace `brokers`. It is called again whenever no broker responds. */
   readonly findBrokers?: FindBrokers
   /**
-   * Makes each connection, with its TLS, as through a proxy: `({ host, port, onConnect }) => net.connect(port, host, onConnect)`.
-   * No thread sends heartbeats then.
+   * Makes each connection, with its TLS, as through a proxy: `({ host, port, onConnect }) => net.connect(port, host,
+   * onConnect)`. No thread sends heartbeats then.
    */
   readonly socketFactory?: SocketFactory
   /** Clock, timers, network and random numbers. Default: the real ones. */
@@ -194,9 +195,9 @@ export class Kafka implements AsyncDisposable {
   }
 
   /**
-   * Consumes, transforms and produces exactly once: polls `consumer`, and calls `body` with the records in a transaction that includes
-   * their offsets. A failure aborts it and returns the consumer to the start; temporary errors are retried. Resolves to the number of
-   * records.
+   * Consumes, transforms and produces exactly once: polls `consumer`, and calls `body` with the records in a
+   * transaction that includes their offsets. A failure aborts it and returns the consumer to the start; temporary
+   * errors are retried. Resolves to the number of records.
    */
   transaction<K, V>(
     consumer: Consumer<K, V>,
@@ -228,9 +229,9 @@ export class Kafka implements AsyncDisposable {
   }
 
   /**
-   * Closes all clients of this object, first the consumers, whose handlers may still send. Waits up to `timeoutMs` for all of them
-   * together (default 9 000, or `endTimeoutMs` of a run). Handlers get all but the last 2 s. Without that option,
-   * records are sent as long as brokers accept them.
+   * Closes all clients of this object, first the consumers, whose handlers may still send. Waits up to `timeoutMs` for
+   * all of them together (default 9 000, or `endTimeoutMs` of a run). Handlers get all but the last 2 s. Without that
+   * option, records are sent as long as brokers accept them.
    */
   async close(options: { readonly timeoutMs?: number } = {}): Promise<void> {
     warnOfNames('close()', options, ['timeoutMs'], this.#world.logger)

@@ -15,7 +15,10 @@ export { replicaKey } from './admin/replicas.ts'
 export { partitionKey } from './types.ts'
 export { Admin, Cluster }
 
-/** The caller closes the admin client. Throws INVALID_CONFIG for settings that do not exist, have wrong values or contradict each other. */
+/**
+ * The caller closes the admin client. Throws INVALID_CONFIG for settings that do not exist, have wrong values or
+ * contradict each other.
+ */
 export function openAdmin(options: AdminOptions, logger: Logger): Admin {
   return new Admin(openCluster(options, logger))
 }

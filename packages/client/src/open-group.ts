@@ -1,4 +1,5 @@
-// `@odradek/client/group`: members of groups that distribute other work than partitions, as the workers of Kafka Connect do.
+// `@odradek/client/group`: members of groups that distribute other work than partitions, as the workers of Kafka
+// Connect do.
 import { type AdminSettings, adminConfigDefinitions } from '@odradek/config'
 import type { World } from '@odradek/world'
 import { GroupMember, type GroupMemberOptions } from './group/group-member.ts'
@@ -9,7 +10,10 @@ import { resolveOptions } from './options.ts'
 
 export type { GroupMember, GroupMemberOptions, GroupRound, JoinedGroup } from './group/group-member.ts'
 
-/** The caller closes the member. Throws INVALID_CONFIG for settings that do not exist, have wrong values or contradict each other. */
+/**
+ * The caller closes the member. Throws INVALID_CONFIG for settings that do not exist, have wrong values or contradict
+ * each other.
+ */
 export function openGroupMember(world: World, clients: AdminOptions, options: GroupMemberOptions): GroupMember {
   const { settings, given } = resolveOptions<AdminSettings>('group member', adminConfigDefinitions, clients)
   return new GroupMember(

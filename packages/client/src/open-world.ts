@@ -1,4 +1,5 @@
-// `@odradek/client/world`: the world and the helpers of a client, for packages that work beside it (`@odradek/streams`).
+// `@odradek/client/world`: the world and the helpers of a client, for packages that work beside it
+// (`@odradek/streams`).
 import type { World } from '@odradek/world'
 import { createNodeWorld } from '@odradek/world/node'
 import type { KafkaOptions } from './kafka.ts'

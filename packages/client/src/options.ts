@@ -1,5 +1,5 @@
-// The settings of a client: every setting of the Java client by its own name ('session.timeout.ms') or in camelCase (sessionTimeoutMs),
-// with Java's defaults and checks. An unknown name is an error with a suggestion.
+// The settings of a client: every setting of the Java client by its own name ('session.timeout.ms') or in camelCase
+// (sessionTimeoutMs), with Java's defaults and checks. An unknown name is an error with a suggestion.
 import { editDistance, OdradekError } from '@odradek/base'
 import {
   type ConfigDefinition,
@@ -17,7 +17,10 @@ export type CamelCase<S extends string> = S extends `${infer Head}.${infer Tail}
   ? `${Head}${Capitalize<CamelCase<Tail>>}`
   : S
 
-/** The settings of `S` under both names. A number may be written as text, a list as text with commas, as in properties files. */
+/**
+ * The settings of `S` under both names. A number may be written as text, a list as text with commas, as in properties
+ * files.
+ */
 export type ClientOptions<S> = Pick<
   ClientSettings,
   Extract<keyof ClientSettings, (keyof S & string) | CamelCase<keyof S & string>>
@@ -39,8 +42,8 @@ export function camelCase(name: string): string {
 }
 
 /**
- * `own` are names of options that are not settings (a partitioner, serializers) and are not checked. Throws INVALID_CONFIG. A function or
- * an object for a setting with Java classes remains unchanged.
+ * `own` are names of options that are not settings (a partitioner, serializers) and are not checked. Throws
+ * INVALID_CONFIG. A function or an object for a setting with Java classes remains unchanged.
  */
 export function resolveOptions<S>(
   what: string,

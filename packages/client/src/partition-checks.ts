@@ -1,5 +1,5 @@
-// Checks partitions and offsets in the arguments of a call. A broker would treat an offset of -1 as none, and wait for a partition that
-// cannot exist.
+// Checks partitions and offsets in the arguments of a call. A broker would treat an offset of -1 as none, and wait for
+// a partition that cannot exist.
 import { invalidConfig, quoted } from './options.ts'
 import type { TopicPartition } from './types.ts'
 

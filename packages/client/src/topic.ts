@@ -26,7 +26,9 @@ export interface TopicOptions<K, V, KeyIn, ValueIn> {
   readonly key?: Serde<K, KeyIn>
   /** The serde of values. A serde never gets null. */
   readonly value?: Serde<V, ValueIn>
-  /** `{ numPartitions, replicationFactor, configs }`, with which `admin.createTopics` and `startKafka` create the topic. */
+  /**
+   * `{ numPartitions, replicationFactor, configs }`, with which `admin.createTopics` and `startKafka` create the topic.
+   */
   readonly config?: TopicCreation
 }
 

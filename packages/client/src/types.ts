@@ -30,9 +30,15 @@ export { partitionKey } from '@odradek/base'
 
 /** Common options of all calls. */
 export interface CallOptions {
-  /** The call rejects with the signal's reason. A request that the broker has received, or a record in a batch, may still take effect. */
+  /**
+   * The call rejects with the signal's reason. A request that the broker has received, or a record in a batch, may
+   * still take effect.
+   */
   readonly signal?: AbortSignal
-  /** The timeout of the whole call with its retries, ms. Default: `default.api.timeout.ms`. Digits as text are accepted too. */
+  /**
+   * The timeout of the whole call with its retries, ms. Default: `default.api.timeout.ms`. Digits as text are accepted
+   * too.
+   */
   readonly timeoutMs?: number
 }
 

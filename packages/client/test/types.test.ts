@@ -1,4 +1,5 @@
-// The types that the compiler infers and refuses at the public API: `npm run types` is the test. producer/types.test.ts has those of the producer.
+// The types that the compiler infers and refuses at the public API: `npm run types` is the test. producer/types.test.ts
+// has those of the producer.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import {

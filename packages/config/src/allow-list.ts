@@ -1,5 +1,6 @@
-// Settings that could run code or fetch data from other places have a list of allowed values (CVE-2023-25194, CVE-2024-31141,
-// CVE-2025-27817): class names, JAAS login modules and URLs. A class is added in the commit that implements it.
+// Settings that could run code or fetch data from other places have a list of allowed values (CVE-2023-25194,
+// CVE-2024-31141, CVE-2025-27817): class names, JAAS login modules and URLs. A class is added in the commit that
+// implements it.
 
 import { storageManagers } from './broker/remote-settings.ts'
 import { configInvalid, invalidValue } from './config-error.ts'
@@ -56,8 +57,8 @@ const loginModules: readonly string[] = [
 ]
 
 /**
- * For settings from clients: throws CONFIG_INVALID when the value, with or without a listener prefix, would run or fetch something that is
- * not allowed. Such settings cannot make a node read its files or environment.
+ * For settings from clients: throws CONFIG_INVALID when the value, with or without a listener prefix, would run or
+ * fetch something that is not allowed. Such settings cannot make a node read its files or environment.
  */
 export function checkAllowed(name: string, text: string): void {
   if (name === 'config.providers')
@@ -75,7 +76,9 @@ export function checkNoReference(name: string, text: string, reason: string): vo
   if (/\$\{[a-zA-Z0-9_-]+:.*\}/.test(text)) throw invalidValue(name, '[hidden]', reason)
 }
 
-/** Checks a static setting. The operator of the node has written it, and may also name files and list the allowed URLs. */
+/**
+ * Checks a static setting. The operator of the node has written it, and may also name files and list the allowed URLs.
+ */
 export function checkStaticAllowed(name: string, text: string, allowedUrls?: readonly string[]): void {
   checkCode(name, text)
   checkListedUrl(name, text, allowedUrls)

@@ -1,4 +1,5 @@
-// The settings of Kafka's clients, as the Java clients define them. Only generators read their descriptions (docs/client.ts).
+// The settings of Kafka's clients, as the Java clients define them. Only generators read their descriptions
+// (docs/client.ts).
 import { toDefinitions } from './definition.ts'
 import { clientRows } from './generated/client-rows.ts'
 

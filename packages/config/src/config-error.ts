@@ -1,6 +1,8 @@
 import { OdradekError } from '@odradek/base'
 
-/** The error for a refused setting. The message contains the setting, the value (never a secret) and the allowed values. */
+/**
+ * The error for a refused setting. The message contains the setting, the value (never a secret) and the allowed values.
+ */
 export function configInvalid(message: string): OdradekError {
   return new OdradekError('CONFIG_INVALID', message)
 }

@@ -1,9 +1,9 @@
 // config.providers (KIP-297, KIP-421): values with references, `${provider:path:key}` or `${provider:key}`.
 //
-// Supports the three providers of Apache Kafka by their class names. References are resolved once, when settings are read, and only in
-// settings of the process's owner, never in those that clients change over the network. A resolved value is not searched for references
-// again. Kafka leaves a reference unchanged when the key is missing or the path is not allowed; this is an error here, because the text of
-// a reference is never the intended password.
+// Supports the three providers of Apache Kafka by their class names. References are resolved once, when settings are
+// read, and only in settings of the process's owner, never in those that clients change over the network. A resolved
+// value is not searched for references again. Kafka leaves a reference unchanged when the key is missing or the path is
+// not allowed; this is an error here, because the text of a reference is never the intended password.
 
 import { isAbsolute, normalize, posix, sep } from 'node:path'
 import { closest, OdradekError } from '@odradek/base'
@@ -49,7 +49,10 @@ const SETTING = 'config.providers'
 /** Also matches an unclosed `${`, which the search would otherwise pass again for each `${` in it. */
 const reference = /\$\{([^}]*)(\}?)/g
 
-/** `config.providers` and its related settings. Clients and brokers do not know them, because their references are already resolved. */
+/**
+ * `config.providers` and its related settings. Clients and brokers do not know them, because their references are
+ * already resolved.
+ */
 export const isProviderSetting = (name: string): boolean => name === SETTING || name.startsWith(`${SETTING}.`)
 
 /** Throws CONFIG_INVALID. Without a provider, the texts stay unchanged. */
@@ -175,8 +178,8 @@ function directoryProvider(allowedPaths: string | undefined, parameter: string, 
 }
 
 /**
- * The path to read, or the reason for a refusal. Links are followed, as in Kafka: a user that can write there can choose the file that is
- * read.
+ * The path to read, or the reason for a refusal. Links are followed, as in Kafka: a user that can write there can
+ * choose the file that is read.
  */
 function pathsAllowed(
   list: string | undefined,

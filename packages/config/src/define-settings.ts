@@ -1,5 +1,5 @@
-// The settings of a program other than a broker or a client: one table gives their types, defaults, checks and descriptions. This file
-// loads nothing else of the package.
+// The settings of a program other than a broker or a client: one table gives their types, defaults, checks and
+// descriptions. This file loads nothing else of the package.
 
 /** What forms and Connect's REST interface show of a setting. */
 export interface SettingDescription {

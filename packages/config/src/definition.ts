@@ -1,4 +1,5 @@
-// The definition of a setting, like a ConfigDef entry in Kafka, as data. `valid` is the description of Kafka's validator.
+// The definition of a setting, like a ConfigDef entry in Kafka, as data. `valid` is the description of Kafka's
+// validator.
 export type ConfigType = 'BOOLEAN' | 'STRING' | 'INT' | 'SHORT' | 'LONG' | 'DOUBLE' | 'LIST' | 'CLASS' | 'PASSWORD'
 export type ConfigValue = string | number | boolean | readonly string[] | null
 /** `dynamic-only` settings exist as dynamic ones only; Kafka's static definition does not know them. */

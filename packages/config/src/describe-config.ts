@@ -1,4 +1,5 @@
-// The responses of DescribeConfigs for topics, brokers, groups and client metrics. They never contain values of sensitive settings.
+// The responses of DescribeConfigs for topics, brokers, groups and client metrics. They never contain values of
+// sensitive settings.
 import type { BrokerConfig, ConfigTexts } from './broker/broker-config.ts'
 import { validationMessage } from './config-error.ts'
 import type { ConfigDefinition, ConfigType } from './definition.ts'
@@ -63,8 +64,8 @@ export type ConfigNames = ReadonlySet<string> | null | undefined
 const isAsked = (names: ConfigNames, name: string) => names === null || names === undefined || names.has(name)
 
 /**
- * A cluster lists the settings of the release that its metadata.version names. A newer setting is described when it is asked for by name, or
- * when it is set: for the resource, or as the default of the broker.
+ * A cluster lists the settings of the release that its metadata.version names. A newer setting is described when it is
+ * asked for by name, or when it is set: for the resource, or as the default of the broker.
  */
 function isDescribed(
   broker: BrokerConfig,
@@ -187,7 +188,10 @@ export function describeBrokerConfig(broker: BrokerConfig, names?: ConfigNames, 
     )
 }
 
-/** A dynamic setting hides the static values of its synonyms: with a dynamic log.retention.ms, log.retention.hours shows its default. */
+/**
+ * A dynamic setting hides the static values of its synonyms: with a dynamic log.retention.ms, log.retention.hours shows
+ * its default.
+ */
 function textInForce(broker: BrokerConfig, name: string): string | undefined {
   const { perBroker, clusterWide } = broker.dynamic
   const dynamic = perBroker.get(name) ?? clusterWide.get(name)
@@ -259,9 +263,9 @@ function entry(
 }
 
 /**
- * The sources of a broker setting, nearest first: for each source the setting and its synonyms. Entries before the requested name are
- * dropped, so that a base setting does not list the overrides of listeners; the same rule hides a static log.retention.hours when
- * log.retention.ms is not set. This is Kafka's behaviour.
+ * The sources of a broker setting, nearest first: for each source the setting and its synonyms. Entries before the
+ * requested name are dropped, so that a base setting does not list the overrides of listeners; the same rule hides a
+ * static log.retention.hours when log.retention.ms is not set. This is Kafka's behaviour.
  */
 function configSynonyms(broker: BrokerConfig, name: string, sensitive: boolean): readonly ConfigSynonym[] {
   const all: ConfigSynonym[] = []

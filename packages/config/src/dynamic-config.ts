@@ -1,5 +1,5 @@
-// Changes of settings in a running cluster: the effect of IncrementalAlterConfigs on a resource, and the checks of dynamic broker
-// settings. Errors are values with Kafka's error name and message.
+// Changes of settings in a running cluster: the effect of IncrementalAlterConfigs on a resource, and the checks of
+// dynamic broker settings. Errors are values with Kafka's error name and message.
 import { checkListedUrl } from './allow-list.ts'
 import { checkBrokerConfig } from './broker/broker-checks.ts'
 import type { BrokerConfig, BrokerConfigName, ConfigTexts, DynamicConfigs } from './broker/broker-config.ts'
@@ -72,7 +72,10 @@ function alterList(text: string, op: 'APPEND' | 'SUBTRACT', change: string): str
   return [...items].join(',')
 }
 
-/** A setting that can be changed while the broker runs. Listener-prefixed names are settings of their own and read-only in listings. */
+/**
+ * A setting that can be changed while the broker runs. Listener-prefixed names are settings of their own and read-only
+ * in listings.
+ */
 export function isDynamicBrokerConfig(name: string): boolean {
   const definition = brokerConfigDefinitions.get(name)
   return definition !== undefined && definition.dynamicMode !== 'read-only'
@@ -84,8 +87,8 @@ const mayChangeWithoutListener = (name: string) =>
   )
 
 /**
- * The error in new dynamic settings of a broker, or of all brokers (`scope` cluster); undefined when they are valid. `config` is the
- * current configuration.
+ * The error in new dynamic settings of a broker, or of all brokers (`scope` cluster); undefined when they are valid.
+ * `config` is the current configuration.
  */
 export function validateDynamicBrokerConfigs(
   config: BrokerConfig,

@@ -1,6 +1,6 @@
-// The list of settings that have an effect. COMPATIBILITY.md is generated from it. test/house/effects.test.ts compares it with the
-// sources: each listed setting is read somewhere, and each setting that is read is listed. Broker settings that are the fallback of a
-// topic setting (log.segment.bytes for segment.bytes) need no entry.
+// The list of settings that have an effect. COMPATIBILITY.md is generated from it. test/house/effects.test.ts compares
+// it with the sources: each listed setting is read somewhere, and each setting that is read is listed. Broker settings
+// that are the fallback of a topic setting (log.segment.bytes for segment.bytes) need no entry.
 import type { BrokerConfigName } from './broker/broker-config.ts'
 import type { GroupSettings, TopicSettings } from './generated/settings.ts'
 import { type OwnTopicSettings, ownRows, ownTopicRows } from './own-settings.ts'

@@ -1,5 +1,5 @@
-// The environment as container images of Kafka read it: `KAFKA_LOG_DIRS` is log.dirs; `_` is `.`, `__` is `_`, `___` is `-`. Bitnami's
-// image uses the prefix `KAFKA_CFG_`.
+// The environment as container images of Kafka read it: `KAFKA_LOG_DIRS` is log.dirs; `_` is `.`, `__` is `_`, `___` is
+// `-`. Bitnami's image uses the prefix `KAFKA_CFG_`.
 import { baseName, brokerConfigDefinitions } from './definitions.ts'
 
 type Environment = Readonly<Record<string, string | undefined>>

@@ -1,5 +1,6 @@
-// The settings without which the internal topics lose committed offsets, transactions or the state of share groups. A broker applies
-// them whatever the metadata says, because another controller or a default of the brokers may have set others.
+// The settings without which the internal topics lose committed offsets, transactions or the state of share groups. A
+// broker applies them whatever the metadata says, because another controller or a default of the brokers may have set
+// others.
 import {
   GROUP_METADATA_TOPIC,
   REMOTE_LOG_METADATA_TOPIC,

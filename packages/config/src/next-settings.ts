@@ -31,7 +31,10 @@ function checkTags(name: string, text: string): void {
   if (new Set(tags).size < tags.length) throw configInvalid(`${name} must not contain duplicate tag keys.`)
 }
 
-/** A segment must be due for its copy before local retention wants to delete it. The broker's settings have the prefix `log.`. */
+/**
+ * A segment must be due for its copy before local retention wants to delete it. The broker's settings have the prefix
+ * `log.`.
+ */
 export function checkCopyLag(prefix: '' | 'log.', unit: 'ms' | 'bytes', read: (name: string) => number): void {
   const [name, localName] = [`${prefix}remote.copy.lag.${unit}`, `${prefix}local.retention.${unit}`]
   const local = read(localName) === -2 ? read(`${prefix}retention.${unit}`) : read(localName)

@@ -1,9 +1,10 @@
 import { fileText } from '@odradek/base'
 
 /**
- * Parses Java's properties format (`server.properties`): comments, `key=value`, `key: value`, `key value`, continued lines, escapes and
- * \uXXXX. The last value of a repeated key applies. The result is a Map, so that no key can reach an object's prototype. Files are passed
- * as bytes: those that have no Unicode encoding are read as ISO-8859-1, as in Java.
+ * Parses Java's properties format (`server.properties`): comments, `key=value`, `key: value`, `key value`, continued
+ * lines, escapes and \uXXXX. The last value of a repeated key applies. The result is a Map, so that no key can reach an
+ * object's prototype. Files are passed as bytes: those that have no Unicode encoding are read as ISO-8859-1, as in
+ * Java.
  */
 export function parseProperties(given: string | Uint8Array): Map<string, string> {
   const text = typeof given === 'string' ? given : (fileText(given) ?? Buffer.from(given).toString('latin1'))

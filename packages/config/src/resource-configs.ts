@@ -1,4 +1,5 @@
-// Checks of the settings of groups and client metrics resources. Outcomes are values with Kafka's error name and message.
+// Checks of the settings of groups and client metrics resources. Outcomes are values with Kafka's error name and
+// message.
 import type { BrokerConfig, ConfigTexts } from './broker/broker-config.ts'
 import { validationMessage } from './config-error.ts'
 import type { ConfigDefinition, ConfigValue } from './definition.ts'
@@ -10,7 +11,9 @@ import { parseValue } from './value.ts'
 
 const DEAD_LETTER_TOPIC = 'errors.deadletterqueue.topic.name'
 
-/** Undefined when a group can have these settings. Bounds come from the broker's group.*.min and group.*.max settings. */
+/**
+ * Undefined when a group can have these settings. Bounds come from the broker's group.*.min and group.*.max settings.
+ */
 export function validateGroupConfigs(broker: BrokerConfig, texts: ConfigTexts): ConfigRefusal | undefined {
   for (const [name, text] of texts) {
     const definition = groupConfigDefinitions.get(name)
@@ -50,8 +53,8 @@ function outOfBounds(broker: BrokerConfig, definition: ConfigDefinition, text: s
 }
 
 /**
- * The value of a group's setting: its own, the broker's `group.<name>`, or the default. The broker's limits also apply to stored values,
- * because they may have changed since.
+ * The value of a group's setting: its own, the broker's `group.<name>`, or the default. The broker's limits also apply
+ * to stored values, because they may have changed since.
  */
 export function resolveGroupConfig<K extends keyof GroupSettings>(
   broker: BrokerConfig,

@@ -1,5 +1,5 @@
-// The topic settings that make a broker check records against a schema registry: Confluent's, Redpanda's, and Odradek's own with the level
-// `decode`. The strictest of them counts.
+// The topic settings that make a broker check records against a schema registry: Confluent's, Redpanda's, and Odradek's
+// own with the level `decode`. The strictest of them counts.
 
 import { configInvalid, invalidValue } from './config-error.ts'
 import { type OwnTopicSettings, STRATEGIES } from './own-settings.ts'

@@ -46,7 +46,9 @@ export class TopicConfig {
   }
 }
 
-/** The values for overrides that cannot be parsed. The broker's default might delete records that the override keeps. */
+/**
+ * The values for overrides that cannot be parsed. The broker's default might delete records that the override keeps.
+ */
 const KEEP_EVERYTHING = new Map<string, ConfigValue>([
   ['cleanup.policy', []],
   ['retention.ms', -1],
@@ -54,8 +56,8 @@ const KEEP_EVERYTHING = new Map<string, ConfigValue>([
 ])
 
 /**
- * Ignores overrides that are unknown or cannot be parsed (another version may have written them), so that a topic always has a
- * configuration.
+ * Ignores overrides that are unknown or cannot be parsed (another version may have written them), so that a topic
+ * always has a configuration.
  */
 export function resolveTopicConfig(broker: BrokerConfig, overrides: TopicOverrides): TopicConfig {
   const own = new Map<string, ConfigValue>()
@@ -81,7 +83,9 @@ function checkOverride(name: string, value: string): void {
   if (isStrategySetting(name)) parseStrategy(name, value)
 }
 
-/** The error in the combined overrides of a topic. `existing` are the overrides before a change, empty for a new topic. */
+/**
+ * The error in the combined overrides of a topic. `existing` are the overrides before a change, empty for a new topic.
+ */
 export function validateTopicConfigs(
   broker: BrokerConfig,
   overrides: TopicOverrides,

@@ -1,5 +1,5 @@
-// Selects the usable dynamic settings. The metadata may contain values of another version that this broker would refuse; as in Kafka, the
-// broker starts and runs without them.
+// Selects the usable dynamic settings. The metadata may contain values of another version that this broker would
+// refuse; as in Kafka, the broker starts and runs without them.
 import { checkAllowed } from './allow-list.ts'
 import { validationMessage } from './config-error.ts'
 import { baseName, brokerConfigDefinitions } from './definitions.ts'

@@ -1,5 +1,5 @@
-// Enforces the `valid` text of a definition. Kafka's validators produce this text as their description, so that one interpreter is enough
-// for all tables. A test checks that all texts are known. Messages follow Kafka's.
+// Enforces the `valid` text of a definition. Kafka's validators produce this text as their description, so that one
+// interpreter is enough for all tables. A test checks that all texts are known. Messages follow Kafka's.
 import { assert } from '@odradek/base'
 import { configInvalid, invalidValue } from './config-error.ts'
 import type { ConfigDefinition, ConfigValue } from './definition.ts'

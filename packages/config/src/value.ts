@@ -1,7 +1,8 @@
 // Parses the values of Kafka's nine setting types; format-value.ts is the reverse.
 //
-// parseValue accepts the same texts as Java's ConfigDef (surrounding blanks, a plus sign, `0.5f`) and refuses others with the same
-// messages; canonicalText returns the text that DescribeConfigs shows. NaN is refused, which Java would accept in every range.
+// parseValue accepts the same texts as Java's ConfigDef (surrounding blanks, a plus sign, `0.5f`) and refuses others
+// with the same messages; canonicalText returns the text that DescribeConfigs shows. NaN is refused, which Java would
+// accept in every range.
 import { configInvalid, invalidValue } from './config-error.ts'
 import type { ConfigDefinition, ConfigValue } from './definition.ts'
 import { formatValue } from './format-value.ts'

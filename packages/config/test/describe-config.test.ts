@@ -37,8 +37,8 @@ interface State {
   clientMetrics: Row[]
 }
 
-// The responses of Apache Kafka 4.3.1 to DescribeConfigs through the Java admin client; the state "altered" lists only those broker settings that
-// differ from the state "plain".
+// The responses of Apache Kafka 4.3.1 to DescribeConfigs through the Java admin client; the state "altered" lists only
+// those broker settings that differ from the state "plain".
 const facts: { static: Texts; states: State[] } = JSON.parse(
   readFileSync(join(import.meta.dirname, 'fixtures/describe-configs.json'), 'utf8')
 )

@@ -33,7 +33,9 @@ interface Plugin {
   readonly settings?: Readonly<Record<string, SettingDefinition>>
   /** Throws for settings that contradict each other. */
   check?(settings: Settings, origin?: SettingsOrigin): void
-  /** Divides the work: the settings of each task, at most `maxTasks`. Default: one task with the connector's settings. */
+  /**
+   * Divides the work: the settings of each task, at most `maxTasks`. Default: one task with the connector's settings.
+   */
   tasks?(settings: Settings, maxTasks: number): readonly Settings[] | Promise<readonly Settings[]>
 }
 
@@ -50,12 +52,18 @@ export interface SourceRecord {
   readonly timestamp?: number | null
   /** The partition in the topic; default: selected by the key. */
   readonly topicPartition?: number | null
-  /** The part of the source that the record comes from, and the position after it: after a restart the source continues after `offset`. */
+  /**
+   * The part of the source that the record comes from, and the position after it: after a restart the source continues
+   * after `offset`.
+   */
   readonly partition: ConnectObject
   readonly offset: ConnectObject
   /** Nothing is sent, but the offset is stored after those of earlier records: the source has advanced without data. */
   readonly isOffsetOnly?: boolean
-  /** On the last record of a batch: the offsets are stored before the source is read again, unless it has its own transactions. */
+  /**
+   * On the last record of a batch: the offsets are stored before the source is read again, unless it has its own
+   * transactions.
+   */
   readonly storesOffsets?: boolean | undefined
   /** The StringConverter writes its key and value as Java does, `Struct{id=1}`, and not as JSON. */
   readonly hasJavaText?: boolean
@@ -69,12 +77,15 @@ export interface SourceContext {
   offsetOf(partition: ConnectObject): Promise<ConnectObject | undefined>
   /** Called with each offset after it was stored: the source may drop older data. */
   onCommitted(listener: (partition: ConnectObject, offset: ConnectObject) => void): void
-  /** Called for each acknowledged record, with its position in the topic. Records of one partition are reported in order. */
+  /**
+   * Called for each acknowledged record, with its position in the topic. Records of one partition are reported in
+   * order.
+   */
   onDelivered(listener: (record: SourceRecord, position: DeliveredPlace) => void): void
   /**
-   * Called for each record that Kafka refuses and `errors.tolerance` does not skip. With a listener the task goes on, unless
-   * that throws. Records and offsets of the source partition are dropped until `resume`, after which the source must read it
-   * again from its first refused record. Exactly-once tasks call it only with `transaction.boundary=poll`.
+   * Called for each record that Kafka refuses and `errors.tolerance` does not skip. With a listener the task goes on,
+   * unless that throws. Records and offsets of the source partition are dropped until `resume`, after which the source
+   * must read it again from its first refused record. Exactly-once tasks call it only with `transaction.boundary=poll`.
    */
   onRefused?(listener: (refusal: Refusal) => void): void
   log(message: string, level?: 'INFO' | 'WARN'): void
@@ -95,7 +106,10 @@ export interface Refusal {
 export interface SourceTransaction {
   /** Commits the records, and stores their offsets. */
   commit(): Promise<void>
-  /** Skips the records permanently. Their offsets are kept, so that they are not read again; to read them again, throw an error. */
+  /**
+   * Skips the records permanently. Their offsets are kept, so that they are not read again; to read them again, throw
+   * an error.
+   */
   abort(): Promise<void>
 }
 
@@ -108,11 +122,20 @@ export interface DeliveredPlace {
 
 export interface SourceConnector extends Plugin {
   readonly type: 'source'
-  /** Yields records, one or many at a time. The worker requests more only when it can send more, and calls it again after a RetriableError. */
+  /**
+   * Yields records, one or many at a time. The worker requests more only when it can send more, and calls it again
+   * after a RetriableError.
+   */
   read(context: SourceContext): AsyncIterable<SourceRecord | readonly SourceRecord[]>
-  /** For `exactly.once.support=required`: returns whether the source continues exactly after the last offset of a restart. */
+  /**
+   * For `exactly.once.support=required`: returns whether the source continues exactly after the last offset of a
+   * restart.
+   */
   isExactlyOnce?(settings: Settings): boolean
-  /** True when the connector can end its own transactions with `context.transaction`, for `transaction.boundary=connector`. */
+  /**
+   * True when the connector can end its own transactions with `context.transaction`, for
+   * `transaction.boundary=connector`.
+   */
   readonly hasTransactions?: boolean
   /** Throws for offsets that do not belong to this connector (REST: PATCH and DELETE of offsets). */
   checkOffsets?(
@@ -158,7 +181,10 @@ export interface CopyState {
 
 /** Lets a keyed copy notice that its topic was created again, or that its table lacks records before its offsets. */
 export interface CopyWatch {
-  /** Before records of the topic are written to the table. Throws at a loss that is not accepted. `lookAgain` is for a state that may be old. */
+  /**
+   * Before records of the topic are written to the table. Throws at a loss that is not accepted. `lookAgain` is for a
+   * state that may be old.
+   */
   check(source: TopicIdentity, state: CopyState, lookAgain?: () => Promise<CopyState>): Promise<void>
   /** Before a commit that leaves the table empty, and after one that leaves rows. */
   note(source: TopicIdentity, state: CopyState): Promise<void>
@@ -175,7 +201,10 @@ export interface SinkContext {
   endOffset?(partition: SinkPartition): Promise<number>
   /** The number of partitions that a topic has now. Absent in `writeTo`. */
   countPartitions?(topic: string): Promise<number>
-  /** For a keyed copy: whether the record comes after all earlier ones of its topic's other partitions, and before all later ones. */
+  /**
+   * For a keyed copy: whether the record comes after all earlier ones of its topic's other partitions, and before all
+   * later ones.
+   */
   isInOrder?(record: SinkRecord): Promise<boolean>
   /** Only for a keyed copy. */
   readonly copyWatch?: CopyWatch | undefined
@@ -190,14 +219,20 @@ export interface SinkContext {
 
 /** The destination of a task's records. */
 export interface Sink {
-  /** Throws a RetriableError for temporary errors: the same records are then delivered again. Any other error ends the task. */
+  /**
+   * Throws a RetriableError for temporary errors: the same records are then delivered again. Any other error ends the
+   * task.
+   */
   write(records: readonly SinkRecord[]): void | Promise<void>
   /**
-   * All written records count as delivered when it resolves, except those that `heldFrom` reports. After a RetriableError they come again.
-   * With `isFinal` the task is about to end, or to give up partitions.
+   * All written records count as delivered when it resolves, except those that `heldFrom` reports. After a
+   * RetriableError they come again. With `isFinal` the task is about to end, or to give up partitions.
    */
   flush?(options?: { readonly isFinal?: boolean }): void | Promise<void>
-  /** For sinks that collect records beyond a flush: the first offset that a restart must deliver again, or undefined for none. */
+  /**
+   * For sinks that collect records beyond a flush: the first offset that a restart must deliver again, or undefined for
+   * none.
+   */
   heldFrom?(partition: SinkPartition): number | undefined
   /** The task has lost these partitions: the sink drops their held records, which the next owner gets again. */
   release?(partitions: readonly SinkPartition[]): void
@@ -206,7 +241,10 @@ export interface Sink {
   close?(): void | Promise<void>
 }
 
-/** A sink that keeps one row for each key. It gets the records of a topic in the order of time, and stops when some are lost. */
+/**
+ * A sink that keeps one row for each key. It gets the records of a topic in the order of time, and stops when some are
+ * lost.
+ */
 export interface KeyedCopy {
   readonly appliesTombstones: boolean
   /** How a user gets an empty copy, for messages: `empty its table`. Without it, lost records only get a warning. */
@@ -216,8 +254,8 @@ export interface KeyedCopy {
 export interface SinkConnector extends Plugin {
   readonly type: 'sink'
   /**
-   * Whether the converters keep or refuse a value that Java's would change. A number that a long or a double cannot hold then
-   * arrives as a bigint or a Decimal, and JSON of another type than its schema is a bad record.
+   * Whether the converters keep or refuse a value that Java's would change. A number that a long or a double cannot
+   * hold then arrives as a bigint or a Decimal, and JSON of another type than its schema is a bad record.
    */
   readonly keepsValues?: boolean
   /** Undefined if these settings keep no row for each key. */

@@ -1,4 +1,5 @@
-// The plug-ins that are not connectors: transforms, predicates and converters, with their settings for validation and for forms.
+// The plug-ins that are not connectors: transforms, predicates and converters, with their settings for validation and
+// for forms.
 
 import type { SettingDefinition } from './connector.ts'
 import type { Converter, RecordConverter } from './converters/converter.ts'
@@ -23,7 +24,10 @@ export interface PartContext extends TransformContext {
 }
 
 export interface Part<T> {
-  /** The value of `transforms.NAME.type`, `predicates.NAME.type` or `value.converter`; aliases may be names of Java classes. */
+  /**
+   * The value of `transforms.NAME.type`, `predicates.NAME.type` or `value.converter`; aliases may be names of Java
+   * classes.
+   */
   readonly name: string
   readonly aliases?: readonly string[]
   readonly version: string

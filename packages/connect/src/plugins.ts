@@ -1,4 +1,5 @@
-// The connectors, transforms, predicates and converters of a worker: the built-in ones, and those of the packages in `plugin.path`.
+// The connectors, transforms, predicates and converters of a worker: the built-in ones, and those of the packages in
+// `plugin.path`.
 
 import { closest } from '@odradek/base'
 import { HttpError } from '@odradek/http'

@@ -94,8 +94,8 @@ export function checkWorkerValues(worker: Settings): void {
 }
 
 /**
- * Throws a ConfigError for an unknown setting that concerns security. Returns a warning for each other one, because the files and images
- * of Java's workers have settings of their distribution.
+ * Throws a ConfigError for an unknown setting that concerns security. Returns a warning for each other one, because the
+ * files and images of Java's workers have settings of their distribution.
  */
 export function checkWorkerNames(worker: Settings): string[] {
   const clients = [adminConfigDefinitions, producerConfigDefinitions, consumerConfigDefinitions]

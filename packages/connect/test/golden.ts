@@ -64,7 +64,10 @@ export function schemaOf(tagged: TaggedSchema | null | undefined): Schema | null
   }
 }
 
-/** For comparisons: decimals by their value, since the golden files write them without exponents; buffers by their bytes. */
+/**
+ * For comparisons: decimals by their value, since the golden files write them without exponents; buffers by their
+ * bytes.
+ */
 export function plain(value: ConnectValue): unknown {
   if (value instanceof Decimal) {
     let { unscaled, scale } = value

@@ -1,5 +1,5 @@
-// Numbers and dates through the JsonConverter and transforms. `node packages/connect/test/pipelines.ts CLASS_PATH` records the results of
-// Apache Kafka's classes, which need Java 19 or later for the shortest digits.
+// Numbers and dates through the JsonConverter and transforms. `node packages/connect/test/pipelines.ts CLASS_PATH`
+// records the results of Apache Kafka's classes, which need Java 19 or later for the shortest digits.
 import { execFileSync } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'

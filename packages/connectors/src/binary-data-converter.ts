@@ -1,4 +1,5 @@
-// Debezium's converter for outboxes whose payload is serialized already: bytes pass, and another converter takes all other values.
+// Debezium's converter for outboxes whose payload is serialized already: bytes pass, and another converter takes all
+// other values.
 
 import {
   type ConverterPlugin,

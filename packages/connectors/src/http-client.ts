@@ -30,7 +30,10 @@ export function isTemporary(status: number): boolean {
   return TEMPORARY_STATUSES.includes(status) || status >= 500
 }
 
-/** Sends a POST by default. Throws a RetriableError when the server is unavailable or busy. The caller handles other statuses. */
+/**
+ * Sends a POST by default. Throws a RetriableError when the server is unavailable or busy. The caller handles other
+ * statuses.
+ */
 export async function exchange(world: World, request: Request): Promise<HttpResponse> {
   let response: HttpResponse
   try {

@@ -1,4 +1,5 @@
-// Libraries of single connectors are optional peers, so that users of the broker or the client neither install nor load them.
+// Libraries of single connectors are optional peers, so that users of the broker or the client neither install nor load
+// them.
 
 import { ConfigError, type SettingsOrigin } from '@odradek/connect'
 

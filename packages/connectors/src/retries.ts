@@ -1,5 +1,6 @@
-// Counts the failed attempts of a sink, and chooses the wait before the next. The worker does the waiting, so that the task stays in
-// its group. `max.retries` and `errors.retry.timeout` end the retries; without them records wait as long as it takes.
+// Counts the failed attempts of a sink, and chooses the wait before the next. The worker does the waiting, so that the
+// task stays in its group. `max.retries` and `errors.retry.timeout` end the retries; without them records wait as long
+// as it takes.
 
 import { definePluginSettings, RetriableError, type Settings, setting } from '@odradek/connect'
 import { type Backoff, type Clock, exactBackoffMs } from '@odradek/world'

@@ -1,5 +1,5 @@
-// A sink runs under its own name and under the class names of Java connectors. Each class has the settings and defaults of its original,
-// and every one of them is served, known to have no visible effect, or refused by name.
+// A sink runs under its own name and under the class names of Java connectors. Each class has the settings and defaults
+// of its original, and every one of them is served, known to have no visible effect, or refused by name.
 
 import { closest } from '@odradek/base'
 import {
@@ -28,11 +28,14 @@ export interface SinkClass {
   /** An unknown name of these families is a typing error or a feature of a later version, and is refused. */
   readonly families: RegExp
   /**
-   * A class with this list refuses only misspelled names of its families, and only when they are submitted. Its stored connectors may have
-   * run with such names, and with these unsupported settings; they go on with a warning.
+   * A class with this list refuses only misspelled names of its families, and only when they are submitted. Its stored
+   * connectors may have run with such names, and with these unsupported settings; they go on with a warning.
    */
   readonly toleratedWhenStored?: readonly string[]
-  /** Names that the original ignores, each with the setting that its author means. They are refused when submitted without it. */
+  /**
+   * Names that the original ignores, each with the setting that its author means. They are refused when submitted
+   * without it.
+   */
   readonly mistaken?: Settings
   /** Served names that are not listed one by one. */
   readonly servedFamilies?: RegExp

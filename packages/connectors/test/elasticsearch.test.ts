@@ -1,4 +1,5 @@
-// The rules of the Elasticsearch sink, with a model of the server's versions. test/connect/elasticsearch.e2e.ts has the real servers.
+// The rules of the Elasticsearch sink, with a model of the server's versions. test/connect/elasticsearch.e2e.ts has the
+// real servers.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

@@ -18,7 +18,9 @@ import { postgresSource } from '../src/postgres/source.ts'
 
 const refusal = (code: string) => Object.assign(new Error(code), { code, severity: 'ERROR' })
 
-/** `respond` gets `connect`, `connect with TLS` or a statement, and returns its rows or its error. Timers do not wait. */
+/**
+ * `respond` gets `connect`, `connect with TLS` or a statement, and returns its rows or its error. Timers do not wait.
+ */
 function server(respond: (call: string) => unknown, sslMode = 'disable') {
   const calls: string[] = []
   const open = new Set<object>()

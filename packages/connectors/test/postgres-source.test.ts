@@ -1,4 +1,5 @@
-// The source without a server: a stub answers the queries of the catalog. Expected values of Debezium's format are those of Debezium 3.7.
+// The source without a server: a stub answers the queries of the catalog. Expected values of Debezium's format are
+// those of Debezium 3.7.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { type ConnectObject, JsonConverter, type SourceRecord } from '@odradek/connect'

@@ -1,4 +1,5 @@
-// A key or a value as a coloured tree that folds. Only the parts that are open exist, so that the size of a record does not matter.
+// A key or a value as a coloured tree that folds. Only the parts that are open exist, so that the size of a record does
+// not matter.
 
 import { isExactNumber, parseExactly } from '@odradek/base/exact-json'
 import type { Content } from '@odradek/operations/contents'

@@ -63,7 +63,10 @@ export class LiveRecords {
     colourValues(this.#table)
   }
 
-  /** Few frames draw, and only the records that stay in the table, so that the work does not grow with the rate of the topic. */
+  /**
+   * Few frames draw, and only the records that stay in the table, so that the work does not grow with the rate of the
+   * topic.
+   */
   #draw(nowMs: number): void {
     if (nowMs - this.#drawnAtMs < DRAW_INTERVAL_MS) return void requestAnimationFrame((laterMs) => this.#draw(laterMs))
     this.#drawnAtMs = nowMs

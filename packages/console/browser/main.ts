@@ -1,5 +1,5 @@
-// The script of the pages. They are rendered on the server and work without it. `npm run generate` bundles this folder into
-// src/generated/assets.ts.
+// The script of the pages. They are rendered on the server and work without it. `npm run generate` bundles this folder
+// into src/generated/assets.ts.
 import { prepareCharts } from './charts.ts'
 import { all, colourValues, parsePage } from './dom.ts'
 import { prepareForms, sendForms } from './forms.ts'

@@ -1,4 +1,5 @@
-// Sorts and filters the tables that have all their rows. Their state is in the address, so that a link or a reload keeps it.
+// Sorts and filters the tables that have all their rows. Their state is in the address, so that a link or a reload
+// keeps it.
 import { all, button, h, withParameters } from './dom.ts'
 
 const FILTER_ROWS_MIN = 9

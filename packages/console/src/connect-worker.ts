@@ -36,7 +36,10 @@ export interface ConnectorSetting {
 
 const SECRET_NAME =
   /passw|passphrase|secret|token|credential|jaas\.config|user\.info|authorization|(api|access|private|keystore|account)[._-]?key/i
-/** A password in a URL, a connection string or a header. The time of a search must be linear, because a value may have megabytes. */
+/**
+ * A password in a URL, a connection string or a header. The time of a search must be linear, because a value may have
+ * megabytes.
+ */
 const SECRET_VALUE =
   /:\/\/[^/\s:]*:[^/\s]*@|(passw\w{0,64}|pwd|secret|token|api[_-]?key|sig|authorization)\s*[=:]|PRIVATE KEY/i
 const isSecret = (name: string, value = ''): boolean => SECRET_NAME.test(name) || SECRET_VALUE.test(value)

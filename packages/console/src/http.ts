@@ -35,8 +35,9 @@ export const readHeader = ({ headers }: ConsoleRequest, name: string): string | 
 const IP_ADDRESS = /^(\d+\.\d+\.\d+\.\d+|\[[\da-f:.]+\])$/i
 
 /**
- * A page of another site can make a browser send requests here. It cannot choose the Host, unless its own name points here, and it cannot
- * hide the Origin or the browser's verdict in Sec-Fetch-Site. Such a page may only link to a page of the console.
+ * A page of another site can make a browser send requests here. It cannot choose the Host, unless its own name points
+ * here, and it cannot hide the Origin or the browser's verdict in Sec-Fetch-Site. Such a page may only link to a page
+ * of the console.
  */
 export function requireOwnPage(request: ConsoleRequest, hostNames: readonly string[]): void {
   const host = readHeader(request, 'host') ?? ''

@@ -1,5 +1,6 @@
-// A console for a Kafka cluster, of Odradek or of Apache Kafka: pages for people, and an HTTP interface for programs. It answers requests
-// that an HTTP server passes to it. All data comes from the cluster, with the permissions of its clients.
+// A console for a Kafka cluster, of Odradek or of Apache Kafka: pages for people, and an HTTP interface for programs.
+// It answers requests that an HTTP server passes to it. All data comes from the cluster, with the permissions of its
+// clients.
 
 import { Shares } from '@odradek/base'
 import { Router } from '@odradek/http'
@@ -54,7 +55,10 @@ const assets: Readonly<Record<string, ConsoleResponse>> = {
   '/script.js': asset('text/javascript', SCRIPT)
 }
 
-/** These requests hold a consumer with its fetched records. Streams have a limit of their own, so that they leave room for pages. */
+/**
+ * These requests hold a consumer with its fetched records. Streams have a limit of their own, so that they leave room
+ * for pages.
+ */
 const READS_RECORDS = /^(\/api)?\/(topics|groups)\/[^/]+\/(records|replay|rebalances|checkup|skip)/
 const IS_STREAM = /^\/api\/topics\/[^/]+\/(live|export)$/
 const READERS_MAX = 32

@@ -1,4 +1,5 @@
-// The pages of the console in a real browser: records that arrive are shown, hostile text stays text, and a narrow screen is enough.
+// The pages of the console in a real browser: records that arrive are shown, hostile text stays text, and a narrow
+// screen is enough.
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { mkdtempSync, rmSync } from 'node:fs'

@@ -1,6 +1,7 @@
-// The regular expressions of clients. RE2 needs a time in proportion to the length of the text and to the size of the compiled expression.
-// A short expression can compile to millions of instructions, or take seconds to compile, so both have limits, and callers match
-// in slices. The engine is loaded on first use, because most nodes never need its Unicode tables.
+// The regular expressions of clients. RE2 needs a time in proportion to the length of the text and to the size of the
+// compiled expression. A short expression can compile to millions of instructions, or take seconds to compile, so both
+// have limits, and callers match in slices. The engine is loaded on first use, because most nodes never need its
+// Unicode tables.
 
 import { createRequire } from 'node:module'
 import { errorText } from '@odradek/base'
@@ -14,16 +15,22 @@ const EXPANDED_LENGTH_MAX = 5_000
 const FOLDED_CHARACTERS_MAX = 70_000
 /** A class such as `\pL` has hundreds of ranges, which the compiler sorts. */
 const UNICODE_CLASSES_MAX = 16
-/** The instructions times characters in one turn of the event loop: some thousand ordinary names, or 12 ms for the worst expressions. */
+/**
+ * The instructions times characters in one turn of the event loop: some thousand ordinary names, or 12 ms for the worst
+ * expressions.
+ */
 export const SLICE_STEPS = 500_000
 
-/** An escape, a class of characters, a counted repetition, or one character. An open class takes the rest, so that the time is linear. */
+/**
+ * An escape, a class of characters, a counted repetition, or one character. An open class takes the rest, so that the
+ * time is linear.
+ */
 const TOKEN =
   /\\Q.*?(?:\\E|$)|\\[pPx]\{[^}]*\}|\\.|\[\^?\]?(?:\[:\^?\w+:\]|\\.|[^\]\\])*(?:\]|\\?$)|\{(\d+)(?:,(\d*))?\}|./gs
 
 /**
- * An alternative that matches nothing. With it the engine builds no tables for an expression that begins with `^`, which take the time
- * of its instructions times the ranges of their classes.
+ * An alternative that matches nothing. With it the engine builds no tables for an expression that begins with `^`,
+ * which take the time of its instructions times the ranges of their classes.
  */
 const NEVER = '\\b\\B|'
 

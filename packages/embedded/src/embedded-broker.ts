@@ -1,4 +1,5 @@
-// One broker in this process, with its data in memory or in a folder. It can be stopped and started again with the same port and data.
+// One broker in this process, with its data in memory or in a folder. It can be stopped and started again with the same
+// port and data.
 import { OdradekError, randomUuid, SerialQueue } from '@odradek/base'
 import { BrokerServer } from '@odradek/broker'
 import { loadBrokerConfig } from '@odradek/config'
@@ -24,7 +25,10 @@ export interface EmbeddedBroker {
   readonly host: string
   /** Does not change when the broker is stopped and started. */
   readonly port: number
-  /** Requests of this API fail, are delayed or lose their response, until the fault is removed or has applied to `times` of them. */
+  /**
+   * Requests of this API fail, are delayed or lose their response, until the fault is removed or has applied to `times`
+   * of them.
+   */
   inject(api: ApiName, fault: RequestFault): ActiveFault
   /** Clients get no more responses, as from a hanging process; their connections stay open. */
   pause(): void
@@ -34,9 +38,14 @@ export interface EmbeddedBroker {
   stop(): Promise<void>
   /** Starts the broker again with its port and data. Does nothing while it runs. */
   start(): Promise<void>
-  /** While true the disk accepts no more records, like a full disk whose reserve keeps the node alive. Only for brokers in memory. */
+  /**
+   * While true the disk accepts no more records, like a full disk whose reserve keeps the node alive. Only for brokers
+   * in memory.
+   */
   isDiskFull: boolean
-  /** Changes of the metadata, such as new topics, reach clients this late, as in a real cluster. `stop` sets it to 0. */
+  /**
+   * Changes of the metadata, such as new topics, reach clients this late, as in a real cluster. `stop` sets it to 0.
+   */
   metadataDelayMs: number
 }
 

@@ -1,7 +1,8 @@
 // A broker for the tests of a file or a suite of node:test.
 //
-// The `before` hooks of a file, unlike those of a suite, run side by side. The broker therefore has its port before it runs, and early
-// clients wait for it. `after` hooks run in the order of their registration, and the broker must stop last.
+// The `before` hooks of a file, unlike those of a suite, run side by side. The broker therefore has its port before it
+// runs, and early clients wait for it. `after` hooks run in the order of their registration, and the broker must stop
+// last.
 import { AsyncResource } from 'node:async_hooks'
 import { after, before } from 'node:test'
 import { portsFor } from '@odradek/config'
@@ -9,8 +10,8 @@ import { freePort, freePortNow } from '@odradek/server/free-port'
 import { type BegunKafka, beginKafka, type EmbeddedKafka, type StartKafkaOptions } from './start-kafka.ts'
 
 /**
- * Starts a broker before the tests of this file or suite, and closes it after them and their hooks. Returns a function that gives the
- * broker to tests and hooks.
+ * Starts a broker before the tests of this file or suite, and closes it after them and their hooks. Returns a function
+ * that gives the broker to tests and hooks.
  */
 export function useKafka(options: StartKafkaOptions = {}): () => EmbeddedKafka {
   const { host = '127.0.0.1', port, brokers } = options
@@ -35,7 +36,10 @@ export function useKafka(options: StartKafkaOptions = {}): () => EmbeddedKafka {
   }
 }
 
-/** Runs `close` after all other `after` hooks of the file or suite: a hook that is registered while hooks run comes last. */
+/**
+ * Runs `close` after all other `after` hooks of the file or suite: a hook that is registered while hooks run comes
+ * last.
+ */
 function afterAll(close: () => unknown): void {
   const here = AsyncResource.bind((hook: () => unknown) => after(hook))
   after(() => here(close))
@@ -46,8 +50,8 @@ const atFile = new AsyncResource('odradek/node-test')
 let endsWithTests = false
 
 /**
- * A test that fails before it stops its service leaves a client that searches for its broker forever, and a process that never ends.
- * After all tests and hooks, the process gets a moment to end by itself.
+ * A test that fails before it stops its service leaves a client that searches for its broker forever, and a process
+ * that never ends. After all tests and hooks, the process gets a moment to end by itself.
  */
 function endWithTests(): void {
   if (endsWithTests) return

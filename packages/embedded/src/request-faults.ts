@@ -1,4 +1,5 @@
-// The faults that a test injects into an embedded broker: requests that fail, are delayed or lose their response, and a broker that hangs.
+// The faults that a test injects into an embedded broker: requests that fail, are delayed or lose their response, and a
+// broker that hangs.
 import { closest, OdradekError } from '@odradek/base'
 import { type InterceptedRequest, isNodeClientId, type RequestInterceptor } from '@odradek/broker'
 import { ApiKey, apiKeys, ErrorCode, type ErrorName } from '@odradek/protocol'
@@ -14,7 +15,10 @@ type Words<S extends string> = S extends `${infer First}_${infer Rest}`
 export type ApiName = Words<keyof typeof ApiKey>
 
 export interface RequestFault {
-  /** The request is answered with this error and has no effect. When its response has no field for an error, the connection is closed. */
+  /**
+   * The request is answered with this error and has no effect. When its response has no field for an error, the
+   * connection is closed.
+   */
   readonly error?: ErrorName
   /** The request is handled after this delay, on the clock of the broker; later requests on its connection wait. */
   readonly delayMs?: number
@@ -124,7 +128,8 @@ export class RequestFaults implements RequestInterceptor {
   intercept(request: InterceptedRequest): FrameResult | Promise<FrameResult> {
     const rule = this.#take(request)
     const delayMs = rule?.delayMs ?? 0
-    // Holds share fetches until the clock has arrived. Their locks would expire at once, and each job would run many times.
+    // Holds share fetches until the clock has arrived. Their locks would expire at once, and each job would run many
+    // times.
     const racing = request.apiKey === ApiKey.SHARE_FETCH ? this.#timers.racing : undefined
     if (this.#gate === undefined && delayMs === 0 && racing === undefined) return this.#handle(request, rule)
 

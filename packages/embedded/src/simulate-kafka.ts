@@ -1,5 +1,5 @@
-// A cluster in virtual time: the real brokers and the real client, a simulated machine for each, and faults by name. A minute takes a
-// fraction of a second, and the same seed repeats the same run.
+// A cluster in virtual time: the real brokers and the real client, a simulated machine for each, and faults by name. A
+// minute takes a fraction of a second, and the same seed repeats the same run.
 import { createPrng, errorText, OdradekError } from '@odradek/base'
 import { BrokerServer } from '@odradek/broker'
 import { Kafka, type KafkaOptions } from '@odradek/client'

@@ -1,5 +1,5 @@
-// Kafka in this process: the same broker as in production, on a random port, without a disk unless asked. Many may run side
-// by side; each has its own world.
+// Kafka in this process: the same broker as in production, on a random port, without a disk unless asked. Many may run
+// side by side; each has its own world.
 import { randomBytes } from 'node:crypto'
 import { join, resolve } from 'node:path'
 import { OdradekError, randomUuid, SerialQueue } from '@odradek/base'
@@ -27,7 +27,10 @@ export interface TopicOptions {
   readonly config?: TopicConfigs
 }
 
-/** The result of the client's `topic()`. The topic is created with its settings, and with `default.replication.factor` replicas. */
+/**
+ * The result of the client's `topic()`. The topic is created with its settings, and with `default.replication.factor`
+ * replicas.
+ */
 export interface TopicOfClient {
   readonly name: string
   readonly key: object
@@ -66,8 +69,8 @@ export interface StartKafkaOptions {
 /** All brokers of `startKafka()` together; `brokers` contains the single ones. */
 export interface EmbeddedKafka extends AsyncDisposable {
   /**
-   * `host:port` for any Kafka client; with several brokers a list of all, separated by commas. Does not change when they are stopped and
-   * started.
+   * `host:port` for any Kafka client; with several brokers a list of all, separated by commas. Does not change when
+   * they are stopped and started.
    */
   readonly bootstrapServers: string
   /** The address of the schema registry. Throws if there is none. */
@@ -80,7 +83,10 @@ export interface EmbeddedKafka extends AsyncDisposable {
   readonly clock: TestClock
   /** Existing topics remain unchanged. */
   createTopics(topics: readonly WantedTopic[]): Promise<void>
-  /** Requests of this API fail, are delayed or lose their response, until the fault is removed or has applied to `times` of them. */
+  /**
+   * Requests of this API fail, are delayed or lose their response, until the fault is removed or has applied to `times`
+   * of them.
+   */
   inject(api: ApiName, fault: RequestFault): ActiveFault
   /** Clients get no more responses, as from a hanging process; their connections stay open. */
   pause(): void
@@ -90,9 +96,14 @@ export interface EmbeddedKafka extends AsyncDisposable {
   stop(): Promise<void>
   /** Starts the broker again with its port and data. Does nothing while it runs. */
   start(): Promise<void>
-  /** While true the disk accepts no more records, like a full disk whose reserve keeps the node alive. Only for brokers in memory. */
+  /**
+   * While true the disk accepts no more records, like a full disk whose reserve keeps the node alive. Only for brokers
+   * in memory.
+   */
   isDiskFull: boolean
-  /** Changes of the metadata, such as new topics, reach clients this late, as in a real cluster. `stop` sets it to 0. */
+  /**
+   * Changes of the metadata, such as new topics, reach clients this late, as in a real cluster. `stop` sets it to 0.
+   */
   metadataDelayMs: number
   /** Idempotent. */
   close(): Promise<void>
@@ -145,8 +156,8 @@ export interface BegunKafka {
 }
 
 /**
- * Like startKafka, but the brokers are available during their start. Early clients wait until the topics exist, because their requests
- * would create them.
+ * Like startKafka, but the brokers are available during their start. Early clients wait until the topics exist, because
+ * their requests would create them.
  */
 export function beginKafka(options: StartKafkaOptions, port: number): BegunKafka {
   checkOptions(options)

@@ -1,5 +1,6 @@
-// Finds the route of a request. In the path of a route, `*` matches any segment that is not empty, and `{name}` any segment. The caller
-// splits and decodes the path of the request, because the interfaces that are imitated differ in their rules for slashes and escapes.
+// Finds the route of a request. In the path of a route, `*` matches any segment that is not empty, and `{name}` any
+// segment. The caller splits and decodes the path of the request, because the interfaces that are imitated differ in
+// their rules for slashes and escapes.
 import { HttpError } from './http-error.ts'
 
 interface Route {

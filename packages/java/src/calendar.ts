@@ -1,5 +1,5 @@
-// Java's lenient GregorianCalendar for the United States: Julian before 15 October 1582, weeks from Sunday, and week 1 has 1 January.
-// Days count from 1970-01-01, months and weekdays from 0, and the year before 1 is 0.
+// Java's lenient GregorianCalendar for the United States: Julian before 15 October 1582, weeks from Sunday, and week 1
+// has 1 January. Days count from 1970-01-01, months and weekdays from 0, and the year before 1 is 0.
 import { unsupported } from './errors.ts'
 
 export const DAY_MS = 86_400_000

@@ -1,5 +1,5 @@
-// java.text.SimpleDateFormat, lenient and in English. Throws a JavaError for an invalid pattern, and for a time that could give another
-// result than in Java.
+// java.text.SimpleDateFormat, lenient and in English. Throws a JavaError for an invalid pattern, and for a time that
+// could give another result than in Java.
 import { CalendarDay, type CalendarField, DAY_MS, type Fields, modulo, resolveFields } from './calendar.ts'
 import { findLetter, type Letter, type LocalTime, ZONE_NAMES } from './date-letters.ts'
 import { JavaError, unsupported } from './errors.ts'
@@ -54,8 +54,8 @@ export class SimpleDateFormat {
   }
 
   /**
-   * Reads the start of the text, in UTC unless it names a zone; undefined when it does not match. `nowMs` selects the century of a year with
-   * two digits.
+   * Reads the start of the text, in UTC unless it names a zone; undefined when it does not match. `nowMs` selects the
+   * century of a year with two digits.
    */
   parse(text: string, nowMs: number): number | undefined {
     const fields: Fields = new Map()

@@ -1,4 +1,7 @@
-/** An input that Java refuses, or (`isUnsupported`) one that Java may accept but that cannot get exactly the same result here. */
+/**
+ * An input that Java refuses, or (`isUnsupported`) one that Java may accept but that cannot get exactly the same result
+ * here.
+ */
 export class JavaError extends Error {
   override readonly name = 'IllegalArgumentException'
   readonly isUnsupported: boolean

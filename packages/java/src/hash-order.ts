@@ -1,5 +1,5 @@
-// The iteration order of Java's HashMap. All assignors of a group must compute the same result in any language. Where the order of a hash
-// map affects the result of Apache Kafka, this code uses the same order.
+// The iteration order of Java's HashMap. All assignors of a group must compute the same result in any language. Where
+// the order of a hash map affects the result of Apache Kafka, this code uses the same order.
 import { javaStringHash } from '@odradek/base'
 
 const spread = (hash: number): number => (hash ^ (hash >>> 16)) >>> 0
@@ -10,7 +10,10 @@ export function hashTableSize(count: number, initialSize = 16): number {
   return size
 }
 
-/** Sorts by bucket, and within a bucket by insertion. Java rearranges a bucket of more than 8 keys, which ordinary hashes do not fill. */
+/**
+ * Sorts by bucket, and within a bucket by insertion. Java rearranges a bucket of more than 8 keys, which ordinary
+ * hashes do not fill.
+ */
 export function inHashOrder<T>(
   items: readonly T[],
   hashOf: (item: T) => number,

@@ -1,5 +1,5 @@
-// Double.toString and Float.toString as specified since Java 19: the shortest text of at least two digits that reads back as the same
-// number. Earlier releases print a superfluous digit for a few numbers.
+// Double.toString and Float.toString as specified since Java 19: the shortest text of at least two digits that reads
+// back as the same number. Earlier releases print a superfluous digit for a few numbers.
 
 const PLAIN_MIN = 1e-3
 const PLAIN_LIMIT = 1e7
@@ -25,7 +25,8 @@ export function floatToString(value: number): string {
 function shortestDecimal(float: number): number {
   for (let digits = 2; digits < FLOAT_DIGITS_MAX; digits++) {
     const [whole, exponent] = roundedToEven(float, digits)
-    // Above a power of two the floats are twice as far apart, so the farther neighbour may be the only one that reads back.
+    // Above a power of two the floats are twice as far apart, so the farther neighbour may be the only one that reads
+    // back.
     for (const candidate of [whole, whole + 1]) {
       const decimal = Number(`${candidate}e${exponent}`)
       if (Math.fround(decimal) === float) return decimal

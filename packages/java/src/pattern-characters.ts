@@ -1,5 +1,5 @@
-// The parts of a Java pattern that match one character: literals, escapes and classes. Letters are folded here, because Java's `(?i)` covers
-// only ASCII and only a part of the pattern.
+// The parts of a Java pattern that match one character: literals, escapes and classes. Letters are folded here, because
+// Java's `(?i)` covers only ASCII and only a part of the pattern.
 import { JavaError, unsupported } from './errors.ts'
 
 /** The items of a JavaScript class, or an expression for one character where a class cannot say it. */

@@ -1,5 +1,6 @@
-// Translates the syntax of java.util.regex into the source of a RegExp with the flag u, and no other. Whether a text matches is always
-// Java's result. The engines differ in the captures of loops and lookarounds, and in loops over an empty text, so these are reported.
+// Translates the syntax of java.util.regex into the source of a RegExp with the flag u, and no other. Whether a text
+// matches is always Java's result. The engines differ in the captures of loops and lookarounds, and in loops over an
+// empty text, so these are reported.
 import { JavaError, unsupported } from './errors.ts'
 import { Cursor, literalSource, readClass, readEscape, setSource } from './pattern-characters.ts'
 
@@ -30,7 +31,10 @@ const TERMINATOR = '\\n\\r\\x85\\u2028\\u2029'
 const OUTSIDE_CRLF = '(?!(?<=\\r)\\n)'
 const LENGTH_MAX = 32_768
 const REPEAT_MAX = 2 ** 31 - 1
-/** Marks a group and a reference to it, until all groups are known: a possessive quantifier inserts one before those that it covers. */
+/**
+ * Marks a group and a reference to it, until all groups are known: a possessive quantifier inserts one before those
+ * that it covers.
+ */
 const MARK = /@([(\\])(\d+);/g
 
 export function translate(pattern: string): Translation {

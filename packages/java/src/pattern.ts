@@ -1,4 +1,5 @@
-// java.util.regex.Pattern on JavaScript's engine. Throws a JavaError for an invalid pattern, and for one that could give another result.
+// java.util.regex.Pattern on JavaScript's engine. Throws a JavaError for an invalid pattern, and for one that could
+// give another result.
 import { JavaError, unsupported } from './errors.ts'
 import { type Translation, translate } from './pattern-translation.ts'
 
@@ -36,7 +37,10 @@ export class Pattern {
     return [...parts, text.slice(start)]
   }
 
-  /** Matcher.replaceFirst and replaceAll. With `keepsUnknownGroups`, `$7` stays in the text when the pattern has fewer groups. */
+  /**
+   * Matcher.replaceFirst and replaceAll. With `keepsUnknownGroups`, `$7` stays in the text when the pattern has fewer
+   * groups.
+   */
   replacer(replacement: string, { keepsUnknownGroups = false } = {}): Replacer {
     const search = this.#search()
     const single = new RegExp(search, 'u')

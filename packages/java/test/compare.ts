@@ -1,4 +1,5 @@
-// Runs calls here and in the JDK. `node packages/java/test/compare.ts` records the results of the `java` on PATH (19 or later).
+// Runs calls here and in the JDK. `node packages/java/test/compare.ts` records the results of the `java` on PATH (19 or
+// later).
 import { execFileSync } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'

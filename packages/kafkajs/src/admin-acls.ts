@@ -28,7 +28,10 @@ const enumFields = {
   permissionType: AclPermissionTypes
 } as const
 
-/** A filter may leave text out, which matches everything. Null is refused, because it is usually a value that was not found. */
+/**
+ * A filter may leave text out, which matches everything. Null is refused, because it is usually a value that was not
+ * found.
+ */
 function checkAcl(acl: AclFilter, { isFilter }: { isFilter: boolean }): void {
   for (const field of ['principal', 'host', 'resourceName'] as const)
     if (typeof acl[field] !== 'string' && !(isFilter && acl[field] === undefined)) throw invalid(`${field} in`, acl)

@@ -1,4 +1,5 @@
-// The data that members of a group exchange (subscriptions and assignments), and kafkajs's assigners for the native client.
+// The data that members of a group exchange (subscriptions and assignments), and kafkajs's assigners for the native
+// client.
 import { FieldReader, FieldWriter } from '@odradek/base'
 import type { AssignorInput, ConsumerAssignor } from '@odradek/client'
 import type { Assignment, Cluster, Logger, PartitionAssigner } from './types.ts'
@@ -103,7 +104,10 @@ interface AssignerContext {
   readonly role: GroupRole
 }
 
-/** The assigners of kafkajs with their names and bytes, so that its members can share a group with members of this package. */
+/**
+ * The assigners of kafkajs with their names and bytes, so that its members can share a group with members of this
+ * package.
+ */
 export function nativeAssignors(
   assigners: readonly PartitionAssigner[] = [roundRobin],
   { groupId, logger, role }: AssignerContext

@@ -1,5 +1,5 @@
-// Converts kafkajs's configuration to settings of the native client. Options without a counterpart are refused here, before anything
-// connects.
+// Converts kafkajs's configuration to settings of the native client. Options without a counterpart are refused here,
+// before anything connects.
 import { isIP } from 'node:net'
 import { type ConnectionOptions, connect } from 'node:tls'
 import { errorText } from '@odradek/base'

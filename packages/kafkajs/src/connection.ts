@@ -1,5 +1,5 @@
-// The native clients of one kafkajs client, from its connect to its disconnect. Applications call `connect` from several places at once, and
-// `disconnect` while it waits: there is one attempt at a time, and closing ends it.
+// The native clients of one kafkajs client, from its connect to its disconnect. Applications call `connect` from
+// several places at once, and `disconnect` while it waits: there is one attempt at a time, and closing ends it.
 import { type Admin, Kafka } from '@odradek/client'
 import { type ClientBase, LONGEST, nativeOptions } from './config.ts'
 import { KafkaJSNonRetriableError } from './errors.ts'

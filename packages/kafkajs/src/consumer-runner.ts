@@ -1,6 +1,6 @@
-// The work of a consumer from `run` to its end. One native consumer is polled continuously, so that the membership continues however long
-// handlers take. A partition is paused there from the delivery of a message until its handler has ended. Resolved messages are committed,
-// others are read again.
+// The work of a consumer from `run` to its end. One native consumer is polled continuously, so that the membership
+// continues however long handlers take. A partition is paused there from the delivery of a message until its handler
+// has ended. Resolved messages are committed, others are read again.
 
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { errorText, isError } from '@odradek/base'
@@ -261,8 +261,8 @@ export class ConsumerRunner {
   }
 
   /**
-   * Without a commit the next owner would begin at the end of the log, after the messages that have arrived meanwhile. As in kafkajs, a
-   * consumer that stops without having seen a message leaves no offset.
+   * Without a commit the next owner would begin at the end of the log, after the messages that have arrived meanwhile.
+   * As in kafkajs, a consumer that stops without having seen a message leaves no offset.
    */
   #resolveStarts(works: readonly PartitionWork[]): void {
     const isContinued = this.isRunning || this.#failure !== undefined
@@ -272,7 +272,10 @@ export class ConsumerRunner {
     }
   }
 
-  /** Markers and aborted records are batches without a handler. Applications find the end of a partition by their events. */
+  /**
+   * Markers and aborted records are batches without a handler. Applications find the end of a partition by their
+   * events.
+   */
   async #skip(skipped: readonly SkippedOffsets[]): Promise<void> {
     const { native, events } = this.#init
     const topics: Offsets['topics'] = []

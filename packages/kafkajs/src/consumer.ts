@@ -38,7 +38,10 @@ const defaults = {
 /** The time that a broker has to create a subscribed topic. */
 const CREATION_MS = 2000
 const POLL_RECORDS_MAX = 10_000
-/** Kept short, because a partition that resumes has to wait for the current fetch, and with minBytes 1 a longer wait has no advantage. */
+/**
+ * Kept short, because a partition that resumes has to wait for the current fetch, and with minBytes 1 a longer wait has
+ * no advantage.
+ */
 const IDLE_WAIT_MS = 500
 
 type PauseList = { topic: string; partitions?: number[] }[]

@@ -1,5 +1,5 @@
-// Offsets, partitions and times, which applications give as numbers or as text. Number('') and Number(null) are 0: an offset that is
-// missing would send a group back to its beginning.
+// Offsets, partitions and times, which applications give as numbers or as text. Number('') and Number(null) are 0: an
+// offset that is missing would send a group back to its beginning.
 import { KafkaJSNonRetriableError } from './errors.ts'
 
 type Given = string | number | bigint | null | undefined

@@ -18,7 +18,9 @@ export class PartitionWork {
   start: number | undefined
   /** The offset of the last delivered message. */
   #last: number | undefined
-  /** The offset where reading continues after the last message: transaction markers and aborted records are in between. */
+  /**
+   * The offset where reading continues after the last message: transaction markers and aborted records are in between.
+   */
   end: number | undefined
   /** Resolved since the last commit. */
   resolvedCount = 0
@@ -48,7 +50,8 @@ export class PartitionWork {
     const resolved = parseOffset(offset)
     if (version !== this.version) return
     this.resolvedCount += 1
-    // The offsets after the last message contain no message that could be resolved, and would otherwise always remain as lag.
+    // The offsets after the last message contain no message that could be resolved, and would otherwise always remain
+    // as lag.
     this.next = resolved === this.#last ? this.end : resolved + 1
   }
 
@@ -73,7 +76,10 @@ export class PartitionWork {
   }
 }
 
-/** As in kafkajs, a batch includes the markers and aborted records after its messages. `lag` is the number of offsets from `to` on. */
+/**
+ * As in kafkajs, a batch includes the markers and aborted records after its messages. `lag` is the number of offsets
+ * from `to` on.
+ */
 export function toBatch(
   { topic, partition, from: first, to }: SkippedOffsets,
   records: readonly ConsumerRecord[],

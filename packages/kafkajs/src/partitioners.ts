@@ -23,8 +23,8 @@ const byKeyOrRoundRobin =
   }
 
 /**
- * The hash of kafkajs 1: murmur2 with floating point products instead of 32-bit ones, and with one word too many if the length is not a
- * multiple of 4. Records with keys stay in the partitions of kafkajs 1 only if every step is the same.
+ * The hash of kafkajs 1: murmur2 with floating point products instead of 32-bit ones, and with one word too many if the
+ * length is not a multiple of 4. Records with keys stay in the partitions of kafkajs 1 only if every step is the same.
  */
 function legacyMurmur2(key: Buffer): number {
   const m = 0x5bd1e995

@@ -1,4 +1,5 @@
-// kafkajs's producer. acks and compression are settings of a native producer, so one is created for each combination in use.
+// kafkajs's producer. acks and compression are settings of a native producer, so one is created for each combination in
+// use.
 
 import type {
   RecordMetadata as NativeMetadata,

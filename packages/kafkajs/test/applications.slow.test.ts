@@ -1,4 +1,5 @@
-// Behaviour that applications of kafkajs rely on and its documentation does not mention, with a broker in the same process.
+// Behaviour that applications of kafkajs rely on and its documentation does not mention, with a broker in the same
+// process.
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
 import { setTimeout as delay } from 'node:timers/promises'

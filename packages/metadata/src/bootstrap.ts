@@ -1,4 +1,5 @@
-// bootstrap.checkpoint: the records that a new cluster begins with, in the form of a snapshot, one in each log directory.
+// bootstrap.checkpoint: the records that a new cluster begins with, in the form of a snapshot, one in each log
+// directory.
 import { OdradekError } from '@odradek/base'
 import {
   defaultMetadataVersion,
@@ -19,8 +20,8 @@ export function bootstrapPath(directory: string): string {
 }
 
 /**
- * The feature levels of a new cluster at `metadataVersion`: the requested ones, and the defaults of all others. kraft.version is not
- * included, because the quorum stores it.
+ * The feature levels of a new cluster at `metadataVersion`: the requested ones, and the defaults of all others.
+ * kraft.version is not included, because the quorum stores it.
  */
 export function bootstrapFeatureLevels(
   metadataVersion: MetadataVersionLevel,
@@ -54,7 +55,10 @@ export function encodeBootstrapFile(records: readonly MetadataRecord[], now: num
   return Buffer.concat([header, ...bodies, batches.footer()])
 }
 
-/** Kafka 4.4 keeps the records in the snapshot at offset 0, earlier releases in the file. Without both, the defaults apply. */
+/**
+ * Kafka 4.4 keeps the records in the snapshot at offset 0, earlier releases in the file. Without both, the defaults
+ * apply.
+ */
 export async function readBootstrapRecords(disk: Disk, directory: string): Promise<readonly MetadataRecord[]> {
   const snapshot = `${directory}/${partitionName(METADATA_TOPIC, 0)}/${snapshotFileName(BOOTSTRAP_SNAPSHOT_ID)}`
   const records = (await disk.exists(snapshot)) ? await readRecords(disk, snapshot) : []

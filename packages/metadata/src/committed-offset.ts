@@ -22,8 +22,8 @@ export class CommittedOffsetFile extends CommittedOffsetWriter {
 }
 
 /**
- * The records without which a controller must not start. A voter that has lost them could elect a leader that lacks them too. A broker
- * without that role only copies them again.
+ * The records without which a controller must not start. A voter that has lost them could elect a leader that lacks
+ * them too. A broker without that role only copies them again.
  */
 export async function readRequiredRecords(disk: Disk, config: BrokerConfig): Promise<RequiredRecords | undefined> {
   const folder = `${config.metadataLogDir}/${partitionName(METADATA_TOPIC, 0)}`

@@ -1,7 +1,8 @@
 // Sends calls to the active controller, in this process or on the node that leads the quorum.
 //
-// While there is no leader, or it cannot be reached, the call is repeated with a back-off until its timeout. A request whose response was
-// lost with its connection is repeated too, as in Apache Kafka: a client that creates a topic may then get the error that the topic exists.
+// While there is no leader, or it cannot be reached, the call is repeated with a back-off until its timeout. A request
+// whose response was lost with its connection is repeated too, as in Apache Kafka: a client that creates a topic may
+// then get the error that the topic exists.
 import { OdradekError } from '@odradek/base'
 import * as protocol from '@odradek/protocol'
 import {
@@ -48,7 +49,10 @@ export interface LeaderCodecs<Q, R> {
   readonly response: MessageCodec<R>
 }
 
-/** The client for which a broker asks the controller. The controller checks the permissions and the quota of this client (KIP-590). */
+/**
+ * The client for which a broker asks the controller. The controller checks the permissions and the quota of this client
+ * (KIP-590).
+ */
 export interface ForwardedClient {
   readonly identity: Pick<Identity, 'principal' | 'host' | 'isByToken'>
   readonly clientId: string
@@ -213,7 +217,8 @@ export class ControllerPort {
     const { quorum, nodeId, attemptMs } = this.#options
     const address = quorum.leaderId === nodeId ? undefined : quorum.leaderEndpoint
     if (address === undefined || options.timeoutMs === 0) return undefined
-    // A forwarded request gets its full timeout, because it is unsafe to repeat: a topic that it has created would already exist.
+    // A forwarded request gets its full timeout, because it is unsafe to repeat: a topic that it has created would
+    // already exist.
     const timeoutMs = codecs.purpose === 'forwarding' ? options.timeoutMs : Math.min(options.timeoutMs, attemptMs)
     try {
       const line = this.#line(address, codecs.purpose)

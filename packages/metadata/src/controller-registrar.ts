@@ -1,5 +1,5 @@
-// Registers this controller with the active one (KIP-919): its endpoints and supported features, so that the cluster knows all
-// controllers. It registers again when the metadata has another incarnation of it, or none.
+// Registers this controller with the active one (KIP-919): its endpoints and supported features, so that the cluster
+// knows all controllers. It registers again when the metadata has another incarnation of it, or none.
 import type { Uuid } from '@odradek/base'
 import { ErrorCode, errorByCode } from '@odradek/protocol'
 import type { TimerHandle, World } from '@odradek/world'

@@ -1,5 +1,5 @@
-// Periodic tasks of the active controller: a NoOpRecord after a time without other records (which shows that the leader is alive), fencing
-// of silent brokers, preferred leaders, unclean elections, throttles that were left behind.
+// Periodic tasks of the active controller: a NoOpRecord after a time without other records (which shows that the leader
+// is alive), fencing of silent brokers, preferred leaders, unclean elections, throttles that were left behind.
 import type { BrokerConfig } from '@odradek/config'
 import type { TimerHandle, World } from '@odradek/world'
 import type { BrokerSessions } from './controller/broker-sessions.ts'

@@ -1,5 +1,5 @@
-// Two controllers with the same node.id: the leader of the quorum accepts the first one and refuses the other. The refused one stops after
-// a time that is long enough to rule out that it replaces a node that has just stopped.
+// Two controllers with the same node.id: the leader of the quorum accepts the first one and refuses the other. The
+// refused one stops after a time that is long enough to rule out that it replaces a node that has just stopped.
 import { OdradekError } from '@odradek/base'
 import type { BrokerConfig } from '@odradek/config'
 import { ErrorCode } from '@odradek/protocol'

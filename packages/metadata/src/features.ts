@@ -1,5 +1,5 @@
-// Queries of the feature tables for the controller: names, supported ranges, dependencies, and whether a downgrade of metadata.version
-// loses data. The protocol package has the tables.
+// Queries of the feature tables for the controller: names, supported ranges, dependencies, and whether a downgrade of
+// metadata.version loses data. The protocol package has the tables.
 import {
   type FeatureDefinition,
   featureDefinitions,
@@ -23,7 +23,9 @@ export interface SupportedRange {
 
 const latestTestingMetadataVersion = metadataVersions[metadataVersions.length - 1]
 
-/** The features that a node of this release registers with; `unstable` is the setting unstable.feature.versions.enable. */
+/**
+ * The features that a node of this release registers with; `unstable` is the setting unstable.feature.versions.enable.
+ */
 export function supportedFeatures(unstable = false): ReadonlyMap<string, SupportedRange> {
   const maxVersion = (unstable ? latestTestingMetadataVersion : latestProductionMetadataVersion).level
   const features = new Map<string, SupportedRange>([

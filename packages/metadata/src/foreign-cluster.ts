@@ -1,5 +1,5 @@
-// Detects a node whose directories belong to another cluster than its controllers, and which would look for a leader forever. A single
-// controller may be the wrong one, so all configured controllers must report another cluster.
+// Detects a node whose directories belong to another cluster than its controllers, and which would look for a leader
+// forever. A single controller may be the wrong one, so all configured controllers must report another cluster.
 import { formatAddress, OdradekError } from '@odradek/base'
 import { ErrorCode } from '@odradek/protocol'
 import type { Peer, PeerAddress } from './quorum-member.ts'

@@ -1,6 +1,6 @@
-// Formats the log directories of a node: an id for each (meta.properties), the first records of the cluster (bootstrap.checkpoint), and the
-// first voters of a dynamic quorum. meta.properties is written last, so that a directory with it is complete. Messages are those of
-// kafka-storage.
+// Formats the log directories of a node: an id for each (meta.properties), the first records of the cluster
+// (bootstrap.checkpoint), and the first voters of a dynamic quorum. meta.properties is written last, so that a
+// directory with it is complete. Messages are those of kafka-storage.
 import { isUuid, isWildcard, OdradekError, randomUuid, type Uuid } from '@odradek/base'
 import type { BrokerConfig } from '@odradek/config'
 import {
@@ -107,7 +107,9 @@ export function storageDirectories(config: BrokerConfig): string[] {
   return [...new Set([...config.logDirs, config.metadataLogDir])].sort()
 }
 
-/** True when the formatting of this directory was interrupted: meta.properties is missing, and there are no other files. */
+/**
+ * True when the formatting of this directory was interrupted: meta.properties is missing, and there are no other files.
+ */
 export async function isHalfFormatted(disk: Disk, directory: string): Promise<boolean> {
   const metadataFolder = partitionName(METADATA_TOPIC, 0)
   const known = new Set(['.lock', META_PROPERTIES, BOOTSTRAP_FILE, snapshotFileName(BOOTSTRAP_SNAPSHOT_ID)])
@@ -119,7 +121,10 @@ export async function isHalfFormatted(disk: Disk, directory: string): Promise<bo
     .every((name) => isSystemEntry(name) || known.has(name.replace(/\.tmp$/, '')))
 }
 
-/** A new cluster must not be created while other directories contain the logs of an existing one, because these would be set aside. */
+/**
+ * A new cluster must not be created while other directories contain the logs of an existing one, because these would be
+ * set aside.
+ */
 export function metadataIsMissing(metadataLogDir: string, other: string): OdradekError {
   return new OdradekError(
     'STORAGE_NOT_FORMATTED',
@@ -341,7 +346,10 @@ async function formatDirectory(world: World, format: DirectoryFormat): Promise<v
   await writeMetaProperties(disk, directory, { clusterId, nodeId: config.nodeId, directoryId })
 }
 
-/** Makes the names of the folder and its parents survive a power loss, even when an earlier attempt created them and failed to sync. */
+/**
+ * Makes the names of the folder and its parents survive a power loss, even when an earlier attempt created them and
+ * failed to sync.
+ */
 async function makeDirectory(disk: Disk, path: string): Promise<void> {
   // An existing folder keeps the permissions that its operator gave it.
   if (await disk.mkdir(path)) await disk.makePrivate?.(path)

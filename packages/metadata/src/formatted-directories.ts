@@ -1,5 +1,6 @@
-// The check at a start that every directory of the node is formatted. An unmounted disk looks like a new one, so only the operator can
-// say which it is. The messages name the format command that is safe for this node: a node of a cluster is never told to found one.
+// The check at a start that every directory of the node is formatted. An unmounted disk looks like a new one, so only
+// the operator can say which it is. The messages name the format command that is safe for this node: a node of a
+// cluster is never told to found one.
 import { isLoopback, OdradekError } from '@odradek/base'
 import type { BrokerConfig, HostPort } from '@odradek/config'
 import { METADATA_TOPIC, parsePartitionDirectory, partitionName, readMetaProperties } from '@odradek/storage'
@@ -42,7 +43,10 @@ export async function readClusterId(disk: Disk, config: BrokerConfig): Promise<s
   )
 }
 
-/** Rejects when a single node has run before and its metadata is gone, because no controller can ever send it. Writes nothing. */
+/**
+ * Rejects when a single node has run before and its metadata is gone, because no controller can ever send it. Writes
+ * nothing.
+ */
 export async function checkMetadataFolder(disk: Disk, config: BrokerConfig): Promise<void> {
   if (!isSingleNode(config)) return
   const name = partitionName(METADATA_TOPIC, 0)

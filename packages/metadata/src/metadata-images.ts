@@ -1,9 +1,10 @@
-// The metadata images of this node. Committed records are published in order. Only the changes of this node's own active controller are
-// applied before they are committed. Batches of another leader wait until the high watermark has passed them, so that a truncation of the
-// log reverts nothing.
+// The metadata images of this node. Committed records are published in order. Only the changes of this node's own
+// active controller are applied before they are committed. Batches of another leader wait until the high watermark has
+// passed them, so that a truncation of the log reverts nothing.
 //
-// The images are read from the disk again when the log was truncated below the part that was read at the start, or when it starts again
-// after a fetched snapshot. Publishers then receive the difference between their last image and the new one.
+// The images are read from the disk again when the log was truncated below the part that was read at the start, or when
+// it starts again after a fetched snapshot. Publishers then receive the difference between their last image and the new
+// one.
 import { assert, type Uuid } from '@odradek/base'
 import { iterateBatches } from '@odradek/protocol'
 import { ImageChain, type MetadataBatch, type Publication } from './image/image-chain.ts'
@@ -35,7 +36,10 @@ interface WaitingBatch extends MetadataBatch {
 export class MetadataImages {
   readonly #options: MetadataImagesOptions
   readonly #publishers: MetadataPublisher[] = []
-  /** Topics that were deleted after the loaded snapshot and before the first publisher was added. No publisher has seen their deletion. */
+  /**
+   * Topics that were deleted after the loaded snapshot and before the first publisher was added. No publisher has seen
+   * their deletion.
+   */
   readonly deletedTopics: Set<Uuid>
   #chain: ImageChain
   /** The last image that publishers received. */
@@ -78,7 +82,10 @@ export class MetadataImages {
     return this.#isCurrent
   }
 
-  /** Adds a publisher and calls it immediately with the current image. Publishers are called in the order of their registration. */
+  /**
+   * Adds a publisher and calls it immediately with the current image. Publishers are called in the order of their
+   * registration.
+   */
   addPublisher(publisher: MetadataPublisher): void {
     this.#publishers.push(publisher)
     publisher.onImage(deltaFromEmpty(this.#published), this.#published)
@@ -117,7 +124,8 @@ export class MetadataImages {
   }
 
   /**
-   * Publishes the images that the high watermark has passed. Returns the number of bytes of the log that the published image now includes.
+   * Publishes the images that the high watermark has passed. Returns the number of bytes of the log that the published
+   * image now includes.
    */
   commit(highWatermark: number): number {
     if (!this.#isCurrent) return 0
@@ -128,9 +136,13 @@ export class MetadataImages {
     return this.#forgetPublished()
   }
 
-  /** Proposed records that the quorum has not committed may be lost, so they wait for the high watermark as those of other leaders do. */
+  /**
+   * Proposed records that the quorum has not committed may be lost, so they wait for the high watermark as those of
+   * other leaders do.
+   */
   rollBack(): void {
-    // Unpublished records that were read from the disk cannot be replayed from memory. Their images stay until the log is truncated.
+    // Unpublished records that were read from the disk cannot be replayed from memory. Their images stay until the log
+    // is truncated.
     if (this.#loadedEndOffset <= this.#published.provenance.offset + 1) this.#chain = new ImageChain(this.#published)
   }
 
@@ -141,7 +153,10 @@ export class MetadataImages {
     if (this.#chain.newest.provenance.offset >= endOffset) await this.reload()
   }
 
-  /** Reads the images from the disk; publishers get them when they are committed. The log must not change until the promise resolves. */
+  /**
+   * Reads the images from the disk; publishers get them when they are committed. The log must not change until the
+   * promise resolves.
+   */
   async reload(): Promise<void> {
     const { load, onReloaded, onFault } = this.#options
     let loaded: LoadedMetadata

@@ -1,5 +1,5 @@
-// Reads the folder of the metadata log: the newest snapshot, then the log after it. The result is the chain of images up to the end of the
-// log, still uncommitted, and the voters in the log.
+// Reads the folder of the metadata log: the newest snapshot, then the log after it. The result is the chain of images
+// up to the end of the log, still uncommitted, and the voters in the log.
 
 import { DecodeError, OdradekError, type Uuid } from '@odradek/base'
 import { decodeRecords, iterateBatches, type RecordBatch } from '@odradek/protocol'
@@ -152,8 +152,9 @@ async function newestSnapshot(
 }
 
 /**
- * Kafka 4.4 formats a directory with the bootstrap records in the snapshot at offset 0. They are a proposal, which the first leader writes to
- * the log. Earlier releases of Odradek took them as committed instead, so that a log which they began needs them.
+ * Kafka 4.4 formats a directory with the bootstrap records in the snapshot at offset 0. They are a proposal, which the
+ * first leader writes to the log. Earlier releases of Odradek took them as committed instead, so that a log which they
+ * began needs them.
  */
 async function lacksBootstrapRecords(log: RaftLog): Promise<boolean> {
   for (let offset = log.logStartOffset; offset < log.logEndOffset; ) {

@@ -1,8 +1,9 @@
-// The metadata of a node. It consists of the member of the metadata quorum (or an observer), the images that other parts read, the
-// controller when the node has that role, and the connection to the active controller on any node.
+// The metadata of a node. It consists of the member of the metadata quorum (or an observer), the images that other
+// parts read, the controller when the node has that role, and the connection to the active controller on any node.
 //
-// The quorum reports new records and the high watermark. Images are published first and answers of the controller follow, so that a caller
-// finds its changes in `image`. A failed disk stops the node; its unsynced records were never acknowledged.
+// The quorum reports new records and the high watermark. Images are published first and answers of the controller
+// follow, so that a caller finds its changes in `image`. A failed disk stops the node; its unsynced records were never
+// acknowledged.
 
 import { errorText, OdradekError, randomUuid, type Uuid, ZERO_UUID } from '@odradek/base'
 import type { BrokerConfig } from '@odradek/config'
@@ -109,7 +110,9 @@ export class MetadataNode {
   #isClosed = false
   #closing: Promise<void> | undefined
 
-  /** Loads snapshot and log, joins the quorum, and resolves when the node is ready for its role: see {@link whenReady}. */
+  /**
+   * Loads snapshot and log, joins the quorum, and resolves when the node is ready for its role: see {@link whenReady}.
+   */
   static async open(options: MetadataNodeOptions): Promise<MetadataNode> {
     const node = await MetadataNode.start(options)
     await node.whenReady()
@@ -225,8 +228,9 @@ export class MetadataNode {
   }
 
   /**
-   * A node that is the only voter is ready when its controller is active and `image` contains all committed records. Any other node is
-   * ready immediately: it may have to answer the others before there is a leader, and calls wait for one.
+   * A node that is the only voter is ready when its controller is active and `image` contains all committed records.
+   * Any other node is ready immediately: it may have to answer the others before there is a leader, and calls wait for
+   * one.
    */
   async whenReady(): Promise<void> {
     const { voters } = this.membership
@@ -242,8 +246,8 @@ export class MetadataNode {
   }
 
   /**
-   * The metadata for logins and ACLs. Controllers need both to elect a leader, before they know which records are committed; until then
-   * the records on this node's disk count, including those from its formatting.
+   * The metadata for logins and ACLs. Controllers need both to elect a leader, before they know which records are
+   * committed; until then the records on this node's disk count, including those from its formatting.
    */
   get accessImage(): MetadataImage {
     const { image } = this
@@ -251,7 +255,10 @@ export class MetadataNode {
     return this.#atStart?.stored ?? image
   }
 
-  /** Topics that were deleted before the first publisher was added, as far as the log reaches back. It reads the whole log. */
+  /**
+   * Topics that were deleted before the first publisher was added, as far as the log reaches back. It reads the whole
+   * log.
+   */
   async readDeletedTopics(): Promise<ReadonlySet<Uuid>> {
     const older = await readDeletedTopics(this.#log, this.image.provenance.offset + 1).catch((error: unknown) => {
       this.#world.logger.log(
@@ -298,7 +305,10 @@ export class MetadataNode {
     return latest && (await this.#store.stat(latest).catch(() => undefined))
   }
 
-  /** The time since the last heartbeat of a broker, at most its session timeout; undefined unless the controller is active here. */
+  /**
+   * The time since the last heartbeat of a broker, at most its session timeout; undefined unless the controller is
+   * active here.
+   */
   msSinceHeartbeat(brokerId: number): number | undefined {
     return this.#controller?.msSinceHeartbeat(brokerId)
   }
@@ -326,7 +336,10 @@ export class MetadataNode {
     return this.#quorum.logEndOffset
   }
 
-  /** Adds a publisher and calls it immediately with the current image. Publishers are called in the order of their registration. */
+  /**
+   * Adds a publisher and calls it immediately with the current image. Publishers are called in the order of their
+   * registration.
+   */
   addPublisher(publisher: MetadataPublisher): void {
     this.#images.addPublisher(publisher)
   }
@@ -337,8 +350,9 @@ export class MetadataNode {
   }
 
   /**
-   * Resolves when `image` has every record that was committed at the call, or after `timeoutMs`. A response of the controller names no
-   * offset, so the leader of the quorum is asked for its high watermark. False when that is not certain.
+   * Resolves when `image` has every record that was committed at the call, or after `timeoutMs`. A response of the
+   * controller names no offset, so the leader of the quorum is asked for its high watermark. False when that is not
+   * certain.
    */
   async whenCaughtUp(timeoutMs: number): Promise<boolean> {
     if (this.#isClosed || this.isLeader) return !this.#isClosed && this.#images.isCurrent
@@ -362,8 +376,8 @@ export class MetadataNode {
   }
 
   /**
-   * The response of the active controller on any node, after its changes are committed. Errors are part of the response; the promise rejects
-   * only because of a bug. `timeoutMs` applies to requests without a timeout.
+   * The response of the active controller on any node, after its changes are committed. Errors are part of the
+   * response; the promise rejects only because of a bug. `timeoutMs` applies to requests without a timeout.
    */
   call<K extends ControllerApi>(
     api: K,
@@ -380,7 +394,10 @@ export class MetadataNode {
     return this.#controller.call(api, request, requestTimeout(api, request, CALL_TIMEOUT_MS))
   }
 
-  /** Answers another node's request to the member of the quorum: Vote, the begin and end of an epoch, Fetch, FetchSnapshot. */
+  /**
+   * Answers another node's request to the member of the quorum: Vote, the begin and end of an epoch, Fetch,
+   * FetchSnapshot.
+   */
   handleQuorumRequest(apiKey: number, request: unknown, context: QuorumRequestContext): Promise<object> {
     return this.#guard.handle(apiKey, request, () => this.#quorum.handle(apiKey, request, context))
   }

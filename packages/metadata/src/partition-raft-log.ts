@@ -9,7 +9,10 @@ import { defaultLogConfig, deleteOldSegments, type LogConfig, type PartitionLog 
 /** The greatest size of a batch of metadata records, as in Kafka. */
 export const MAX_BATCH_BYTES = 8 * 1024 * 1024
 
-/** The settings of the metadata log. Appends are acknowledged after a sync, and records are deleted only when a snapshot covers them. */
+/**
+ * The settings of the metadata log. Appends are acknowledged after a sync, and records are deleted only when a snapshot
+ * covers them.
+ */
 export function metadataLogConfig(config: BrokerConfig): LogConfig {
   return {
     ...defaultLogConfig,

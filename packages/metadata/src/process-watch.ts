@@ -1,6 +1,6 @@
 // Notices that a broker's process has ended, long before its session does. Each broker keeps an idle connection, its
-// lifeline, to every voter, and names on it the address that it has bound, which is not that of a proxy. The process has
-// ended when the lifeline has closed and that address, which has accepted a connection before, refuses one.
+// lifeline, to every voter, and names on it the address that it has bound, which is not that of a proxy. The process
+// has ended when the lifeline has closed and that address, which has accepted a connection before, refuses one.
 //
 // A pause or a slow network closes nothing, and after a proxy's restart the address still accepts. Standby controllers
 // watch too, so that they know which brokers have died together with the active one.

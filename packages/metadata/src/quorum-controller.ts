@@ -1,9 +1,9 @@
 // The controller of this node, which is active while the node leads the quorum.
 //
-// A call is handled with the newest image, including uncommitted records. Its records are appended as one batch, and the next image exists
-// immediately. Its response waits until the high watermark has passed that batch; so does the response of a call without records, because it
-// may depend on uncommitted ones. A new leader may drop uncommitted records: waiting calls then get NOT_CONTROLLER, and their callers ask
-// that leader.
+// A call is handled with the newest image, including uncommitted records. Its records are appended as one batch, and
+// the next image exists immediately. Its response waits until the high watermark has passed that batch; so does the
+// response of a call without records, because it may depend on uncommitted ones. A new leader may drop uncommitted
+// records: waiting calls then get NOT_CONTROLLER, and their callers ask that leader.
 import { AssertionError, OdradekError } from '@odradek/base'
 import type { BrokerConfig } from '@odradek/config'
 import { CommandSetting, encodeBatch } from '@odradek/protocol'
@@ -134,7 +134,10 @@ export class QuorumController {
       : undefined
   }
 
-  /** The response, after its changes are committed. Errors are part of the response; the promise rejects only because of a bug. */
+  /**
+   * The response, after its changes are committed. Errors are part of the response; the promise rejects only because of
+   * a bug.
+   */
   async call<K extends ControllerApi>(
     api: K,
     request: ControllerRequest<K>,
@@ -212,13 +215,17 @@ export class QuorumController {
     for (const waiter of this.#waiters.splice(0)) waiter.resolve(refusal)
   }
 
-  /** The controller becomes active when everything before its epoch is committed and published: from then on only its own log matters. */
+  /**
+   * The controller becomes active when everything before its epoch is committed and published: from then on only its
+   * own log matters.
+   */
   #activate(): void {
     const { config, world, quorum, images, bootstrapRecords } = this.#options
     if (this.#epochStartOffset === undefined || !images.isCurrent || quorum.highWatermark <= this.#epochStartOffset)
       return
     const image = images.newest
-    // The broker of this node was in the same process, so its session has ended with it, and it may register immediately.
+    // The broker of this node was in the same process, so its session has ended with it, and it may register
+    // immediately.
     const { nodeId } = this.#controllerOptions
     const alive = [...image.brokers.values()].filter(
       (broker) => !broker.fenced && !(broker.id === nodeId && config.isBroker)
@@ -291,7 +298,9 @@ export class QuorumController {
     if (round.records.length > 0) this.#propose(() => ({ records: round.records, response: undefined }))
   }
 
-  /** Appends the batches and makes their images. Returns the offset that must be committed before the call is answered. */
+  /**
+   * Appends the batches and makes their images. Returns the offset that must be committed before the call is answered.
+   */
   #append(batches: readonly RecordsBatch[]): number {
     const { quorum, images, onFault } = this.#options
     for (const { bytes, records, timestampMs } of batches) {
@@ -351,7 +360,10 @@ interface RecordsBatch {
   readonly timestampMs: number
 }
 
-/** Changes that must be atomic are in one batch. Only the controller's own changes (fencing, elections) can need several. */
+/**
+ * Changes that must be atomic are in one batch. Only the controller's own changes (fencing, elections) can need
+ * several.
+ */
 function encodeBatches(records: readonly MetadataRecord[], timestampMs: number): RecordsBatch[] {
   const batches: RecordsBatch[] = []
   for (let start = 0; start < records.length; start += MAX_RECORDS_PER_OPERATION) {

@@ -1,5 +1,5 @@
-// The records of the metadata log: their types and their encoding. An unknown type or version is an error and is never skipped, because the
-// image would differ from that of other nodes.
+// The records of the metadata log: their types and their encoding. An unknown type or version is an error and is never
+// skipped, because the image would differ from that of other nodes.
 import { DecodeError } from '@odradek/base'
 import type { Input, MessageCodec } from '@odradek/protocol'
 import * as protocol from '@odradek/protocol'
@@ -64,7 +64,10 @@ export function encodeMetadataRecord(record: MetadataRecord): Buffer {
   return protocol.encodeMetadataRecordFrame(recordCodec(record.type), record.data, record.version)
 }
 
-/** Throws {@link DecodeError} on bytes that are not a metadata record, or have a type or version that this release does not know. */
+/**
+ * Throws {@link DecodeError} on bytes that are not a metadata record, or have a type or version that this release does
+ * not know.
+ */
 export function decodeMetadataRecord(value: Buffer): MetadataRecord {
   const { apiKey, version, body } = protocol.decodeMetadataRecordFrame(value)
   const type = typesByApiKey.get(apiKey)

@@ -1,5 +1,5 @@
-// SCRAM credentials given on a command line: `SCRAM-SHA-256=[name=alice,password=alice-secret]`, with `iterations=`, and
-// `salt="base64"` and `saltedpassword="base64"` in place of a password (RFC 5802).
+// SCRAM credentials given on a command line: `SCRAM-SHA-256=[name=alice,password=alice-secret]`, with `iterations=`,
+// and `salt="base64"` and `saltedpassword="base64"` in place of a password (RFC 5802).
 import { createHash, createHmac, pbkdf2Sync } from 'node:crypto'
 import { OdradekError } from '@odradek/base'
 import { type MetadataRecord, metadataRecord } from './records.ts'

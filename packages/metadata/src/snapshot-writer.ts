@@ -1,5 +1,5 @@
-// Writes snapshots of committed images, and deletes the log and older snapshots when they are too large or too old. One snapshot at a
-// time; the image is immutable, so the node continues meanwhile.
+// Writes snapshots of committed images, and deletes the log and older snapshots when they are too large or too old. One
+// snapshot at a time; the image is immutable, so the node continues meanwhile.
 import type { BrokerConfig } from '@odradek/config'
 import {
   type QuorumMembership,
@@ -50,7 +50,9 @@ export class MetadataSnapshots {
     if (isLarge || isOld) this.write(image)
   }
 
-  /** Resolves when the snapshot is on disk; a failure is only logged, because the metadata log still has all records. */
+  /**
+   * Resolves when the snapshot is on disk; a failure is only logged, because the metadata log still has all records.
+   */
   write(image: MetadataImage): Promise<void> {
     this.#bytesSince = 0
     this.#lastMonotonicMs = this.#options.world.clock.monotonicMs()
@@ -87,7 +89,10 @@ export class MetadataSnapshots {
     world.logger.log('INFO', LOGGER, `Wrote metadata snapshot ${store.path(id)}`)
   }
 
-  /** While the size or age limit is exceeded, deletes the oldest snapshot and the log up to the next one. The newest snapshot stays. */
+  /**
+   * While the size or age limit is exceeded, deletes the oldest snapshot and the log up to the next one. The newest
+   * snapshot stays.
+   */
   async #clean(): Promise<void> {
     const { store, log, config, world } = this.#options
     const maxBytes = config.get('metadata.max.retention.bytes')

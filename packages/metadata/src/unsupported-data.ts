@@ -1,6 +1,6 @@
-// Refuses directories whose data depends on something that this release lacks, before anything is written to them, so that the program
-// that wrote them finds them unchanged: unknown records and features, an unfinished migration from ZooKeeper, and tiered logs
-// on a node without a remote store.
+// Refuses directories whose data depends on something that this release lacks, before anything is written to them, so
+// that the program that wrote them finds them unchanged: unknown records and features, an unfinished migration from
+// ZooKeeper, and tiered logs on a node without a remote store.
 import { DecodeError, OdradekError, REMOTE_LOG_METADATA_TOPIC, type Uuid } from '@odradek/base'
 import { type BrokerConfig, hasRemoteStorage } from '@odradek/config'
 import { findRemoteData } from '@odradek/storage'
@@ -68,7 +68,10 @@ export async function checkStoredData(disk: Disk, config: BrokerConfig): Promise
   await checkTieredLogs(disk, config, required.tieredTopics, hasRemoteLogMetadata)
 }
 
-/** The same check for the metadata that a broker has fetched, which may be newer than its own copy. Call it before logs are loaded. */
+/**
+ * The same check for the metadata that a broker has fetched, which may be newer than its own copy. Call it before logs
+ * are loaded.
+ */
 export async function checkTieredTopics(disk: Disk, config: BrokerConfig, image: MetadataImage): Promise<void> {
   const topics = new Set<string>()
   for (const { name } of image.topics()) if (hasRemoteStorageEnabled(image, name)) topics.add(name)
@@ -84,7 +87,10 @@ export function hasRemoteStorageEnabled(image: MetadataImage, topic: string): bo
   return isTrue(image.configs(CONFIG_RESOURCE_TOPIC, topic).get(REMOTE_STORAGE_ENABLE))
 }
 
-/** Earlier releases accepted the setting without effect. Such a log has all its records, and no trace of a remote store is near it. */
+/**
+ * Earlier releases accepted the setting without effect. Such a log has all its records, and no trace of a remote store
+ * is near it.
+ */
 async function checkTieredLogs(
   disk: Disk,
   config: BrokerConfig,

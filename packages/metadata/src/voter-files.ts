@@ -1,8 +1,10 @@
-// The files by which a voter, a controller or a ZooKeeper server, notices that it has lost records. Apache Kafka ignores them.
+// The files by which a voter, a controller or a ZooKeeper server, notices that it has lost records. Apache Kafka
+// ignores them.
 //
 // One has an offset below which the log is committed and synced. A power loss can leave valid batches after a torn one,
 // so only this offset tells damage from the end of a crash. An older value is still true, and the file needs no sync.
-// A file beside the folder tells a deleted one from a new one. A file inside keeps that finding until the log is copied.
+// A file beside the folder tells a deleted one from a new one. A file inside keeps that finding until the log is
+// copied.
 import { parseSnapshotFileName } from '@odradek/raft'
 import { COMMITTED_OFFSET_FILE, HAS_RUN_FILE, LOST_LOG_FILE, offsetName, type PartitionLog } from '@odradek/storage'
 import type { Disk, DiskFile } from '@odradek/world'

@@ -1,6 +1,7 @@
 // Apache Kafka checks the files written here: its StorageTool formats the same bytes, its readers read our metadata
-// log and snapshots, its broker starts on our directory, and Odradek opens the result. Needs Java and the jars of Apache
-// Kafka 4.3 in the folder named by KAFKA_LIBS; skipped without (a failure under CI=true). KAFKA_JAVA_FLAGS: flags of Java, a line each.
+// log and snapshots, its broker starts on our directory, and Odradek opens the result. Needs Java and the jars of
+// Apache Kafka 4.3 in the folder named by KAFKA_LIBS; skipped without (a failure under CI=true). KAFKA_JAVA_FLAGS:
+// flags of Java, a line each.
 
 import assert from 'node:assert/strict'
 import { execFile, spawn } from 'node:child_process'

@@ -1,6 +1,6 @@
-// A one-voter quorum whose machine is killed or loses power at any effect, also while it is formatted, elected, snapshotted
-// or cleaned: after every crash it opens to an image that holds everything answered (K1), the same at every offset as
-// before (K2), under an epoch never used before.
+// A one-voter quorum whose machine is killed or loses power at any effect, also while it is formatted, elected,
+// snapshotted or cleaned: after every crash it opens to an image that holds everything answered (K1), the same at every
+// offset as before (K2), under an epoch never used before.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { METADATA_TOPIC_ID, type Prng, randomUuid, type Uuid } from '@odradek/base'

@@ -1,4 +1,5 @@
-// Files of the metadata folder that are damaged while the node is down are restored from the others, or refused with advice.
+// Files of the metadata folder that are damaged while the node is down are restored from the others, or refused with
+// advice.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { World } from '@odradek/world'

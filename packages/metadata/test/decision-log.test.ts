@@ -13,7 +13,10 @@ const brokerChange = (brokerId: number, change: object) =>
 const partitionChange = (partitionId: number, change: object) =>
   metadataRecord('PartitionChangeRecord', 2, { topicId, partitionId, ...change })
 
-/** A controller with brokers 1 and 2, of which 1 leads all partitions of `orders`. `decide` returns the lines of one decision. */
+/**
+ * A controller with brokers 1 and 2, of which 1 leads all partitions of `orders`. `decide` returns the lines of one
+ * decision.
+ */
 function controller(partitions = 1) {
   let image = MetadataImage.EMPTY
   const lines: string[] = []

@@ -1,4 +1,5 @@
-// MirrorCheckpointConnector: publishes the translated offsets of the source cluster's groups, and applies them if configured.
+// MirrorCheckpointConnector: publishes the translated offsets of the source cluster's groups, and applies them if
+// configured.
 
 import { topicPartitionKey } from '@odradek/base'
 import type { Admin, CommittedOffset, ConsumerRecord } from '@odradek/client'
@@ -62,7 +63,10 @@ export function mirrorCheckpoints(world: World, version: string): SourceConnecto
   }
 }
 
-/** Applies the last checkpoints while the source is lost. It runs beside the task, whose requests wait for their timeouts then. */
+/**
+ * Applies the last checkpoints while the source is lost. It runs beside the task, whose requests wait for their
+ * timeouts then.
+ */
 async function syncWithoutSource(
   world: World,
   groups: Groups,
@@ -203,7 +207,10 @@ export class Groups {
     return await this.#withinCopies([...checkpoints, ...kept])
   }
 
-  /** The offset syncs of a copy that was deleted stay until its next record, and would move groups past the records of the new copy. */
+  /**
+   * The offset syncs of a copy that was deleted stay until its next record, and would move groups past the records of
+   * the new copy.
+   */
   async #withinCopies(checkpoints: readonly Checkpoint[]): Promise<Checkpoint[]> {
     if (checkpoints.length === 0) return []
     const existing = await this.#target.listTopics()
@@ -234,7 +241,10 @@ export class Groups {
     ]
   }
 
-  /** The checkpoints to publish. Translations get coarser as pairs are dropped, so a checkpoint only goes back with its group or topic. */
+  /**
+   * The checkpoints to publish. Translations get coarser as pairs are dropped, so a checkpoint only goes back with its
+   * group or topic.
+   */
   changed(checkpoints: readonly Checkpoint[]): Checkpoint[] {
     return checkpoints.filter((checkpoint) => {
       const last = this.#known.get(checkpointKey(checkpoint))

@@ -1,5 +1,6 @@
-// A partition with a refused record waits, and is read again from there, while the others are copied. A broker refuses a whole
-// batch, and later batches may pass, so each try begins with one record and doubles: repeated tries add no duplicates.
+// A partition with a refused record waits, and is read again from there, while the others are copied. A broker refuses
+// a whole batch, and later batches may pass, so each try begins with one record and doubles: repeated tries add no
+// duplicates.
 
 import { topicPartitionKey } from '@odradek/base'
 import type { Consumer, TopicPartition } from '@odradek/client'
@@ -89,7 +90,9 @@ export class HeldPartitions {
     return incidents
   }
 
-  /** The records of a poll that may be sent. Each try is a batch, because a refusal aborts the transaction of its batch. */
+  /**
+   * The records of a poll that may be sent. Each try is a batch, because a refusal aborts the transaction of its batch.
+   */
   admit(records: SourceRecord[]): SourceRecord[][] {
     if (this.#holds.size === 0) return [records]
     return [...Map.groupBy(records, (record) => this.#find(record))].map(([hold, own]) => {

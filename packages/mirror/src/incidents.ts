@@ -1,5 +1,6 @@
 // The last gap and the last refused record of each partition. They are stored as source offsets, under the key of the
-// position with one more field, so that `odradek mirror status` finds them. Java's MirrorMaker never looks such keys up.
+// position with one more field, so that `odradek mirror status` finds them. Java's MirrorMaker never looks such keys
+// up.
 
 import type { ConnectObject, SourceRecord } from '@odradek/connect'
 

@@ -1,5 +1,6 @@
-// The stand-alone MirrorMaker 2: `clusters = a, b`, `a->b.enabled = true`. Each pair of clusters has a worker of Connect at the target. Several
-// processes with the same settings divide the work. Progress is stored in the topics and formats of the Java version.
+// The stand-alone MirrorMaker 2: `clusters = a, b`, `a->b.enabled = true`. Each pair of clusters has a worker of
+// Connect at the target. Several processes with the same settings divide the work. Progress is stored in the topics and
+// formats of the Java version.
 //
 // Group, configs and states are not those of the Java version: its workers do not understand tasks of these connectors.
 
@@ -69,7 +70,10 @@ export function parseRoutes(properties: Settings): Route[] {
   return routes
 }
 
-/** Java's MirrorMaker runs without a flow whose setting is `false # comment`. Any other text may have been meant to enable it. */
+/**
+ * Java's MirrorMaker runs without a flow whose setting is `false # comment`. Any other text may have been meant to
+ * enable it.
+ */
 function isOn(settings: Settings, name: string, byDefault: boolean): boolean {
   return !/^(false\b|$)/i.test(settings[name]?.trim() ?? '-') && flag(settings, name, byDefault)
 }
@@ -140,7 +144,10 @@ export class MirrorMaker {
     await Promise.all(this.#routes.map((route) => this.#startRoute(route)))
   }
 
-  /** Resolves with the reason when a worker can no longer be part of its group, or a task of this process has failed for good. */
+  /**
+   * Resolves with the reason when a worker can no longer be part of its group, or a task of this process has failed for
+   * good.
+   */
   failure(): Promise<Error | undefined> {
     return Promise.race([this.#failed.promise, ...this.#workers.map(({ herder }) => herder.ended)])
   }
@@ -232,7 +239,9 @@ export class MirrorMaker {
         }
   }
 
-  /** The process that leads a route writes its connectors when their settings have changed, and removes disabled ones. */
+  /**
+   * The process that leads a route writes its connectors when their settings have changed, and removes disabled ones.
+   */
   async #configure(herder: DistributedHerder, { source, target, settings, isEnabled }: Route): Promise<void> {
     const resolved = this.#resolve(settings)
     const wanted = {

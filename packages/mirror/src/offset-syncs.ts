@@ -1,5 +1,5 @@
-// Translates offsets of a topic to offsets of its copy. Only some pairs of offsets are stored, and an offset between two pairs is
-// translated by the earlier one, so a consumer that fails over may read records again but misses none.
+// Translates offsets of a topic to offsets of its copy. Only some pairs of offsets are stored, and an offset between
+// two pairs is translated by the earlier one, so a consumer that fails over may read records again but misses none.
 
 import { topicPartitionKey } from '@odradek/base'
 import type { OffsetSync } from './formats.ts'
@@ -42,7 +42,10 @@ export class OffsetSyncs {
   }
 }
 
-/** The pair whose removal matters least, by the number of records around it and its age. The first two and the last always stay. */
+/**
+ * The pair whose removal matters least, by the number of records around it and its age. The first two and the last
+ * always stay.
+ */
 function mostCrowded(syncs: readonly OffsetSync[]): number {
   const newest = syncs[0].upstreamOffset
   let found = syncs.length - 2

@@ -118,7 +118,10 @@ export class Pair {
     }
   }
 
-  /** Selects the topics to copy: those in the settings, without MirrorMaker's own topics and without copies from the target. */
+  /**
+   * Selects the topics to copy: those in the settings, without MirrorMaker's own topics and without copies from the
+   * target.
+   */
   topicFilter(): (topic: string) => boolean {
     const isAsked = patternFilter(this.settings, 'topics')
     const withHeartbeats = mirrorSettings.get(this.settings, 'heartbeats.replication.enabled')

@@ -80,7 +80,10 @@ export class DefaultPolicy implements ReplicationPolicy {
   }
 }
 
-/** Keeps names unchanged, except for heartbeats. When two clusters copy each other, the selected topics must differ to avoid a loop. */
+/**
+ * Keeps names unchanged, except for heartbeats. When two clusters copy each other, the selected topics must differ to
+ * avoid a loop.
+ */
 export class IdentityPolicy extends DefaultPolicy {
   readonly #source: string | undefined
 

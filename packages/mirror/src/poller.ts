@@ -1,4 +1,5 @@
-// Polls a consumer whose errors must not end the task: a topic that is denied or damaged must not stop the others, and may come back.
+// Polls a consumer whose errors must not end the task: a topic that is denied or damaged must not stop the others, and
+// may come back.
 
 import { type Consumer, type ConsumerRecord, KafkaError } from '@odradek/client'
 import { type SourceContext, sleep } from '@odradek/connect'

@@ -1,5 +1,5 @@
-// Repeated work of a connector, with the settings NAME.enabled and NAME.interval.seconds. A failure is logged and the work is repeated
-// soon, because a task must outlive an outage of either cluster.
+// Repeated work of a connector, with the settings NAME.enabled and NAME.interval.seconds. A failure is logged and the
+// work is repeated soon, because a task must outlive an outage of either cluster.
 
 import { KafkaError } from '@odradek/client'
 import { type Settings, type SourceContext, sleep } from '@odradek/connect'

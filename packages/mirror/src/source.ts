@@ -1,4 +1,5 @@
-// MirrorSourceConnector: copies the records of topics into partitions with the same number, and publishes pairs of offsets.
+// MirrorSourceConnector: copies the records of topics into partitions with the same number, and publishes pairs of
+// offsets.
 
 import { topicPartitionKey } from '@odradek/base'
 import type { Consumer, ConsumerRecord, Producer, TopicPartition } from '@odradek/client'
@@ -98,13 +99,18 @@ class Copier {
   readonly #consumer: Consumer
   readonly #syncs: Producer | undefined
   readonly #held: HeldPartitions
-  /** Positions that the consumer has given up because their logs lack them, until the starts of those logs are known. */
+  /**
+   * Positions that the consumer has given up because their logs lack them, until the starts of those logs are known.
+   */
   readonly #resets = new Map<string, TopicPartition & { readonly offset: number }>()
   readonly #plans = new Map<string, SyncPlan>()
   #assigned = new Set<string>()
   /** By partition, the id of the topic that the consumer's position belongs to. */
   readonly #topicIds = new Map<string, string | undefined>()
-  /** By partition, the last copied record of a position without an id. It is fetched once more, to see whether it is the same. */
+  /**
+   * By partition, the last copied record of a position without an id. It is fetched once more, to see whether it is the
+   * same.
+   */
   readonly #probes = new Map<string, { offset: number; timestamp: number }>()
   /** Records that were read and are not delivered yet. */
   #inFlight = 0
@@ -207,7 +213,10 @@ class Copier {
     }
   }
 
-  /** Continues after a stored offset. Returns it with the id of its topic if it had none, because a quiet partition would never get one. */
+  /**
+   * Continues after a stored offset. Returns it with the id of its topic if it had none, because a quiet partition
+   * would never get one.
+   */
   #resume(topicPartition: TopicPartition, stored: ConnectObject, log: LogRange | undefined): SourceRecord[] {
     const name = topicPartitionKey(topicPartition)
     const offset = Number(stored.offset)
@@ -291,7 +300,10 @@ class Copier {
     this.#held.onRefused(refusal)
   }
 
-  /** A topic may be created again between the search for topics and a fetch, whose position is then one of the deleted topic. */
+  /**
+   * A topic may be created again between the search for topics and a fetch, whose position is then one of the deleted
+   * topic.
+   */
   #toCopies(records: Iterable<ConsumerRecord>): SourceRecord[] {
     const copies: SourceRecord[] = []
     const restarted = new Set<string>()
@@ -370,7 +382,10 @@ class Copier {
       })
   }
 
-  /** At the end of a partition, the exact end offset is stored, so that groups that have read everything can continue there. */
+  /**
+   * At the end of a partition, the exact end offset is stored, so that groups that have read everything can continue
+   * there.
+   */
   emitPendingSyncs(): void {
     this.#nextPendingSyncsMs = this.#world.clock.monotonicMs() + PENDING_SYNCS_MS
     for (const [name, plan] of this.#plans) {

@@ -1,4 +1,5 @@
-// The progress of a flow, read from the topics of its workers, so that it is known on any machine and while MirrorMaker is down.
+// The progress of a flow, read from the topics of its workers, so that it is known on any machine and while MirrorMaker
+// is down.
 
 import { topicPartitionKey, tryParseJson } from '@odradek/base'
 import type { Settings } from '@odradek/connect'

@@ -1,5 +1,5 @@
-// Searches for topics, and creates and repairs their copies. It runs beside the copying of records, because the worker stops asking for
-// records while those for a deleted copy wait, and only this work ends that wait.
+// Searches for topics, and creates and repairs their copies. It runs beside the copying of records, because the worker
+// stops asking for records while those for a deleted copy wait, and only this work ends that wait.
 
 import { type SourceContext, sleep } from '@odradek/connect'
 import type { World } from '@odradek/world'
@@ -92,7 +92,8 @@ export class TopicRefresher {
   async #search(): Promise<void> {
     await this.#runIfDue('refresh.topics', async () => {
       const found = await this.#topics.find()
-      // The records of a topic that was deleted meanwhile still need their copy, because those of other topics wait behind them.
+      // The records of a topic that was deleted meanwhile still need their copy, because those of other topics wait
+      // behind them.
       const orphans = [...(this.#copied ?? [])].filter(([topic]) => this.#stalled.has(topic))
       const gone = new Set(orphans.map(([topic]) => topic).filter((topic) => !found.has(topic)))
       const ready = await this.#topics.createRemoteTopics(new Map([...orphans, ...found]), gone)

@@ -1,4 +1,5 @@
-// Keeps the copies of topics equal to their originals, with the same number of partitions and the same settings and readers.
+// Keeps the copies of topics equal to their originals, with the same number of partitions and the same settings and
+// readers.
 
 import type { Admin, KafkaError, NewTopic } from '@odradek/client'
 import type { SourceContext } from '@odradek/connect'
@@ -24,7 +25,10 @@ export class Topics {
   readonly ids = new Map<string, string | undefined>()
   /** The patterns in `topics` that matched nothing at the last search. */
   unmatched: readonly string[] = []
-  /** Some topic has met a temporary error, and the others went on without it. The caller resets this, and repeats the work soon. */
+  /**
+   * Some topic has met a temporary error, and the others went on without it. The caller resets this, and repeats the
+   * work soon.
+   */
   isIncomplete = false
   readonly #pair: Pair
   #partitionCounts = new Map<string, number>()
@@ -65,7 +69,10 @@ export class Topics {
     }
   }
 
-  /** Returns the topics that have a copy, with the number of partitions that can be copied. `gone` are no longer in the source. */
+  /**
+   * Returns the topics that have a copy, with the number of partitions that can be copied. `gone` are no longer in the
+   * source.
+   */
   async createRemoteTopics(
     topics: ReadonlyMap<string, number>,
     gone: ReadonlySet<string> = new Set()
@@ -84,7 +91,8 @@ export class Topics {
     const copies = all.filter(({ topic }) => !refused.has(topic))
     const ready = new Map(copies.map(({ topic, partitions }) => [topic, partitions]))
     if (copies.length === 0) return ready
-    // New topics are checked too, because a waiting consumer may have auto-created the copy with another number of partitions.
+    // New topics are checked too, because a waiting consumer may have auto-created the copy with another number of
+    // partitions.
     const described = await this.#target.describeTopics(copies.map(({ name }) => name)).outcomes()
     // The broker may not know a new topic yet.
     if ([...described.errors.values()].some(({ retriable }) => retriable)) this.isIncomplete = true
@@ -149,7 +157,9 @@ export class Topics {
     return error === undefined || error.code === 'TOPIC_ALREADY_EXISTS'
   }
 
-  /** Adds the settings one by one, and warns of those that `attempt` refuses. Undefined after an error of another kind. */
+  /**
+   * Adds the settings one by one, and warns of those that `attempt` refuses. Undefined after an error of another kind.
+   */
   async #findAccepted(
     copy: string,
     configs: readonly Config[],
@@ -234,7 +244,9 @@ export class Topics {
     return (await this.#findAccepted(copy, differing, alter)) !== undefined
   }
 
-  /** The settings of each topic, except for those that depend on the cluster. Null stands for the default of the target. */
+  /**
+   * The settings of each topic, except for those that depend on the cluster. Null stands for the default of the target.
+   */
   async #readConfigs(topics: readonly string[]): Promise<TopicConfigs> {
     if (topics.length === 0) return { configs: new Map(), errors: new Map() }
     const isExcluded = selection(this.#pair.settings, 'config.properties.exclude')

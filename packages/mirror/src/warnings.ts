@@ -1,4 +1,5 @@
-// Finds the settings of a properties file that have no effect. Those that Java's MirrorMaker serves with a class are refused by checkPair.
+// Finds the settings of a properties file that have no effect. Those that Java's MirrorMaker serves with a class are
+// refused by checkPair.
 
 import { closest } from '@odradek/base'
 import { adminConfigDefinitions, consumerConfigDefinitions, producerConfigDefinitions } from '@odradek/config'
@@ -21,7 +22,10 @@ const KNOWN = new Set<string>([
   'replication.policy.internal.topic.separator.enabled',
   'source.cluster.alias'
 ])
-/** The settings of Connect's workers and connectors, and those of the REST interface that Java's processes need for each other. */
+/**
+ * The settings of Connect's workers and connectors, and those of the REST interface that Java's processes need for each
+ * other.
+ */
 const OF_CONNECT =
   /^((offset|config|status)\.storage|offset\.flush|config\.providers|tasks?|transforms|predicates|errors|exactly\.once|transaction|topic\.(creation|tracking)|scheduled\.rebalance|rebalance|worker|inter\.worker|connect|connector|plugin|offsets\.storage|dedicated\.mode|listeners|rest)(\.|$)/
 const FIXED = /^(group\.id|(config|status)\.storage\.topic|metric\.(reporters|names\.formats))$/
@@ -40,7 +44,10 @@ export function listWarnings(routes: readonly Route[], properties: Settings = {}
   return [...new Set(warnings)]
 }
 
-/** The settings of a flow whose neglect would copy other records than their author meant. A new flow is refused for them. */
+/**
+ * The settings of a flow whose neglect would copy other records than their author meant. A new flow is refused for
+ * them.
+ */
 export function findRefusals(settings: Settings): string[] {
   return Object.entries(settings).flatMap(([fullName, value]) => {
     const name = fullName.replace(/^target\.cluster\.(?=\w+\.converter$)/, '')

@@ -1,5 +1,5 @@
-// Examines data directories of Odradek or Apache Kafka without changing them: whether the last process stopped cleanly, whether every
-// segment is intact, and whether there is free space. The node may be running.
+// Examines data directories of Odradek or Apache Kafka without changing them: whether the last process stopped cleanly,
+// whether every segment is intact, and whether there is free space. The node may be running.
 import { resolve } from 'node:path'
 import { OdradekError, type OffsetSpan } from '@odradek/base'
 import { type Checkup, counted, createFinding, type Finding, isLow, sizeText } from '@odradek/operations/checkup'

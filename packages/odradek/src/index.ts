@@ -15,7 +15,8 @@ export type { EmbeddedKafka, StartKafkaOptions, TopicOfClient, TopicOptions } fr
 export { TestClock } from '@odradek/world/node'
 
 /**
- * Starts a broker in this process. Its modules are loaded on the first call, so that programs that only use the client do not need them.
+ * Starts a broker in this process. Its modules are loaded on the first call, so that programs that only use the client
+ * do not need them.
  */
 export async function startKafka(options?: StartKafkaOptions): Promise<EmbeddedKafka> {
   const broker = await import(/* webpackIgnore: true */ '@odradek/embedded/start-kafka')

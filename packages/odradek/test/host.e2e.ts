@@ -1,4 +1,5 @@
-// odradek start --host: clients that do not dial 127.0.0.1, such as those in a container, reach the broker and are sent to an address that they reach.
+// odradek start --host: clients that do not dial 127.0.0.1, such as those in a container, reach the broker and are sent
+// to an address that they reach.
 import assert from 'node:assert/strict'
 import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'

@@ -1,5 +1,5 @@
-// The two Kafka clients that npm can install, unmodified, against the command as a user starts it: a process of its own, a
-// new data directory, a port that it chooses.
+// The two Kafka clients that npm can install, unmodified, against the command as a user starts it: a process of its
+// own, a new data directory, a port that it chooses.
 import assert from 'node:assert/strict'
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'

@@ -1,4 +1,5 @@
-// The odradek command for its users: topics, records in both directions, groups, settings, profiles, completion, and its error messages.
+// The odradek command for its users: topics, records in both directions, groups, settings, profiles, completion, and
+// its error messages.
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'

@@ -101,7 +101,8 @@ describe('odradek start --brokers', () => {
     // A broker that ends within 10 seconds of its start is left alone.
     while (performance.now() - startedMs < 10_500) await send()
     process.kill(cluster.processOf(2), 'SIGKILL')
-    // The controller removes a killed broker from the ISR when it registers again, which has happened once it logs this line.
+    // The controller removes a killed broker from the ISR when it registers again, which has happened once it logs this
+    // line.
     while (cluster.output().match(/\[broker 2\] .*Kafka Server started/g)?.length !== 2) await send()
     while (!(await isInSync())) await send()
     const offsets = await admin.listOffsets(

@@ -1,6 +1,6 @@
-// Spans for sent and handled records, with OpenTelemetry's attributes for messaging. The context travels in the headers of a record, in
-// the format of the application's propagator. Keys and values stay out of the spans, because they may be personal data.
-// The types are structural, so that this package fits the client of any package of Odradek.
+// Spans for sent and handled records, with OpenTelemetry's attributes for messaging. The context travels in the headers
+// of a record, in the format of the application's propagator. Keys and values stay out of the spans, because they may
+// be personal data. The types are structural, so that this package fits the client of any package of Odradek.
 import { context, propagation, ROOT_CONTEXT, type Span, SpanKind, SpanStatusCode, trace } from '@opentelemetry/api'
 
 export interface Position {

@@ -17,7 +17,9 @@ export function paginate<T>(all: readonly T[], wanted: number): Paging & { reado
   return { items: all.slice((page - 1) * PAGE_SIZE, page * PAGE_SIZE), total: all.length, page, pages }
 }
 
-/** The order that `sort` asks for: the name of a column, descending with a minus before it. Unknown values come last. */
+/**
+ * The order that `sort` asks for: the name of a column, descending with a minus before it. Unknown values come last.
+ */
 export function sorted<T>(
   rows: readonly T[],
   sort: string,

@@ -1,6 +1,7 @@
-// Places the replicas of new partitions: evenly over racks, then evenly over the brokers of a rack, with each partition starting one rack
-// and one broker further. Fenced brokers are used last and never lead. The starting positions are random; everything else follows from
-// them. The brokers of one machine count as one in this, and then take turns. The result meets the rule of spread.ts.
+// Places the replicas of new partitions: evenly over racks, then evenly over the brokers of a rack, with each partition
+// starting one rack and one broker further. Fenced brokers are used last and never lead. The starting positions are
+// random; everything else follows from them. The brokers of one machine count as one in this, and then take turns. The
+// result meets the rule of spread.ts.
 import { machineId } from './machines.ts'
 import { Spread } from './spread.ts'
 
@@ -125,7 +126,8 @@ function placeOnRacks(request: PlacementRequest): number[][] {
   let rackStart = randomBelow(racks.length)
   let round = 0
   for (let partition = 0; partition < request.partitions; partition++) {
-    // After every broker has led one partition, the order is shuffled, so that the next partitions get other replica sets.
+    // After every broker has led one partition, the order is shuffled, so that the next partitions get other replica
+    // sets.
     if (round === unfencedCount && unfencedCount > 1) {
       shuffle(racks, randomBelow)
       for (const rack of racks) for (const ring of [rack.unfenced, rack.fenced]) ring.shuffle(randomBelow)

@@ -45,7 +45,8 @@ export class Spread {
     if (this.crowding(to, others) >= this.crowding(from, others)) return undefined
     if (countBeside(to, others) < countBeside(from, others)) return 'machine'
 
-    // A broker without a rack may be anywhere. Otherwise the first broker to be given one would attract every partition.
+    // A broker without a rack may be anywhere. Otherwise the first broker to be given one would attract every
+    // partition.
     return this.#racks.has(from) && this.#racks.has(to) ? 'rack' : undefined
   }
 

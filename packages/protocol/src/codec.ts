@@ -1,4 +1,5 @@
-// The public interface of message codecs. A codec is compiled from the schema on the first use of a (message, version) pair.
+// The public interface of message codecs. A codec is compiled from the schema on the first use of a (message, version)
+// pair.
 
 import { compileDecoder, type DecodeFunction } from './compile-decode.ts'
 import { compileCreate, compileEncoder, type EncodeFunction } from './compile-encode.ts'
@@ -10,9 +11,9 @@ export { DecodeLimitError, type DecodeLimits, type UnknownTaggedField } from './
 export { Writer } from './writer.ts'
 
 /**
- * The input of an encoder. Every field is optional and has the schema's default. A `bytes` or `records` field also accepts a list of
- * buffers, which are written one after the other; `encodeChunks` does not copy large ones. `External` is the type of other parts of such
- * a list, which only `encodeResponseFrame` accepts.
+ * The input of an encoder. Every field is optional and has the schema's default. A `bytes` or `records` field also
+ * accepts a list of buffers, which are written one after the other; `encodeChunks` does not copy large ones. `External`
+ * is the type of other parts of such a list, which only `encodeResponseFrame` accepts.
  */
 export type Input<T, External = never> = T extends Buffer
   ? Buffer | readonly (Buffer | External)[]
@@ -41,7 +42,9 @@ export interface MessageCodec<T> {
   encodeInto(writer: Writer, value: Input<T>, version: number): void
 }
 
-/** A message in the exact form, with a bigint for every int64. For golden tests and dump tools; without specific types. */
+/**
+ * A message in the exact form, with a bigint for every int64. For golden tests and dump tools; without specific types.
+ */
 export type ExactMessage = { [field: string]: unknown; unknownTaggedFields?: UnknownTaggedField[] }
 
 const SIZE_HINT_MAX = 65_536
@@ -136,7 +139,9 @@ class CompiledCodec<T> implements MessageCodec<T> {
   }
 }
 
-/** The codec of a message. int64 is a number: a DecodeError beyond 2^53, except for Long.MAX_VALUE and Long.MIN_VALUE. */
+/**
+ * The codec of a message. int64 is a number: a DecodeError beyond 2^53, except for Long.MAX_VALUE and Long.MIN_VALUE.
+ */
 export function codec<T>(name: string): MessageCodec<T> {
   return new CompiledCodec<T>(name, messageSchema(name), false)
 }

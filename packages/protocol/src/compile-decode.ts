@@ -1,6 +1,6 @@
-// Compiles the plan of a message to a decode function without loops over fields: structs are inlined, consecutive fields of fixed size
-// share one bounds check, and fields missing in the version are constants. The source contains only names and numbers of the committed
-// schemas, never data from a peer.
+// Compiles the plan of a message to a decode function without loops over fields: structs are inlined, consecutive
+// fields of fixed size share one bounds check, and fields missing in the version are constants. The source contains
+// only names and numbers of the committed schemas, never data from a peer.
 import { assert } from '@odradek/base'
 import { decodeSupport, type Reader } from './reader.ts'
 import { type FieldPlan, fixedSize, minElementSize, type StructPlan } from './schema.ts'

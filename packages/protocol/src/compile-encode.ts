@@ -1,6 +1,6 @@
-// Compiles the plan of a message to one straight-line encode function, and the function that fills in defaults. See compile-decode.ts for
-// the approach. Missing input fields get their defaults; a field that the version lacks must be at its default unless it is ignorable;
-// tagged fields at their default are not written.
+// Compiles the plan of a message to one straight-line encode function, and the function that fills in defaults. See
+// compile-decode.ts for the approach. Missing input fields get their defaults; a field that the version lacks must be
+// at its default unless it is ignorable; tagged fields at their default are not written.
 import { defaultSource } from './compile-decode.ts'
 import { type FieldPlan, fixedSize, type StructPlan } from './schema.ts'
 import { encodeSupport, type Writer } from './writer.ts'

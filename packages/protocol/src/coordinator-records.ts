@@ -1,4 +1,5 @@
-// The records that coordinators write to their internal topics: the key begins with an int16 type, the value with an int16 version.
+// The records that coordinators write to their internal topics: the key begins with an int16 type, the value with an
+// int16 version.
 import { exactCodec } from './codec.ts'
 import { type JsonValue, messageToJson } from './json.ts'
 
@@ -41,8 +42,8 @@ export interface CoordinatorRecord {
 }
 
 /**
- * Returns a reader for the records of an internal topic, or undefined for other topics. The reader returns undefined for records of newer
- * releases.
+ * Returns a reader for the records of an internal topic, or undefined for other topics. The reader returns undefined
+ * for records of newer releases.
  */
 export function coordinatorRecordReader(
   topic: string

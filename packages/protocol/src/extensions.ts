@@ -1,9 +1,11 @@
-// Everything that Odradek adds to Kafka's protocol: tagged fields, values with a meaning of their own, settings that are
-// commands, and metrics in DescribeConfigs. It adds no request of its own. storage/directory/own-files.ts lists the files.
+// Everything that Odradek adds to Kafka's protocol: tagged fields, values with a meaning of their own, settings that
+// are commands, and metrics in DescribeConfigs. It adds no request of its own. storage/directory/own-files.ts lists the
+// files.
 //
 // docs/reference/extensions.md is generated from the comments, so each entry says what it is, then "Writer:", "Reader:"
-// and "Without it:". A value also says what "Apache Kafka:" does with it; for the other lists that is the same throughout.
-// A broker reports the entries that it was built with (`listOwnExtensions`). An entry whose meaning changes needs a new name.
+// and "Without it:". A value also says what "Apache Kafka:" does with it; for the other lists that is the same
+// throughout. A broker reports the entries that it was built with (`listOwnExtensions`). An entry whose meaning changes
+// needs a new name.
 import type { UnknownTaggedField } from './codec.ts'
 
 /** Apache Kafka numbers its tags from 0. A number is never used again: another layout of a field needs another tag. */
@@ -161,7 +163,9 @@ export const ExtensionValue = {
   IDS_PER_GENERATION: 1e12
 } as const
 
-/** Dynamic settings of brokers by which a tool gives a command or leaves a note. `config` defines them like any other. */
+/**
+ * Dynamic settings of brokers by which a tool gives a command or leaves a note. `config` defines them like any other.
+ */
 export const CommandSetting = {
   /**
    * Each new value makes the brokers check all their logs at full speed.
@@ -341,7 +345,9 @@ export function readExtension(message: Extensible, tag: ExtensionTag): Buffer | 
 }
 
 export interface ShareWorker {
-  /** When the worker began to run, in ms since 1970. A new group that begins at `latest` gets the records since then. */
+  /**
+   * When the worker began to run, in ms since 1970. A new group that begins at `latest` gets the records since then.
+   */
   readonly startMs: number | undefined
 }
 

@@ -24,7 +24,10 @@ export function metadataVersionByLevel(level: number): MetadataVersionLevel | un
   return byLevel.get(level)
 }
 
-/** Finds a version by name (4.3-IV0) or release (4.3, 4.3.1). A release stands for its newest production level, if it has one. */
+/**
+ * Finds a version by name (4.3-IV0) or release (4.3, 4.3.1). A release stands for its newest production level, if it
+ * has one.
+ */
 export function metadataVersionByName(name: string): MetadataVersionLevel | undefined {
   const exact = metadataVersions.find((version) => version.name === name)
   if (exact !== undefined) return exact

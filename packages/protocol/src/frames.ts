@@ -1,5 +1,6 @@
-// The frames of requests and responses: int32 size, header, body. Outgoing frames are lists of buffers for one vectored write, without
-// copies of large records. An incoming frame is one buffer without its size, which the transport has removed.
+// The frames of requests and responses: int32 size, header, body. Outgoing frames are lists of buffers for one vectored
+// write, without copies of large records. An incoming frame is one buffer without its size, which the transport has
+// removed.
 import { DecodeError } from '@odradek/base'
 import { ApiKey, apiFacts, apiKeys, requestHeaderVersion, responseHeaderVersion } from './api-keys.ts'
 import type { Input, MessageCodec } from './codec.ts'
@@ -22,8 +23,8 @@ const FIXED_BYTES = 8
 const HEADER_LIMITS = { elementsMax: 1_024, textBytesMax: 32_767 }
 
 /**
- * Throws DecodeError for an unknown key and for invalid bytes. The version is not checked: the header of an unsupported ApiVersions request
- * can still be read, and the request needs a response.
+ * Throws DecodeError for an unknown key and for invalid bytes. The version is not checked: the header of an unsupported
+ * ApiVersions request can still be read, and the request needs a response.
  */
 export function decodeRequestHeader(frame: Buffer): DecodedRequestHeader {
   if (frame.length < FIXED_BYTES) throw new DecodeError(`a request of ${frame.length} bytes has no header`)

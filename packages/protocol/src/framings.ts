@@ -1,6 +1,6 @@
-// The data around messages in records: metadata records start with three varints, coordinator keys with an int16 type, coordinator values
-// and consumer protocol data with an int16 version, and control records have their own key. All of it comes from disks and clients:
-// truncated or unknown data causes a DecodeError.
+// The data around messages in records: metadata records start with three varints, coordinator keys with an int16 type,
+// coordinator values and consumer protocol data with an int16 version, and control records have their own key. All of
+// it comes from disks and clients: truncated or unknown data causes a DecodeError.
 import { DecodeError, readUnsignedVarint } from '@odradek/base'
 import type { DecodeLimits, Input, MessageCodec } from './codec.ts'
 import {
@@ -60,8 +60,8 @@ export function decodeVersioned<T>(codec: MessageCodec<T>, bytes: Buffer): { ver
 }
 
 /**
- * A consumer's subscription (KIP-429 and later). A newer version is read like the newest known one, as Kafka does, because versions only
- * add fields at the end. Bytes after the message are ignored.
+ * A consumer's subscription (KIP-429 and later). A newer version is read like the newest known one, as Kafka does,
+ * because versions only add fields at the end. Bytes after the message are ignored.
  */
 export function decodeConsumerSubscription(
   bytes: Buffer,
@@ -105,7 +105,10 @@ export function encodeControlRecordKey(type: ControlRecord['type']): Buffer {
   return key
 }
 
-/** The values of KRaft's control records contain their version as the first field; an end marker has it before the message. */
+/**
+ * The values of KRaft's control records contain their version as the first field; an end marker has it before the
+ * message.
+ */
 export function encodeControlRecord(record: ControlRecord): { key: Buffer; value: Buffer } {
   const key = encodeControlRecordKey(record.type)
   switch (record.type) {

@@ -1,5 +1,5 @@
-// Messages as JSON in the format of Kafka's tools (dump-log, quorum-state): bytes in base64, UUIDs as text, without fields that the
-// version lacks and without tagged fields with default values. For tools and tests; not optimised.
+// Messages as JSON in the format of Kafka's tools (dump-log, quorum-state): bytes in base64, UUIDs as text, without
+// fields that the version lacks and without tagged fields with default values. For tools and tests; not optimised.
 import { LONG_MAX, OdradekError } from '@odradek/base'
 import { type FieldPlan, planMessage, type StructPlan } from './schema.ts'
 import { type Bytes, bytesLength } from './writer.ts'

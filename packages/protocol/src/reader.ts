@@ -1,11 +1,11 @@
-// Helpers of compiled decoders for parts that are not inlined. They also stop hostile data: each helper checks that the bytes exist before
-// it reads or allocates, and throws a DecodeError otherwise.
+// Helpers of compiled decoders for parts that are not inlined. They also stop hostile data: each helper checks that the
+// bytes exist before it reads or allocates, and throws a DecodeError otherwise.
 import { isUtf8 } from 'node:buffer'
 import { DecodeError, LONG_MAX, LONG_MIN } from '@odradek/base'
 
 /**
- * The largest number of objects, strings and views in one message. The size of a frame limits the time to decode it but not the memory,
- * because one byte can become an object of a hundred bytes.
+ * The largest number of objects, strings and views in one message. The size of a frame limits the time to decode it but
+ * not the memory, because one byte can become an object of a hundred bytes.
  */
 export const DECODED_ELEMENTS_MAX = 1_000_000
 const UNKNOWN_TAG_ELEMENTS = 16
@@ -67,7 +67,10 @@ function exceeded(r: Reader, limit: string): never {
   throw new DecodeLimitError(`${r.message} version ${r.version}: more than ${limit}`)
 }
 
-/** Reads an unsigned varint at r.p that may be longer than one byte. The result is a uint32, so negative lengths of Java become huge. */
+/**
+ * Reads an unsigned varint at r.p that may be longer than one byte. The result is a uint32, so negative lengths of Java
+ * become huge.
+ */
 function uvarint(b: Buffer, r: Reader): number {
   let value = 0
   for (let shift = 0; shift < 35; shift += 7) {
@@ -118,8 +121,8 @@ function takeText(r: Reader, bytes: Buffer, field: string): void {
 }
 
 /**
- * A tagged field that the schema does not know; its bytes stay a view. Valid messages contain few of them, so each counts as sixteen
- * elements.
+ * A tagged field that the schema does not know; its bytes stay a view. Valid messages contain few of them, so each
+ * counts as sixteen elements.
  */
 function unknownTag(
   r: Reader,

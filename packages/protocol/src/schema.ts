@@ -1,5 +1,5 @@
-// Message schemas and their plans. A schema (generated/*.json) covers all versions of a message; a plan is the schema at one version,
-// without conditions. The codec compilers, the JSON format and the tests use plans.
+// Message schemas and their plans. A schema (generated/*.json) covers all versions of a message; a plan is the schema
+// at one version, without conditions. The codec compilers, the JSON format and the tests use plans.
 import { DecodeError, OdradekError, unreachable, ZERO_UUID } from '@odradek/base'
 import clientSchemasJson from './generated/client-schemas.json' with { type: 'json' }
 import serverSchemasJson from './generated/server-schemas.json' with { type: 'json' }
@@ -52,7 +52,10 @@ export interface FieldPlan {
   type: ScalarType | 'struct'
   isArray: boolean
   struct: StructPlan | undefined
-  /** False when the version does not have this field: it is decoded to its default, and any other value cannot be encoded. */
+  /**
+   * False when the version does not have this field: it is decoded to its default, and any other value cannot be
+   * encoded.
+   */
   isPresent: boolean
   ignorable: boolean
   nullable: boolean
@@ -63,7 +66,10 @@ export interface FieldPlan {
   big: boolean
   /** An int64 from clients: values beyond 2^53 are rounded. */
   isNearest: boolean
-  /** The default that the decoder returns: for arrays an empty array or null, for structs `undefined` (the defaults of its fields) or null. */
+  /**
+   * The default that the decoder returns: for arrays an empty array or null, for structs `undefined` (the defaults of
+   * its fields) or null.
+   */
   default: unknown
 }
 
@@ -131,7 +137,10 @@ function planStruct(context: PlanContext, name: string, schemaFields: FieldSchem
 
 const times = /timestamp$/i
 const offsets = /offset$/i
-/** Fields outside of requests that repeat a client's values: timestamps of records, positions of groups, and the subject of a request. */
+/**
+ * Fields outside of requests that repeat a client's values: timestamps of records, positions of groups, and the subject
+ * of a request.
+ */
 const repeated: Readonly<Record<string, RegExp>> = {
   ListOffsetsResponse: times,
   DescribeProducersResponse: times,
@@ -148,8 +157,8 @@ const repeated: Readonly<Record<string, RegExp>> = {
 }
 
 /**
- * Values chosen by clients, such as times in nanoseconds and their own offsets, are rounded. Values assigned by brokers are exact or an
- * error.
+ * Values chosen by clients, such as times in nanoseconds and their own offsets, are rounded. Values assigned by brokers
+ * are exact or an error.
  */
 function isChosenByClients(message: string, field: string): boolean {
   return message.endsWith('Request') || repeated[message]?.test(field) === true

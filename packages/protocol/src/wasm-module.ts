@@ -7,7 +7,9 @@ interface Runtime {
   readonly Instance: new (module: object, imports: object) => { readonly exports: object }
 }
 
-/** The functions of a generated module, with a memory of its own. Null when the runtime has no WebAssembly, or no SIMD. */
+/**
+ * The functions of a generated module, with a memory of its own. Null when the runtime has no WebAssembly, or no SIMD.
+ */
 export function openModule<T extends { readonly memory: Buffer }>(text: string, memoryBytes: number): T | null {
   try {
     const { Memory, Module, Instance } = (globalThis as unknown as { WebAssembly: Runtime }).WebAssembly

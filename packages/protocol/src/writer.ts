@@ -1,12 +1,16 @@
-// A growing buffer that does not copy large byte fields. `finish` returns the buffers in order, including the caller's own, so that
-// records go from the log to the socket without a copy. Buffers that were passed in must not be changed afterwards.
+// A growing buffer that does not copy large byte fields. `finish` returns the buffers in order, including the caller's
+// own, so that records go from the log to the socket without a copy. Buffers that were passed in must not be changed
+// afterwards.
 import { AssertionError, LONG_MAX, LONG_MIN, OdradekError } from '@odradek/base'
 import type { UnknownTaggedField } from './reader.ts'
 import { STRING_BYTES_MAX } from './reader.ts'
 
 const MESSAGE_LENGTH_KEPT = 1_000
 
-/** Bytes that are not in memory, such as a region of a file. They stand among the chunks of a message as they were given. */
+/**
+ * Bytes that are not in memory, such as a region of a file. They stand among the chunks of a message as they were
+ * given.
+ */
 export interface ExternalBytes {
   readonly length: number
 }
@@ -87,7 +91,8 @@ export class Writer {
     if (this.p + size > this.b.length) this.grow(this.p, size)
   }
 
-  // The functions below are for compiled encoders: they take the position `p` and return the new one, or store it in this.p.
+  // The functions below are for compiled encoders: they take the position `p` and return the new one, or store it in
+  // this.p.
 
   /** Makes room for `size` bytes after `p`; this.p contains the new position. */
   grow(p: number, size: number): Buffer {

@@ -257,7 +257,8 @@ test('a native decoder is used again after a refusal, but not after a large wind
   }
 })
 
-// Batches that Kafka's Java client 4.3.1 built, by codec and level; `hash` is Java's over offsets, timestamps, keys and values.
+// Batches that Kafka's Java client 4.3.1 built, by codec and level; `hash` is Java's over offsets, timestamps, keys and
+// values.
 test('batches compressed by the Java client are read', () => {
   const javaHash = (bytes: Buffer | null): number =>
     bytes?.reduce((h, byte) => (Math.imul(31, h) + ((byte << 24) >> 24)) | 0, 1) ?? 0

@@ -1,4 +1,5 @@
-// Apache Kafka 4.3.1 refuses these damaged streams with the decoders that Java consumers use, so a log must not take them.
+// Apache Kafka 4.3.1 refuses these damaged streams with the decoders that Java consumers use, so a log must not take
+// them.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { crc32 } from 'node:zlib'

@@ -96,7 +96,10 @@ const little = (value: number, bytes: number) => Array.from({ length: bytes }, (
 const lz4Length = (length: number): number[] =>
   length < 15 ? [] : [...Array(Math.floor((length - 15) / 255)).fill(255), (length - 15) % 255]
 
-/** The same literals and copies in both formats. `wrongOffset` gives the offset of one copy from the size of the output before it. */
+/**
+ * The same literals and copies in both formats. `wrongOffset` gives the offset of one copy from the size of the output
+ * before it.
+ */
 function randomElements(random: Prng, wrongOffset?: (size: number) => number) {
   const [lz4, snappy]: number[][] = [[], []]
   const wrongAt = random.below(20)

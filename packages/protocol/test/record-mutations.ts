@@ -31,7 +31,10 @@ export function randomBatch(prng: Prng): Buffer {
   })
 }
 
-/** Changes, removes, doubles or inserts some bytes; in most cases corrects the CRC and the length, so that the decoder continues. */
+/**
+ * Changes, removes, doubles or inserts some bytes; in most cases corrects the CRC and the length, so that the decoder
+ * continues.
+ */
 export function mutate(prng: Prng, batch: Buffer): Buffer {
   let bytes = Buffer.from(batch)
   for (let i = prng.below(4); i >= 0; i--) {

@@ -1,5 +1,5 @@
-// Fuzzes batches and compressed bytes: all errors are typed, the fast walk agrees with the plain one, and accepted batches are valid. Runs
-// FUZZ_SECONDS (2) from seed FUZZ_SEED (1).
+// Fuzzes batches and compressed bytes: all errors are typed, the fast walk agrees with the plain one, and accepted
+// batches are valid. Runs FUZZ_SECONDS (2) from seed FUZZ_SEED (1).
 import { test } from 'node:test'
 import { createPrng } from '@odradek/base'
 import { compress } from '../src/compression/index.ts'

@@ -1,4 +1,5 @@
-// The delays of a quorum member. Those before elections are random, so that voters do not become candidates at the same time.
+// The delays of a quorum member. Those before elections are random, so that voters do not become candidates at the same
+// time.
 import type { QuorumTimeouts } from './raft-events.ts'
 
 const RETRY_BASE_MS = 100
@@ -24,7 +25,9 @@ export class Delays {
     return electionTimeoutMs + this.random(electionTimeoutMs)
   }
 
-  /** The process of the leader has ended: a short random delay, so that one voter becomes a candidate before the others. */
+  /**
+   * The process of the leader has ended: a short random delay, so that one voter becomes a candidate before the others.
+   */
   afterLeaderGoneMs(): number {
     return this.random(RETRY_BASE_MS)
   }

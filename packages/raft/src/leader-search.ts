@@ -1,4 +1,5 @@
-// Selects the node that is asked for the leader when none is known or the known one does not respond: the known nodes in turn.
+// Selects the node that is asked for the leader when none is known or the known one does not respond: the known nodes
+// in turn.
 import { NO_NODE } from './quorum-state.ts'
 import type { Destination } from './raft-events.ts'
 import type { Voter, VoterEndpoint } from './voter-set.ts'
@@ -14,7 +15,10 @@ export class LeaderSearch {
     this.#randomBelow = randomBelow
   }
 
-  /** `voters` are the other voters, which are asked too: they may have joined after the bootstrap servers were configured. */
+  /**
+   * `voters` are the other voters, which are asked too: they may have joined after the bootstrap servers were
+   * configured.
+   */
   next(voters: readonly Voter[]): Destination | undefined {
     const servers = [
       ...this.#bootstrapServers,

@@ -1,5 +1,6 @@
-// A leader's knowledge of the other replicas: the fetch position of each, whether a majority still fetches, and fetches that wait for new
-// records. Voters and observers are kept in the same way, so that an observer that becomes a voter counts from its current position.
+// A leader's knowledge of the other replicas: the fetch position of each, whether a majority still fetches, and fetches
+// that wait for new records. Voters and observers are kept in the same way, so that an observer that becomes a voter
+// counts from its current position.
 // In Apache Kafka: LeaderState of the raft package.
 import { ZERO_UUID } from '@odradek/base'
 import type { QuorumTimeouts } from './raft-events.ts'
@@ -55,12 +56,18 @@ export class Leadership {
     this.#quorumUntilMs = now + this.#quorumCheckMs
   }
 
-  /** Without fetches from a majority, or without a sync of its own log, the leader cannot commit and resigns at this time. */
+  /**
+   * Without fetches from a majority, or without a sync of its own log, the leader cannot commit and resigns at this
+   * time.
+   */
   quorumUntilMs(voters: readonly Voter[]): number {
     return this.#missing(voters) <= 0 ? Infinity : Math.min(this.#quorumUntilMs, this.#syncUntilMs)
   }
 
-  /** Followers get only synced records. They go on fetching from a leader whose disk hangs, and would never elect another. */
+  /**
+   * Followers get only synced records. They go on fetching from a leader whose disk hangs, and would never elect
+   * another.
+   */
   onLog(log: { readonly syncedOffset: number; readonly endOffset: number }, now: number): void {
     if (log.syncedOffset >= log.endOffset) this.#syncUntilMs = Infinity
     else if (log.syncedOffset !== this.#syncedOffset || this.#syncUntilMs === Infinity)
@@ -78,7 +85,10 @@ export class Leadership {
     this.#quorumUntilMs = now + this.#quorumCheckMs
   }
 
-  /** Records a replica's fetch from `offset`, which shows that it has all records below. `offset` is undefined for a snapshot fetch. */
+  /**
+   * Records a replica's fetch from `offset`, which shows that it has all records below. `offset` is undefined for a
+   * snapshot fetch.
+   */
   onFetch(
     replica: NodeKey,
     offset: number | undefined,
@@ -103,7 +113,10 @@ export class Leadership {
     progress.leaderEndOffset = leaderEndOffset
   }
 
-  /** Returns the voters that have not fetched for `intervalMs` and must be informed of the epoch, and the time of the next check. */
+  /**
+   * Returns the voters that have not fetched for `intervalMs` and must be informed of the epoch, and the time of the
+   * next check.
+   */
   takeNotices(voters: readonly Voter[], intervalMs: number, now: number): { due: Voter[]; nextMs: number } {
     const due: Voter[] = []
     let nextMs = Infinity
@@ -119,7 +132,9 @@ export class Leadership {
     return { due, nextMs }
   }
 
-  /** A leader does not know the true high watermark before it has committed a record of its own epoch; -1 until then. */
+  /**
+   * A leader does not know the true high watermark before it has committed a record of its own epoch; -1 until then.
+   */
   knownHighWatermark(highWatermark: number): number {
     return highWatermark > this.epochStartOffset ? highWatermark : -1
   }
@@ -139,8 +154,8 @@ export class Leadership {
   }
 
   /**
-   * Another directory fetches as this voter: two processes have the same node.id. Only the first one counts, because the log of the second
-   * may lack records that the voter has.
+   * Another directory fetches as this voter: two processes have the same node.id. Only the first one counts, because
+   * the log of the second may lack records that the voter has.
    */
   isDouble(replica: NodeKey, voters: readonly Voter[], now: number): boolean {
     if (replica.directoryId === ZERO_UUID || !isVoter(voters, replica)) return false

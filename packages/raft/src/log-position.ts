@@ -1,5 +1,5 @@
-// Finds the offset where the logs of a leader and a follower diverge (KIP-595, KIP-630): the leader's response to a fetch, and the offset
-// where the follower truncates. Logs agree up to the end of the last epoch that both have.
+// Finds the offset where the logs of a leader and a follower diverge (KIP-595, KIP-630): the leader's response to a
+// fetch, and the offset where the follower truncates. Logs agree up to the end of the last epoch that both have.
 import { assert, deletableEnd } from '@odradek/base'
 import { readBatchHeader } from '@odradek/protocol'
 import type { FetchPosition } from './raft-events.ts'
@@ -40,15 +40,18 @@ function isBeforeLog(
   return fetchOffset < startOffset || snapshots.find(({ offset }) => offset === startOffset)?.epoch !== lastFetchedEpoch
 }
 
-/** The offset where a follower truncates its log, when `diverging` is the end of the last epoch that it has in common with the leader. */
+/**
+ * The offset where a follower truncates its log, when `diverging` is the end of the last epoch that it has in common
+ * with the leader.
+ */
 export function truncationOffset(log: Epochs, diverging: EpochEnd): number {
   const own = epochEnd(log, diverging.epoch)
   return own.epoch === diverging.epoch ? Math.min(own.endOffset, diverging.endOffset) : own.endOffset
 }
 
 /**
- * True when a node stopped between fetching the snapshot and replacing its log. The log is then shorter than the snapshot, or continues with
- * records of an older epoch that were never committed.
+ * True when a node stopped between fetching the snapshot and replacing its log. The log is then shorter than the
+ * snapshot, or continues with records of an older epoch that were never committed.
  */
 export function isReplacedBy(log: Epochs, snapshot: SnapshotId): boolean {
   const hasRecords = log.firstEpoch.epoch >= 0

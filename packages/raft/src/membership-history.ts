@@ -1,5 +1,5 @@
-// The sets of voters in the log with their offsets. The newest one applies immediately, committed or not (KIP-853); a truncation makes the
-// previous one apply again.
+// The sets of voters in the log with their offsets. The newest one applies immediately, committed or not (KIP-853); a
+// truncation makes the previous one apply again.
 import { decodeControlRecords, type RecordBatch } from '@odradek/protocol'
 import { type MembershipEntry, type QuorumMembership, votersFromRecord } from './voter-set.ts'
 

@@ -1,5 +1,5 @@
-// The effects of a quorum member's step, and its requests that have no outcome yet. Effects that other nodes can see are held back until the
-// quorum state that they follow from is on disk.
+// The effects of a quorum member's step, and its requests that have no outcome yet. Effects that other nodes can see
+// are held back until the quorum state that they follow from is on disk.
 import type { QuorumState } from './quorum-state.ts'
 import type { RaftEffect } from './raft-events.ts'
 import type { Sent } from './roles.ts'

@@ -1,9 +1,10 @@
-// Keeps this controller's own entry among the voters up to date (KIP-853). A follower reports its endpoints and supported versions to the
-// leader whenever the voters differ from them. A controller that is not a voter joins the quorum if controller.quorum.auto.join.enable is
-// set, and first removes its entry with the id of an older disk; otherwise it tells the operator how to do that.
+// Keeps this controller's own entry among the voters up to date (KIP-853). A follower reports its endpoints and
+// supported versions to the leader whenever the voters differ from them. A controller that is not a voter joins the
+// quorum if controller.quorum.auto.join.enable is set, and first removes its entry with the id of an older disk;
+// otherwise it tells the operator how to do that.
 //
-// A leader announces its own address without anybody's check. A controller whose advertised address does not work therefore keeps the one
-// that the quorum has for it, as long as that one works.
+// A leader announces its own address without anybody's check. A controller whose advertised address does not work
+// therefore keeps the one that the quorum has for it, as long as that one works.
 import { withUnusableAddress } from '@odradek/base'
 import { ErrorCode } from '@odradek/protocol'
 import type { TimerHandle, World } from '@odradek/world'
@@ -35,7 +36,10 @@ export class OwnVoter {
   readonly #options: OwnVoterOptions
   #self: Voter
   #timer: TimerHandle | undefined
-  /** The epoch whose leader has this voter's data: with kraft.version 0 the log does not contain it, so each leader needs it again. */
+  /**
+   * The epoch whose leader has this voter's data: with kraft.version 0 the log does not contain it, so each leader
+   * needs it again.
+   */
   #reportedEpoch = -1
   #isReachable = false
   #isProbing = false

@@ -1,9 +1,13 @@
-// The log lines about other members of the quorum that do not respond, or are not the voter that they should be. Each is written once.
+// The log lines about other members of the quorum that do not respond, or are not the voter that they should be. Each
+// is written once.
 import { errorText } from '@odradek/base'
 import type { World } from '@odradek/world'
 
 const LOGGER = 'org.apache.kafka.raft.KafkaRaftClient'
-/** An unreachable node is logged only after this time, because nodes that start together do not reach each other at first. */
+/**
+ * An unreachable node is logged only after this time, because nodes that start together do not reach each other at
+ * first.
+ */
 const SILENCE_LOGGED_MS = 3_000
 
 export class PeerLog {

@@ -1,5 +1,5 @@
-// Connections to the other members of the quorum, and the requests on them. Fetches and changes of the voters wait at the leader, so votes
-// and notices have a connection of their own.
+// Connections to the other members of the quorum, and the requests on them. Fetches and changes of the voters wait at
+// the leader, so votes and notices have a connection of their own.
 import { METADATA_TOPIC, METADATA_TOPIC_ID } from '@odradek/base'
 import {
   AddRaftVoterRequest,
@@ -101,7 +101,10 @@ export class Peers {
     return endpoint === undefined ? 'an unknown address' : `${endpoint.host}:${endpoint.port}`
   }
 
-  /** The leader's high watermark, from a fetch that does not wait and counts for no replica; -1 when the leader does not know it. */
+  /**
+   * The leader's high watermark, from a fetch that does not wait and counts for no replica; -1 when the leader does not
+   * know it.
+   */
   async highWatermark(leader: Destination, position: Omit<FetchOfLog, 'type'>, timeoutMs: number): Promise<number> {
     const reader = { line: this.#lineTo(leader, 'position'), replicaId: NO_NODE, maxWaitMs: 0, maxBytes: 1, timeoutMs }
     const { errorCode, partition } = await this.#fetch(position, reader)

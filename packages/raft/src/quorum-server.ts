@@ -1,5 +1,5 @@
-// Answers the requests of other nodes to this quorum member. Votes and notices become events of the core, which determines the time of
-// their responses; fetches and parts of snapshots are read from the disk while this node leads.
+// Answers the requests of other nodes to this quorum member. Votes and notices become events of the core, which
+// determines the time of their responses; fetches and parts of snapshots are read from the disk while this node leads.
 import { METADATA_TOPIC } from '@odradek/base'
 import {
   type AddRaftVoterRequest,
@@ -91,7 +91,9 @@ export class QuorumServer {
     this.#pending.clear()
   }
 
-  /** Passes an event with a new token to the core, and resolves to its response; undefined when this node shuts down. */
+  /**
+   * Passes an event with a new token to the core, and resolves to its response; undefined when this node shuts down.
+   */
   #ask(event: (token: number) => RaftEvent): Promise<ResponseEffect | undefined> {
     const token = ++this.#lastToken
     return new Promise((resolve) => {

@@ -1,6 +1,7 @@
-// The quorum-state file, which holds everything that a voter must remember across restarts: its epoch, its vote and the leader. One line
-// of JSON in Kafka's format: data_version 0 names the static voters, data_version 1 (kraft.version 1) the directory that got the vote. An
-// unreadable file is an error, because a voter that forgot its vote could vote twice.
+// The quorum-state file, which holds everything that a voter must remember across restarts: its epoch, its vote and the
+// leader. One line of JSON in Kafka's format: data_version 0 names the static voters, data_version 1 (kraft.version 1)
+// the directory that got the vote. An unreadable file is an error, because a voter that forgot its vote could vote
+// twice.
 import { isUuid, OdradekError, type Uuid, ZERO_UUID } from '@odradek/base'
 
 export interface QuorumState {

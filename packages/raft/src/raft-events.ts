@@ -1,5 +1,5 @@
-// The events and effects of a quorum member's state machine. They are plain data, except for the bytes of the log and the network, which
-// the driver keeps.
+// The events and effects of a quorum member's state machine. They are plain data, except for the bytes of the log and
+// the network, which the driver keeps.
 import type { QuorumState } from './quorum-state.ts'
 import type { SnapshotId } from './snapshot-file.ts'
 import type { MembershipEntry, NodeKey, QuorumMembership, VoterEndpoint } from './voter-set.ts'

@@ -1,4 +1,5 @@
-// The interface to the log that a quorum member writes and reads. It is implemented with the storage package's partition log.
+// The interface to the log that a quorum member writes and reads. It is implemented with the storage package's
+// partition log.
 
 export interface RaftLogListener {
   /** Everything below `offset` survives a power loss. */
@@ -22,8 +23,8 @@ export interface RaftLog {
   /** The leader epoch of the last record; 0 for an empty log. */
   readonly lastEpoch: number
   /**
-   * The first epoch in the log and its start: at or after `logStartOffset`, which a restart may set back to the beginning of a segment.
-   * Epoch -1 for a log without records.
+   * The first epoch in the log and its start: at or after `logStartOffset`, which a restart may set back to the
+   * beginning of a segment. Epoch -1 for a log without records.
    */
   readonly firstEpoch: { readonly epoch: number; readonly startOffset: number }
   readonly sizeInBytes: number
@@ -33,8 +34,8 @@ export interface RaftLog {
   /** Appends one batch with its base offset and leader epoch, and syncs it. Throws when it is refused. */
   append(batch: Buffer, now: number): void
   /**
-   * Complete batches from the one with `offset` on, about `bytesMax` of them but at least one, and none at or after `endOffset`; empty at
-   * the end of the log.
+   * Complete batches from the one with `offset` on, about `bytesMax` of them but at least one, and none at or after
+   * `endOffset`; empty at the end of the log.
    */
   read(offset: number, bytesMax: number, endOffset?: number): Promise<readonly Buffer[]>
   updateHighWatermark(offset: number): void

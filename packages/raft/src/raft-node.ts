@@ -1,7 +1,7 @@
-// Drives the state machine of one quorum member: performs its effects on disk and network, returns their outcomes, and tells the owner
-// about the leader and committed records. Everything runs on the event loop in the order of the effects, even when an effect leads to
-// another step. A failed disk ends the member, because a voter that cannot write can promise nothing, and so does a failed assertion; the
-// owner then stops the node.
+// Drives the state machine of one quorum member: performs its effects on disk and network, returns their outcomes, and
+// tells the owner about the leader and committed records. Everything runs on the event loop in the order of the
+// effects, even when an effect leads to another step. A failed disk ends the member, because a voter that cannot write
+// can promise nothing, and so does a failed assertion; the owner then stops the node.
 import { assert, OdradekError } from '@odradek/base'
 import {
   ErrorCode,
@@ -60,8 +60,8 @@ export interface RaftListener {
   /** Batches of the leader were added to the log of this follower or observer. */
   onAppended?(batches: readonly Buffer[]): void
   /**
-   * The log was truncated to match the leader's: everything at or above `endOffset` was removed. Log and snapshots stay unchanged until
-   * a returned promise resolves, so that the owner can read them again.
+   * The log was truncated to match the leader's: everything at or above `endOffset` was removed. Log and snapshots stay
+   * unchanged until a returned promise resolves, so that the owner can read them again.
    */
   onTruncated?(endOffset: number): void | Promise<void>
   /** The log restarts after a snapshot of the leader. A returned promise is awaited too. */
@@ -138,7 +138,10 @@ export class RaftNode {
   readonly #peerLog: PeerLog
   #lastLedMs: number
 
-  /** Synchronous, so that the owner can create the member in its own constructor. `listener` gets no event before `start`. */
+  /**
+   * Synchronous, so that the owner can create the member in its own constructor. `listener` gets no event before
+   * `start`.
+   */
   constructor(options: LoadedRaftNode, listener: RaftListener) {
     const { world, log, node, memberships, listenerName = '', settings = DEFAULT_QUORUM_SETTINGS, endpoints } = options
     const { connect, clusterId, quorumState } = options
@@ -313,14 +316,16 @@ export class RaftNode {
   }
 
   /**
-   * Answers VOTE, BEGIN_QUORUM_EPOCH, END_QUORUM_EPOCH, FETCH of the metadata, FETCH_SNAPSHOT, DESCRIBE_QUORUM, and the requests to
-   * add, remove or update a voter.
+   * Answers VOTE, BEGIN_QUORUM_EPOCH, END_QUORUM_EPOCH, FETCH of the metadata, FETCH_SNAPSHOT, DESCRIBE_QUORUM, and the
+   * requests to add, remove or update a voter.
    */
   handle(apiKey: number, request: unknown, context: QuorumRequestContext): Promise<object> {
     return this.#server.handle(apiKey, request, context)
   }
 
-  /** Appends one batch of `recordCount` records as the leader; sets its base offset and epoch. Returns the base offset. */
+  /**
+   * Appends one batch of `recordCount` records as the leader; sets its base offset and epoch. Returns the base offset.
+   */
   append(batch: Buffer, recordCount: number): number {
     if (this.#failure !== undefined || this.#core.role !== 'leader') {
       throw new OdradekError('NOT_LEADER', 'This node does not lead the metadata quorum.', { retriable: true })
@@ -348,12 +353,17 @@ export class RaftNode {
     return this.#changes.upgradeObstacle(kraftVersion)
   }
 
-  /** For the leader: makes the quorum dynamic. From here on the log defines the voters, and controller.quorum.voters no longer applies. */
+  /**
+   * For the leader: makes the quorum dynamic. From here on the log defines the voters, and controller.quorum.voters no
+   * longer applies.
+   */
   upgradeKRaftVersion(kraftVersion: number): void {
     this.#changes.upgrade(kraftVersion)
   }
 
-  /** Resigns and leaves the quorum permanently: the other voters are informed, so that one of them leads immediately. */
+  /**
+   * Resigns and leaves the quorum permanently: the other voters are informed, so that one of them leads immediately.
+   */
   resign(): void {
     if (this.#isLeaving) return
     this.#step({ type: 'resign' })
@@ -581,7 +591,8 @@ export class RaftNode {
         await writer.finish()
       }
       this.#step({ type: 'snapshotFetched', id, outcome: 'whole' })
-      // A member whose role changed during the fetch keeps its log, and a snapshot ahead of that log would be mistaken for its state.
+      // A member whose role changed during the fetch keeps its log, and a snapshot ahead of that log would be mistaken
+      // for its state.
       if (this.#installed !== id && !isKnown) await snapshots.delete(id)
     } catch (error) {
       if (this.#isLeaving) return

@@ -1,4 +1,5 @@
-// The roles of a quorum member. Each role is a new object, so that a response that arrives after the end of a role is recognised.
+// The roles of a quorum member. Each role is a new object, so that a response that arrives after the end of a role is
+// recognised.
 import type { Election } from './election.ts'
 import type { Leadership } from './leadership.ts'
 import type { Destination, QuorumRequest } from './raft-events.ts'

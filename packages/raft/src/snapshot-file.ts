@@ -1,6 +1,6 @@
-// The bytes of a snapshot (KIP-630): record batches like those of the log, between a control batch with the SnapshotHeader (and
-// kraft.version and voters, if the log contains them) and one with the SnapshotFooter. Offsets begin at 0 in each file. A file without a
-// footer is incomplete.
+// The bytes of a snapshot (KIP-630): record batches like those of the log, between a control batch with the
+// SnapshotHeader (and kraft.version and voters, if the log contains them) and one with the SnapshotFooter. Offsets
+// begin at 0 in each file. A file without a footer is incomplete.
 import { DecodeError } from '@odradek/base'
 import {
   decodeControlRecords,

@@ -1,5 +1,5 @@
-// The snapshots in the folder of the metadata log. A snapshot is written to a `.part` file, synced and then renamed, so that a file under
-// the final name is always complete.
+// The snapshots in the folder of the metadata log. A snapshot is written to a `.part` file, synced and then renamed, so
+// that a file under the final name is always complete.
 import type { Disk, DiskFile, FileStat } from '@odradek/world'
 import { parseSnapshotFileName, type SnapshotId, snapshotFileName } from './snapshot-file.ts'
 

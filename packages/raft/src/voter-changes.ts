@@ -1,6 +1,7 @@
-// The leader's side of changes to the voters (KIP-853). One voter at a time is added, removed or updated, by a VotersRecord that applies
-// at once. The next change waits until that record is committed, and the first change until the leader has committed a record of its own
-// epoch: otherwise two sets of voters could have majorities without a voter in common.
+// The leader's side of changes to the voters (KIP-853). One voter at a time is added, removed or updated, by a
+// VotersRecord that applies at once. The next change waits until that record is committed, and the first change until
+// the leader has committed a record of its own epoch: otherwise two sets of voters could have majorities without a
+// voter in common.
 import { assert, isLocalOnly, ZERO_UUID } from '@odradek/base'
 import {
   type AddRaftVoterRequest,
@@ -249,7 +250,10 @@ export class VoterChanges {
     return `${endpoint?.host}:${endpoint?.port}`
   }
 
-  /** A notice of the epoch names its voter, so another controller at the address refuses it, as the leader does for `localhost`. */
+  /**
+   * A notice of the epoch names its voter, so another controller at the address refuses it, as the leader does for
+   * `localhost`.
+   */
   #probe({ id, directoryId, endpoints }: AddressedNode): Promise<string | undefined> {
     const { ask, core } = this.#options
     // Only the leader of an epoch may announce it.

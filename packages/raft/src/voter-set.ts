@@ -1,5 +1,6 @@
-// The voters of the quorum. A voter is identified by its node id and the id of its metadata directory (KIP-853): the same node with a new
-// disk is another voter. Static quorums (controller.quorum.voters) have no directory ids, and there the zero id matches any directory.
+// The voters of the quorum. A voter is identified by its node id and the id of its metadata directory (KIP-853): the
+// same node with a new disk is another voter. Static quorums (controller.quorum.voters) have no directory ids, and
+// there the zero id matches any directory.
 import { isLocalOnly, OdradekError, type Uuid, ZERO_UUID } from '@odradek/base'
 import type { VotersRecord } from '@odradek/protocol'
 
@@ -28,8 +29,8 @@ export interface QuorumMembership {
 
 export interface MembershipEntry {
   /**
-   * The offset of the batch with the definition, or that of the last batch in the snapshot that contains it; -1 when the log has no
-   * definition yet.
+   * The offset of the batch with the definition, or that of the last batch in the snapshot that contains it; -1 when
+   * the log has no definition yet.
    */
   readonly offset: number
   readonly membership: QuorumMembership
@@ -87,8 +88,8 @@ function describes(known: Voter, voter: Voter): boolean {
 }
 
 /**
- * The membership that a new leader of a dynamic quorum must write: all voters when only the formatting has defined them, or the leader's
- * own new endpoints. Undefined when nothing has to be written.
+ * The membership that a new leader of a dynamic quorum must write: all voters when only the formatting has defined
+ * them, or the leader's own new endpoints. Undefined when nothing has to be written.
  */
 export function unwrittenMembership(
   { offset, membership }: MembershipEntry,

@@ -1,4 +1,5 @@
-// The epoch of the quorum, that of the last record, the end of the log and the high watermark all differ in these tests.
+// The epoch of the quorum, that of the last record, the end of the log and the high watermark all differ in these
+// tests.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import {

@@ -1,6 +1,6 @@
-// Simulates one, three or five voters with observers, while nodes crash, stall and are partitioned. After every event an epoch has at most
-// one leader, logs that agree at an offset agree before it, leaders have all committed records, and committed records are unchanged. The
-// members converge when the faults end.
+// Simulates one, three or five voters with observers, while nodes crash, stall and are partitioned. After every event
+// an epoch has at most one leader, logs that agree at an offset agree before it, leaders have all committed records,
+// and committed records are unchanged. The members converge when the faults end.
 import assert from 'node:assert/strict'
 import { createPrng, type Prng } from '@odradek/base'
 import { drawFaultPlan, type FaultKind, scheduleFaults, sweepSeeds } from '@odradek/testkit'
@@ -25,8 +25,8 @@ function conditionsOf(seed: number) {
 }
 
 /**
- * Cuts the leader off, alone or with one other member, while it appends and changes the voters. Random faults seldom last long enough, on
- * the right links, for logs to diverge.
+ * Cuts the leader off, alone or with one other member, while it appends and changes the voters. Random faults seldom
+ * last long enough, on the right links, for logs to diverge.
  */
 function isolate(quorum: SimQuorum, leader: QuorumMember, random: Prng): void {
   const { sim, members } = quorum

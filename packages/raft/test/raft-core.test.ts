@@ -295,7 +295,8 @@ test('a follower in contact with its leader refuses pre-votes', () => {
   assert.equal(vote(follower, { epoch: 1, candidate: 3, isPreVote: true }), false)
 })
 
-// A leader that crashes right after it made this node a voter needs its vote, before this node can know that it has one.
+// A leader that crashes right after it made this node a voter needs its vote, before this node can know that it has
+// one.
 test('an observer grants pre-votes once its leader is silent', () => {
   const observer = member({ voters: [2] })
   const [{ id }] = of(observer.step({ type: 'start' }, 0), 'send')

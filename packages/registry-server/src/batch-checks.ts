@@ -1,5 +1,6 @@
-// Judges the records of a batch for a broker: each must carry a schema id of its subject, and may have to decode by that schema. It asks
-// a registry through the REST interface, so that it works with any. A verdict needs the registry's word: all other failures reject.
+// Judges the records of a batch for a broker: each must carry a schema id of its subject, and may have to decode by
+// that schema. It asks a registry through the REST interface, so that it works with any. A verdict needs the registry's
+// word: all other failures reject.
 import { Lru } from '@odradek/base'
 import type { SchemaRule } from '@odradek/config'
 import { forEachRecord, RecordBatch, type RecordError } from '@odradek/protocol'

@@ -1,5 +1,5 @@
-// The records of the topic, in the format of Confluent's registry: keys and values are JSON. The fields of a key are in Confluent's
-// order, because compaction compares bytes. Empty fields are left out.
+// The records of the topic, in the format of Confluent's registry: keys and values are JSON. The fields of a key are in
+// Confluent's order, because compaction compares bytes. Empty fields are left out.
 import { hash } from 'node:crypto'
 import { isSameJson, type JsonObject, sortKeys } from './json.ts'
 
@@ -97,7 +97,10 @@ export const scopeKey = (keytype: 'CONFIG' | 'MODE', subject: string): Key => ({
 
 export const contextKey = (context: string): Key => ({ keytype: 'CONTEXT', tenant: 'default', context, magic: 0 })
 
-/** Other registries ignore the value of this key. Here it keeps the highest ids, which compaction would forget after a deletion. */
+/**
+ * Other registries ignore the value of this key. Here it keeps the highest ids, which compaction would forget after a
+ * deletion.
+ */
 export const NOOP_KEY: Key = { keytype: 'NOOP', magic: 0 }
 
 /** The spelling of a key that this registry writes. Redpanda and Karapace have others. */

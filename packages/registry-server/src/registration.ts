@@ -1,4 +1,5 @@
-// Decides on registrations, look-ups and checks of compatibility. The functions only read the state, and return records for it.
+// Decides on registrations, look-ups and checks of compatibility. The functions only read the state, and return records
+// for it.
 import { assert } from '@odradek/base'
 import { INT_MAX, type SchemaRequest } from './bodies.ts'
 import { compareTexts, isSameJson, sortKeys } from './json.ts'
@@ -140,7 +141,10 @@ function check(
   return schemas.incompatibilities(state, content, compatibilityLevel, peers)
 }
 
-/** The schema of the request as it would be stored. Without a text it is the latest one, for a change of metadata or rules. */
+/**
+ * The schema of the request as it would be stored. Without a text it is the latest one, for a change of metadata or
+ * rules.
+ */
 function prepare({ state, schemas, subject, request, normalize: isAsked, foldsMaps }: Candidate): Located {
   if (request.schema.trim() === '') {
     const latest = state.versions(subject).at(-1) ?? refuse(Code.INVALID_SCHEMA, 'Empty schema')
@@ -166,7 +170,10 @@ function prepare({ state, schemas, subject, request, normalize: isAsked, foldsMa
   }
 }
 
-/** Metadata and rules that are not given are those of the latest version, between the defaults and the overrides of the config. */
+/**
+ * Metadata and rules that are not given are those of the latest version, between the defaults and the overrides of the
+ * config.
+ */
 function inherit(state: State, content: Located): Located {
   const config = state.config(content.subject)
   const latest = state.versions(content.subject).at(-1)

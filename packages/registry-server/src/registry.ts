@@ -1,4 +1,5 @@
-// A registry as a function from HTTP requests to responses. It has no socket, and touches Kafka only when a request needs it.
+// A registry as a function from HTTP requests to responses. It has no socket, and touches Kafka only when a request
+// needs it.
 import { HttpError, Router } from '@odradek/http'
 import { type Call, PlainText } from './call.ts'
 import { allowsOrigin, type CorsOptions, corsHeaders } from './cors.ts'

@@ -11,7 +11,10 @@ export type Rights = (operation: Operation, topic?: string) => boolean
 
 export const ALL_RIGHTS: Rights = () => true
 
-/** A subject that is not named after a topic has the ACLs of a topic with its own name. A context as a whole has no topic. */
+/**
+ * A subject that is not named after a topic has the ACLs of a topic with its own name. A context as a whole has no
+ * topic.
+ */
 function subjectTopic(subject: string): string | undefined {
   const { name } = splitSubject(subject)
   return name === '' || name === '__GLOBAL' ? undefined : name.replace(/(?<=.)-(key|value)$/s, '')

@@ -1,5 +1,5 @@
-// The state of a registry, which follows from the committed records of its topic. Only `replay` changes it, synchronously and without
-// parsing a schema. It is the same whether or not the topic was compacted.
+// The state of a registry, which follows from the committed records of its topic. Only `replay` changes it,
+// synchronously and without parsing a schema. It is the same whether or not the topic was compacted.
 import { isObject, withoutNulls } from './json.ts'
 import {
   type Config,

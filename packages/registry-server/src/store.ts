@@ -1,9 +1,9 @@
 // The topic of a registry, as an ordinary client reads and writes it. Several instances may share it.
 //
-// A writer takes the one transactional id, which fences all other writers, reads to the end, decides, and commits. So a committed
-// record was decided on all records before it. Confluent's registry also reads aborted records, and therefore each transaction first
-// restores the keys of the aborted records before it. A write is confirmed after its replay, so a reader that has reached the last
-// stable offset has all confirmed writes.
+// A writer takes the one transactional id, which fences all other writers, reads to the end, decides, and commits. So a
+// committed record was decided on all records before it. Confluent's registry also reads aborted records, and therefore
+// each transaction first restores the keys of the aborted records before it. A write is confirmed after its replay, so
+// a reader that has reached the last stable offset has all confirmed writes.
 import { assert, registryRetentionMs, SCHEMAS_TOPIC, SerialQueue } from '@odradek/base'
 import type { Admin, Consumer, Kafka, Producer, TopicDescription } from '@odradek/client'
 import { countMachines } from '@odradek/placement'
@@ -77,7 +77,9 @@ export class Store {
     return this.#isReplaced
   }
 
-  /** Resolves when the state has all writes that were confirmed before the call. Callers that wait share one request. */
+  /**
+   * Resolves when the state has all writes that were confirmed before the call. Callers that wait share one request.
+   */
   catchUp(): Promise<void> {
     this.#nextRead ??= this.#reads.run(async () => {
       this.#nextRead = undefined
@@ -261,7 +263,8 @@ export class Store {
     this.#topicId ??= topicId
     this.#isReplaced = topicId !== this.#topicId
     if (this.#isReplaced) refuse(Code.STORE_ERROR, `${topic} was deleted and created again: restart the registry`)
-    // Partitions cannot be taken away again. Registries write only to the first, but a copy by keys fills the others too.
+    // Partitions cannot be taken away again. Registries write only to the first, but a copy by keys fills the others
+    // too.
     if (partitions.length === 1) return
     const others = partitions.slice(1).map((_, index) => ({ topic, partition: index + 1, spec: 'latest' as const }))
     const ends = await this.#admin.listOffsets(others, CALL)

@@ -1,5 +1,5 @@
-// Names of subjects. `:.orders:name` is the subject `name` in the context `.orders`; a name without a prefix is in the context `.`.
-// Each context has ids of its own.
+// Names of subjects. `:.orders:name` is the subject `name` in the context `.orders`; a name without a prefix is in the
+// context `.`. Each context has ids of its own.
 import { Code, refuse } from './refusal.ts'
 
 export const DEFAULT_CONTEXT = '.'

@@ -7,7 +7,10 @@ const FACTOR = 'transaction.state.log.replication.factor'
 const OFFSETS_FACTOR = 'offsets.topic.replication.factor'
 const DEFAULT_FACTOR = 3
 
-/** Creates the log with as many replicas as the offsets have, if the brokers cannot create it and nobody chose its factor. */
+/**
+ * Creates the log with as many replicas as the offsets have, if the brokers cannot create it and nobody chose its
+ * factor.
+ */
 export async function ensureTransactionLog(admin: Admin, call: { readonly timeoutMs: number }): Promise<void> {
   const { nodes } = await admin.describeCluster(call)
   if (nodes.length === 0 || nodes.length >= DEFAULT_FACTOR) return

@@ -1,4 +1,5 @@
-// Three instances register at once while they and the brokers pause and fail. The model is a table of what was confirmed.
+// Three instances register at once while they and the brokers pause and fail. The model is a table of what was
+// confirmed.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Kafka } from '@odradek/client'

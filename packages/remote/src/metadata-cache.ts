@@ -1,8 +1,9 @@
-// The remote segments of one topic partition, as its records in `__remote_log_metadata` describe them. Only `replay` changes it, after a `restore`.
+// The remote segments of one topic partition, as its records in `__remote_log_metadata` describe them. Only `replay`
+// changes it, after a `restore`.
 //
-// States change as in Apache Kafka, and a record that Kafka drops is dropped. Kafka's look-up sees one segment for each start offset; this
-// one sees every finished copy, so that a short copy of a former leader hides nothing of a longer one. Records of one leader epoch and
-// offset are the same in all copies.
+// States change as in Apache Kafka, and a record that Kafka drops is dropped. Kafka's look-up sees one segment for each
+// start offset; this one sees every finished copy, so that a short copy of a former leader hides nothing of a longer
+// one. Records of one leader epoch and offset are the same in all copies.
 
 import type { OffsetSpan, Uuid } from '@odradek/base'
 import { assert } from '@odradek/base'
@@ -29,7 +30,10 @@ interface Entry {
 
 const isDeleted = (entry: Entry): boolean => entry.segment.state === 'DELETE_SEGMENT_FINISHED'
 
-/** Segments by start offset. Deleted ones are removed in bulk, because removing the first of a long array moves all others. */
+/**
+ * Segments by start offset. Deleted ones are removed in bulk, because removing the first of a long array moves all
+ * others.
+ */
 class SegmentList {
   #entries: Entry[] = []
   #deletedCount = 0

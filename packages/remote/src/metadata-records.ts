@@ -1,4 +1,5 @@
-// The records of `__remote_log_metadata`, as Apache Kafka writes them: no key, and a value in the frame of metadata records.
+// The records of `__remote_log_metadata`, as Apache Kafka writes them: no key, and a value in the frame of metadata
+// records.
 import { DecodeError, murmur2, toPositive, writeUuid } from '@odradek/base'
 import {
   decodeMetadataRecordFrame,
@@ -58,7 +59,10 @@ export function encodeRemoteLogMetadata(record: RemoteLogMetadata): Buffer {
   return encodeMetadataRecordFrame(RemoteLogSegmentMetadataRecord, fields, 0)
 }
 
-/** Throws DecodeError for bytes that are no such record, or one of an unknown type, version or state. The result does not refer to `value`. */
+/**
+ * Throws DecodeError for bytes that are no such record, or one of an unknown type, version or state. The result does
+ * not refer to `value`.
+ */
 export function decodeRemoteLogMetadata(value: Buffer): RemoteLogMetadata {
   const { apiKey, version, body } = decodeMetadataRecordFrame(value)
   if (version !== 0) throw new DecodeError(`Version ${version} of remote log metadata is not known`)

@@ -2,7 +2,9 @@ import { type BrokerConfig, remoteStoreSettings } from '@odradek/config'
 import type { World } from '@odradek/world'
 import type { RemoteStorage } from './remote-storage.ts'
 
-/** The store that the settings name. Nothing is read or written yet, so that a broker starts while its store is away. */
+/**
+ * The store that the settings name. Nothing is read or written yet, so that a broker starts while its store is away.
+ */
 export async function openRemoteStorage(config: BrokerConfig, world: World): Promise<RemoteStorage> {
   const settings = remoteStoreSettings(config)
   const store =

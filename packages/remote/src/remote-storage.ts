@@ -19,8 +19,9 @@ export interface ByteRange {
 }
 
 /**
- * A store of segments. Calls reject with REMOTE_NOT_FOUND, REMOTE_UNAVAILABLE or REMOTE_CORRUPT, with the reason of an aborted signal, or
- * with the error of `readLog`. A rejected copy may have left any part of the segment in the store, until `deleteSegment` removes it.
+ * A store of segments. Calls reject with REMOTE_NOT_FOUND, REMOTE_UNAVAILABLE or REMOTE_CORRUPT, with the reason of an
+ * aborted signal, or with the error of `readLog`. A rejected copy may have left any part of the segment in the store,
+ * until `deleteSegment` removes it.
  */
 export interface RemoteStorage {
   /** For messages: `s3://bucket/prefix`, or a path. */
@@ -35,7 +36,10 @@ export interface RemoteStorage {
   fetchIndex(segment: RemoteSegment, type: IndexType, signal: AbortSignal): Promise<Buffer>
   /** Removes all that any copy of the segment has written. Succeeds when nothing is there. */
   deleteSegment(segment: RemoteSegment, signal: AbortSignal): Promise<void>
-  /** The whole copies in the store that are not `known`, in COPY_SEGMENT_STARTED. Rejects when one of them cannot be described. */
+  /**
+   * The whole copies in the store that are not `known`, in COPY_SEGMENT_STARTED. Rejects when one of them cannot be
+   * described.
+   */
   findSegments(partition: TopicIdPartition, known: ReadonlySet<Uuid>, signal: AbortSignal): Promise<RemoteSegment[]>
   /** Writes, reads and deletes a small object of this broker. */
   checkAccess(nodeId: number, signal: AbortSignal): Promise<void>

@@ -69,7 +69,9 @@ export interface RemotePartitionDelete extends RemoteLogEvent {
 /** A record of `__remote_log_metadata`. */
 export type RemoteLogMetadata = RemoteSegment | RemoteSegmentUpdate | RemotePartitionDelete
 
-/** The first and the last offset of a leader epoch within a segment; undefined when the segment does not have the epoch. */
+/**
+ * The first and the last offset of a leader epoch within a segment; undefined when the segment does not have the epoch.
+ */
 export function epochRange(
   { leaderEpochs, endOffset }: RemoteSegment,
   leaderEpoch: number

@@ -1,5 +1,5 @@
-// A remote store in memory that fails as real ones do. All nodes of a simulation share one, and each connects with its own timers: a call
-// of a node that crashes stops where it is, and leaves what it has written so far.
+// A remote store in memory that fails as real ones do. All nodes of a simulation share one, and each connects with its
+// own timers: a call of a node that crashes stops where it is, and leaves what it has written so far.
 import type { Prng, Uuid } from '@odradek/base'
 import { sleep, type Timers } from '@odradek/world'
 import {
@@ -26,7 +26,10 @@ export interface StoreConditions {
   failureChance: number
   /** The chance of a copy or a deletion to succeed and report a failure. */
   lostResponseChance: number
-  /** The chance of a fetch to arrive damaged. One of records returns a flipped bit; one of an index is REMOTE_CORRUPT, as by a checksum. */
+  /**
+   * The chance of a fetch to arrive damaged. One of records returns a flipped bit; one of an index is REMOTE_CORRUPT,
+   * as by a checksum.
+   */
   wrongBytesChance: number
 }
 

@@ -1,7 +1,10 @@
 // All errors of this package (see docs/reference/errors.md).
 import { errorText, OdradekError } from '@odradek/base'
 
-/** An error response of the registry: `status` is the HTTP status, `errorCode` the registry's own code (40401: no such subject). */
+/**
+ * An error response of the registry: `status` is the HTTP status, `errorCode` the registry's own code (40401: no such
+ * subject).
+ */
 export class RegistryError extends OdradekError {
   readonly status: number
   readonly errorCode: number
@@ -16,7 +19,10 @@ export class RegistryError extends OdradekError {
   }
 }
 
-/** 40401 to 40403 mean that the subject, version or schema does not exist. Any other 404 comes from a server without this path. */
+/**
+ * 40401 to 40403 mean that the subject, version or schema does not exist. Any other 404 comes from a server without
+ * this path.
+ */
 export function isAbsence(errorCode: unknown): boolean {
   return typeof errorCode === 'number' && Math.floor(errorCode / 100) === 404
 }

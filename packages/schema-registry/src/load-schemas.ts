@@ -14,7 +14,10 @@ export interface Serdes {
   readonly value?: object
 }
 
-/** Loads the schemas of the record; undefined when they are already loaded, as for all but the first record of a version. */
+/**
+ * Loads the schemas of the record; undefined when they are already loaded, as for all but the first record of a
+ * version.
+ */
 export function loadSchemas(serdes: Serdes, record: RawRecord): Promise<void> | undefined {
   const key = loadOne(serdes.key, record, 'key')
   const value = loadOne(serdes.value, record, 'value')

@@ -1,5 +1,6 @@
-// Requests to a registry with one or several addresses. A request is sent to the address that answered last, then to the others, and after
-// a pause to all of them again; a refusal ends it. An attempt, the whole request and the size of a response are limited.
+// Requests to a registry with one or several addresses. A request is sent to the address that answered last, then to
+// the others, and after a pause to all of them again; a refusal ends it. An attempt, the whole request and the size of
+// a response are limited.
 import { tryParseJson } from '@odradek/base'
 import {
   backoffMs,
@@ -21,8 +22,9 @@ export type RegistryAuth =
 
 export interface ConnectionOptions {
   /**
-   * One or several addresses of one registry, also separated by commas. An address may contain `user:password@`. It includes the path of
-   * the interface, such as Apicurio's `/apis/ccompat/v7`. Redirects are followed, without credentials to another origin.
+   * One or several addresses of one registry, also separated by commas. An address may contain `user:password@`. It
+   * includes the path of the interface, such as Apicurio's `/apis/ccompat/v7`. Redirects are followed, without
+   * credentials to another origin.
    */
   readonly url: string | readonly string[]
   /** `{ username, password }`, or `{ bearer }` with a token or a function that returns one. */
@@ -41,7 +43,9 @@ export interface ConnectionOptions {
   readonly tls?: Pick<TlsOptions, 'ca' | 'cert' | 'key' | 'servername' | 'rejectUnauthorized'>
   /** The URL of a proxy. Default: that of `KAFKA_OPTS`, or of `HTTPS_PROXY` with `NODE_USE_ENV_PROXY=1`. */
   readonly proxy?: string
-  /** Sends the requests in place of Odradek's HTTP client. `tls` and `proxy` do not apply, and no redirect is followed. */
+  /**
+   * Sends the requests in place of Odradek's HTTP client. `tls` and `proxy` do not apply, and no redirect is followed.
+   */
   readonly fetch?: typeof fetch
   /** Timers and random numbers. Default: the real ones. */
   readonly world?: Pick<World, 'timers' | 'random'>

@@ -1,5 +1,5 @@
-// The REST interface of Confluent's schema registry and compatible ones. Immutable data (a schema by id, a version of a subject that is
-// referenced) is cached, up to `cacheSize` entries, and simultaneous callers share one request.
+// The REST interface of Confluent's schema registry and compatible ones. Immutable data (a schema by id, a version of a
+// subject that is referenced) is cached, up to `cacheSize` entries, and simultaneous callers share one request.
 
 import { Lru } from '@odradek/base'
 import { unlessAborted, warnOfNames } from '@odradek/world'
@@ -202,7 +202,10 @@ export class SchemaRegistry {
     return parseList(response, (each): each is string => typeof each === 'string')
   }
 
-  /** Returns whether the schema is compatible as the next version, by the rules of the subject. `all` checks as a registration does. */
+  /**
+   * Returns whether the schema is compatible as the next version, by the rules of the subject. `all` checks as a
+   * registration does.
+   */
   async checkCompatibility(
     subject: string,
     schema: SchemaToRegister,
@@ -218,7 +221,10 @@ export class SchemaRegistry {
     return { isCompatible: response?.is_compatible === true, messages }
   }
 
-  /** Returns the deleted versions. `permanent` removes versions that were deleted before; otherwise they can still be read by id. */
+  /**
+   * Returns the deleted versions. `permanent` removes versions that were deleted before; otherwise they can still be
+   * read by id.
+   */
   async deleteSubject(
     subject: string,
     options: RequestOptions & { readonly permanent?: boolean } = {}

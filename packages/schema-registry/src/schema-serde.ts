@@ -1,6 +1,7 @@
-// A client's serde is synchronous, while a registry is not. The schema for writing is registered before the serde exists. Data to read may
-// have any schema id: the newest versions of the subject are loaded at the start, and others by `load`, which consumers await before they
-// return a record. Without that, reading the record throws SCHEMA_NOT_LOADED, which is retriable because the schema is being loaded.
+// A client's serde is synchronous, while a registry is not. The schema for writing is registered before the serde
+// exists. Data to read may have any schema id: the newest versions of the subject are loaded at the start, and others
+// by `load`, which consumers await before they return a record. Without that, reading the record throws
+// SCHEMA_NOT_LOADED, which is retriable because the schema is being loaded.
 
 import type { Serde } from '@odradek/client'
 import { warnOfNames } from '@odradek/world'
@@ -23,9 +24,15 @@ export interface SerdeOptions extends RequestOptions {
   readonly isKey?: boolean
   /** `TopicName` (default: `orders-value`, `orders-key`), `RecordName`, `TopicRecordName` or a function. */
   readonly subjectNameStrategy?: SubjectNameStrategy
-  /** The context of the subject and its ids in the registry, such as `staging`. Default: the default context, and for reading the one in which the topic's subject has the id. */
+  /**
+   * The context of the subject and its ids in the registry, such as `staging`. Default: the default context, and for
+   * reading the one in which the topic's subject has the id.
+   */
   readonly context?: string
-  /** Registers `schema` under the subject. Otherwise it must already be registered. Default true, and false with `useLatestVersion`. */
+  /**
+   * Registers `schema` under the subject. Otherwise it must already be registered. Default true, and false with
+   * `useLatestVersion`.
+   */
   readonly autoRegisterSchemas?: boolean
   /** Writes with the latest schema of the subject. Default false. */
   readonly useLatestVersion?: boolean
@@ -37,7 +44,10 @@ export interface SerdeOptions extends RequestOptions {
   readonly preloadVersions?: number
 }
 
-/** The differences between Avro, Protobuf and JSON Schema. Errors of these functions become SCHEMA_INVALID or SERIALIZATION_FAILED. */
+/**
+ * The differences between Avro, Protobuf and JSON Schema. Errors of these functions become SCHEMA_INVALID or
+ * SERIALIZATION_FAILED.
+ */
 export interface SchemaFormat<T, In> {
   readonly schemaType: SchemaType
   /** Throws CONFIG_INVALID for a schema without a name. */
@@ -53,11 +63,14 @@ export interface SchemaSerde<T, In = T> extends Serde<T, In> {
   readonly id: number | undefined
   readonly subject: string | undefined
   /**
-   * Loads the schema of the bytes; undefined when it is loaded already. Bytes without a schema id are left to `deserialize`.
-   * A serde without a subject or a context finds the context of the id by `topic`.
+   * Loads the schema of the bytes; undefined when it is loaded already. Bytes without a schema id are left to
+   * `deserialize`. A serde without a subject or a context finds the context of the id by `topic`.
    */
   load(bytes: Buffer, topic?: string, part?: 'key' | 'value'): Promise<void> | undefined
-  /** Lets the serde write to a further topic; undefined when it can already. Kafka Streams calls it for its sinks and stores. */
+  /**
+   * Lets the serde write to a further topic; undefined when it can already. Kafka Streams calls it for its sinks and
+   * stores.
+   */
   prepareWriting(target: WriteTarget): Promise<void> | undefined
 }
 
@@ -74,7 +87,10 @@ interface Writer<In> {
   readonly write: (value: In) => readonly Uint8Array[]
 }
 
-/** Kafka Streams writes the values of a topic to its internal topics too. Readers find their schema by its id, without a subject. */
+/**
+ * Kafka Streams writes the values of a topic to its internal topics too. Readers find their schema by its id, without a
+ * subject.
+ */
 const topicOfStreams =
   /-(?:changelog|repartition|subscription-(?:registration|response)(?:-\d+)?-topic(?:-pk|-fk|-vh)?)$/i
 
@@ -212,7 +228,10 @@ function qualify(subject: string, { context = '' }: SerdeOptions): string {
   return name === '' ? subject : `:.${name}:${subject}`
 }
 
-/** Another topic has its own subject. For the internal topics of a serde that only reads, a schema that is registered already will do. */
+/**
+ * Another topic has its own subject. For the internal topics of a serde that only reads, a schema that is registered
+ * already will do.
+ */
 async function findWriter<T, In>(
   format: SchemaFormat<T, In>,
   options: SerdeOptions,

@@ -3,7 +3,10 @@ import { configInvalid } from './errors.ts'
 export interface SubjectContext {
   readonly topic: string | undefined
   readonly isKey: boolean
-  /** The full name of the record or message, or the title of the JSON Schema; throws CONFIG_INVALID for a schema without one. */
+  /**
+   * The full name of the record or message, or the title of the JSON Schema; throws CONFIG_INVALID for a schema without
+   * one.
+   */
   readonly recordName: () => string
 }
 

@@ -1,6 +1,8 @@
 export type SchemaType = 'AVRO' | 'PROTOBUF' | 'JSON'
 
-/** `name` is the name in the referring schema: a full name (Avro), an import path (Protobuf), a `$ref` (JSON Schema). */
+/**
+ * `name` is the name in the referring schema: a full name (Avro), an import path (Protobuf), a `$ref` (JSON Schema).
+ */
 export interface SchemaReference {
   readonly name: string
   readonly subject: string
@@ -21,7 +23,9 @@ export interface RegisteredSchema extends Schema {
   readonly version: number
 }
 
-/** A schema with the texts of all its direct and indirect references, in the order in which they depend on each other. */
+/**
+ * A schema with the texts of all its direct and indirect references, in the order in which they depend on each other.
+ */
 export interface ResolvedSchema {
   readonly schemaType: SchemaType
   readonly schema: string

@@ -1,6 +1,7 @@
-// Confluent's wire format: a zero, the id of the schema in four bytes, the payload. A Protobuf payload is preceded by the path of its
-// message in the file: the number of indexes and the indexes as zigzag varints, or a single zero for the first message. A one and a
-// GUID may replace the zero and the id, and all that precedes the payload may stand in a header of the record instead.
+// Confluent's wire format: a zero, the id of the schema in four bytes, the payload. A Protobuf payload is preceded by
+// the path of its message in the file: the number of indexes and the indexes as zigzag varints, or a single zero for
+// the first message. A one and a GUID may replace the zero and the id, and all that precedes the payload may stand in a
+// header of the record instead.
 import { readVarint, sizeOfVarint, writeVarint } from '@odradek/base'
 import { serializationFailed } from './errors.ts'
 
@@ -43,7 +44,10 @@ export function readSchemaId(bytes: Buffer): SchemaId {
   return bytes.toString('hex', 1, guidHeaderBytes).replace(/^(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-')
 }
 
-/** Puts the schema id of a record's header in front of its key or value. A header without an id makes the result have none. */
+/**
+ * Puts the schema id of a record's header in front of its key or value. A header without an id makes the result have
+ * none.
+ */
 export function withSchemaIdHeader(
   bytes: Buffer,
   headers: readonly { readonly key: string; readonly value: Buffer | null }[],

@@ -1,5 +1,5 @@
-// A schema registry in this process, as far as Confluent's documentation of its REST interface says: ids are global, equal schemas share
-// one, versions count from 1 in each subject. The test decides whether a schema is compatible.
+// A schema registry in this process, as far as Confluent's documentation of its REST interface says: ids are global,
+// equal schemas share one, versions count from 1 in each subject. The test decides whether a schema is compatible.
 import { createServer, type IncomingMessage } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { text } from 'node:stream/consumers'

@@ -149,7 +149,8 @@ test('an invalid Protobuf schema, or one without the message, is an error', asyn
   assert.throws(() => protobuf({ registry, schema: {}, topic: 't' }), { code: 'CONFIG_INVALID' })
 })
 
-// The registrations and bytes of confluent-kafka 2.16 for Python: Confluent's own registry turns the descriptors into texts, others do not.
+// The registrations and bytes of confluent-kafka 2.16 for Python: Confluent's own registry turns the descriptors into
+// texts, others do not.
 const itemDescriptor = 'CgppdGVtLnByb3RvEgRzaG9wIhMKBEl0ZW0SCwoDc2t1GAEgASgJYgZwcm90bzM='
 const cartDescriptor = [
   'CgpjYXJ0LnByb3RvEgRzaG9wGgppdGVtLnByb3RvGh9nb29nbGUvcHJvdG9idWYvdGltZXN0YW1wLnByb3RvIhIKBU90aGVyEgkKAWEYASABKAUiuwIKBENh',

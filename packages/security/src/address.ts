@@ -1,4 +1,7 @@
-/** Converts an address to Java's format, which ACLs and quotas use for hosts: `::1` is `0:0:0:0:0:0:0:1`. Other texts stay unchanged. */
+/**
+ * Converts an address to Java's format, which ACLs and quotas use for hosts: `::1` is `0:0:0:0:0:0:0:1`. Other texts
+ * stay unchanged.
+ */
 export function javaAddress(text: string): string {
   if (!text.includes(':')) return text
   const [head, tail] = text.toLowerCase().split('%')[0].split('::')

@@ -1,4 +1,5 @@
-// The subject of a certificate as Java writes it (RFC 2253), because ACLs, super users and mapping rules compare that text.
+// The subject of a certificate as Java writes it (RFC 2253), because ACLs, super users and mapping rules compare that
+// text.
 import { children, type DerNode, derNodes, readOid, Tag } from '@odradek/base/key-stores'
 
 /** The attributes that have a keyword. Any other is written as its OID and its bytes. */

@@ -1,5 +1,5 @@
-// The identity of the client of a connection, and how it was proven. A connection has one identity at a time; a new authentication
-// replaces it.
+// The identity of the client of a connection, and how it was proven. A connection has one identity at a time; a new
+// authentication replaces it.
 import { OdradekError } from '@odradek/base'
 import { javaAddress } from './address.ts'
 
@@ -11,7 +11,10 @@ export interface Principal {
 
 export const ANONYMOUS: Principal = { type: 'User', name: 'ANONYMOUS' }
 
-/** `none`: no authentication. `broker`: forwarded by a broker. `TLS`: a client certificate. Otherwise the SASL mechanism. */
+/**
+ * `none`: no authentication. `broker`: forwarded by a broker. `TLS`: a client certificate. Otherwise the SASL
+ * mechanism.
+ */
 export type Proof = 'none' | 'broker' | 'TLS' | 'PLAIN' | 'SCRAM-SHA-256' | 'SCRAM-SHA-512' | 'OAUTHBEARER' | 'GSSAPI'
 
 export interface IdentityOptions {

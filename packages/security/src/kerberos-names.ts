@@ -1,6 +1,6 @@
 // sasl.kerberos.principal.to.local.rules. In Apache Kafka: KerberosShortNamer.
-// `DEFAULT` takes the first part of a principal of the default realm. `RULE:[parts:format](filter)s/from/to/g/L` builds a
-// text from the realm ($0) and the parts ($1, $2), and edits it if the filter matches.
+// `DEFAULT` takes the first part of a principal of the default realm. `RULE:[parts:format](filter)s/from/to/g/L` builds
+// a text from the realm ($0) and the parts ($1, $2), and edits it if the filter matches.
 import { errorText, OdradekError } from '@odradek/base'
 import { Pattern } from '@odradek/java'
 import { authenticationFailed } from './sasl/mechanism.ts'
@@ -14,7 +14,10 @@ const PRINCIPAL = /^([^/@]*)(?:\/([^/@]*))?@([^/@]*)$/
 /** With an escaped separator or with bytes that are not UTF-8, two principals could get one name. */
 const AMBIGUOUS = /[\\\ufffd]/
 
-/** Throws PRINCIPAL_RULES_INVALID. The returned function throws SASL_AUTHENTICATION_FAILED for a principal without a name. */
+/**
+ * Throws PRINCIPAL_RULES_INVALID. The returned function throws SASL_AUTHENTICATION_FAILED for a principal without a
+ * name.
+ */
 export function kerberosNamer(
   texts: readonly string[]
 ): (ticket: { principal: string; defaultRealm: string }) => string {

@@ -1,5 +1,5 @@
-// ssl.principal.mapping.rules (KIP-371): the first `RULE:pattern/replacement/[LU]` whose pattern matches the whole name of a certificate
-// determines the principal; `DEFAULT` uses the name unchanged.
+// ssl.principal.mapping.rules (KIP-371): the first `RULE:pattern/replacement/[LU]` whose pattern matches the whole name
+// of a certificate determines the principal; `DEFAULT` uses the name unchanged.
 
 import { OdradekError } from '@odradek/base'
 import { Pattern, type Replacer } from '@odradek/java'
@@ -43,7 +43,8 @@ function compileRule(text: string, { replacement, to }: { replacement: string; t
 
 function apply({ whole, replacer, to }: Rule, name: string): string | undefined {
   if (!whole.test(name)) return undefined
-  // Kafka replaces every match of a new search, and existing ACLs name the results: a pattern without anchors can match a part, or twice.
+  // Kafka replaces every match of a new search, and existing ACLs name the results: a pattern without anchors can match
+  // a part, or twice.
   const mapped = replacer.all(name)
   return to === 'L' ? mapped.toLowerCase() : to === 'U' ? mapped.toUpperCase() : mapped
 }

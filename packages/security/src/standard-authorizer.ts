@@ -1,9 +1,10 @@
-// The rules of Apache Kafka's StandardAuthorizer. Super users may do everything. A denying entry overrides allowing ones. A resource with
-// entries is closed to clients that none of them allows. A resource without entries is closed too, unless `allow.everyone.if.no.acl.found`
-// is set.
+// The rules of Apache Kafka's StandardAuthorizer. Super users may do everything. A denying entry overrides allowing
+// ones. A resource with entries is closed to clients that none of them allows. A resource without entries is closed
+// too, unless `allow.everyone.if.no.acl.found` is set.
 //
-// Permissions are cached until an entry changes, because a producer needs the same ones for every request. All connections of a principal
-// from one address share a cache. Refusals and long names are not cached, so that a client without rights keeps nothing.
+// Permissions are cached until an entry changes, because a producer needs the same ones for every request. All
+// connections of a principal from one address share a cache. Refusals and long names are not cached, so that a client
+// without rights keeps nothing.
 import { AclOperation, AclPermissionType, PatternType } from '@odradek/protocol'
 import { type AclEntry, AclIndex, aclApplies, WILDCARD } from './acls.ts'
 import { type Identity, parsePrincipal } from './identity.ts'

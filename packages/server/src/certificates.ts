@@ -1,5 +1,5 @@
-// Certificates for development in a folder: an authority, and the certificates that it signs. Only the owner can read the private
-// keys.
+// Certificates for development in a folder: an authority, and the certificates that it signs. Only the owner can read
+// the private keys.
 import { generateKeyPairSync, randomBytes, X509Certificate } from 'node:crypto'
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { isIP } from 'node:net'
@@ -36,8 +36,8 @@ export class CertificateFolder {
   }
 
   /**
-   * `NAME.pem`: certificate and key in one file, as ssl.keystore.location expects. An existing one that is valid for `hosts` is kept.
-   * Returns its path.
+   * `NAME.pem`: certificate and key in one file, as ssl.keystore.location expects. An existing one that is valid for
+   * `hosts` is kept. Returns its path.
    */
   issue(name: string, hosts: readonly string[] = []): string {
     const path = this.file(`${name}.pem`)

@@ -3,7 +3,10 @@
 import { isIP } from 'node:net'
 import { formatAddress, isLocalOnly, isWildcard, OdradekError } from '@odradek/base'
 
-/** A name is advertised and served on all addresses, because containers and other machines may resolve it otherwise than this one. */
+/**
+ * A name is advertised and served on all addresses, because containers and other machines may resolve it otherwise than
+ * this one.
+ */
 export function listenAt(host: string | undefined, listeners: string): Record<string, string> {
   if (host === undefined || host === 'localhost') return { listeners }
   const [, name, port, rest] = /^(\w+):\/\/[^,]*:(\d+)(.*)$/.exec(listeners) as string[]

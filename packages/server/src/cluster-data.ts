@@ -1,5 +1,5 @@
-// The data folder of `odradek start --brokers N`, with one folder for each node. A node's folder is formatted only when it does not
-// exist, because an empty one may be the mount point of a missing disk.
+// The data folder of `odradek start --brokers N`, with one folder for each node. A node's folder is formatted only when
+// it does not exist, because an empty one may be the mount point of a missing disk.
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { OdradekError } from '@odradek/base'
@@ -9,8 +9,8 @@ import { isSystemEntry } from '@odradek/world'
 import { makeFolder, nodeDisk } from '@odradek/world/node'
 
 /**
- * Accepts a new folder, or one with the same controllers and at most the requested number of brokers. Returns the id of its cluster, if
- * it has one.
+ * Accepts a new folder, or one with the same controllers and at most the requested number of brokers. Returns the id of
+ * its cluster, if it has one.
  */
 export async function checkClusterData(path: string, brokers: number): Promise<string | undefined> {
   makeFolder(path, 0o700)

@@ -1,5 +1,6 @@
-// Runs a server in the background (-daemon), with its output in kafkaServer.out or zookeeper.out, as Kafka's scripts do. This command waits until the node
-// serves clients, or prints why it does not; Kafka's script returns at once with exit code 0.
+// Runs a server in the background (-daemon), with its output in kafkaServer.out or zookeeper.out, as Kafka's scripts
+// do. This command waits until the node serves clients, or prints why it does not; Kafka's script returns at once with
+// exit code 0.
 import { closeSync, openSync, readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { makeFolder } from '@odradek/world/node'

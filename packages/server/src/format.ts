@@ -1,5 +1,5 @@
-// Formats the directories of a first start, like `kafka-storage format --standalone`. An unmounted or replaced disk looks like a new one,
-// so every other unformatted directory is left to the start, which refuses it.
+// Formats the directories of a first start, like `kafka-storage format --standalone`. An unmounted or replaced disk
+// looks like a new one, so every other unformatted directory is left to the start, which refuses it.
 import { hostname } from 'node:os'
 import { randomUuid } from '@odradek/base'
 import type { BrokerConfig } from '@odradek/config'
@@ -8,8 +8,8 @@ import { parsePartitionDirectory, readMetaProperties } from '@odradek/storage'
 import type { Disk, World } from '@odradek/world'
 
 /**
- * `newClusterId` comes from a caller that has made the settings itself, and knows that this node is new to that cluster. Without it only
- * a single node is formatted, with a random id.
+ * `newClusterId` comes from a caller that has made the settings itself, and knows that this node is new to that
+ * cluster. Without it only a single node is formatted, with a random id.
  */
 export async function formatNewDirectories(world: World, config: BrokerConfig, newClusterId?: string): Promise<void> {
   const directories = storageDirectories(config)

@@ -1,6 +1,6 @@
-// Free ports for brokers whose address is needed before they start. The ports are below those that operating systems assign (from 32768
-// on), so that no other program gets one in between. When no port can be bound, the last candidate is returned, and the broker reports the
-// error.
+// Free ports for brokers whose address is needed before they start. The ports are below those that operating systems
+// assign (from 32768 on), so that no other program gets one in between. When no port can be bound, the last candidate
+// is returned, and the broker reports the error.
 import { createServer } from 'node:net'
 import { Worker } from 'node:worker_threads'
 

@@ -1,7 +1,8 @@
 // Runs a node in this process until a signal ends it, for kafka-server-start and `odradek start`.
 //
 // SIGTERM, SIGINT and SIGHUP stop it cleanly, even during its start. Another signal after more than a second ends the
-// process at once. So does an internal error of the node (world.halt), with exit code 1, so that nothing more is written.
+// process at once. So does an internal error of the node (world.halt), with exit code 1, so that nothing more is
+// written.
 import { existsSync, readFileSync } from 'node:fs'
 import { totalmem } from 'node:os'
 import { resolve } from 'node:path'
@@ -56,13 +57,21 @@ export interface RunServerOptions {
   readonly patienceMs?: number
   /** Called before the node starts, with its settings, for example to create a data directory. */
   readonly prepare?: (world: World, config: BrokerConfig) => Promise<void>
-  /** The address of the console unless odradek.console.listener is set (default: no console); false when another process serves it. */
+  /**
+   * The address of the console unless odradek.console.listener is set (default: no console); false when another process
+   * serves it.
+   */
   readonly console?: ConsoleAddress | false
-  /** The address of the schema registry unless odradek.schema.registry.listener is set. It is served where the console is. */
+  /**
+   * The address of the schema registry unless odradek.schema.registry.listener is set. It is served where the console
+   * is.
+   */
   readonly registry?: ConsoleAddress
   /** Called when the node serves clients. */
   readonly onStarted?: (server: BrokerServer, console?: NodeConsole, registry?: NodeConsole) => void
-  /** The same for a node that may have several cores. Its program must pass the argument `__node` to broker-child.ts. */
+  /**
+   * The same for a node that may have several cores. Its program must pass the argument `__node` to broker-child.ts.
+   */
   readonly onServing?: (node: ServingNode) => void
   readonly supervision?: BrokerServerOptions['supervision']
 }

@@ -105,7 +105,10 @@ export function argumentsOfServer(words: readonly string[]): readonly string[] |
   return args.length === 0 || startOption.test(args[0]) ? args : undefined
 }
 
-/** The node's id and roles from the properties file, the environment and the overrides; a server without a file is the development node. */
+/**
+ * The node's id and roles from the properties file, the environment and the overrides; a server without a file is the
+ * development node.
+ */
 function identity(args: readonly string[], { folder = '.', env = {} }: Process): Identity {
   const words = args.flatMap((word) => /^(--[\w-]+)=(.*)$/s.exec(word)?.slice(1) ?? [word])
   const optionValues = (option: string): string[] => words.filter((_word, index) => words[index - 1] === option)

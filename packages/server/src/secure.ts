@@ -1,5 +1,5 @@
-// `odradek start --secure`: a development node with TLS and passwords, on which only its admin has permissions. A folder beside the data
-// has its certificates, its own properties and those of the admin's client.
+// `odradek start --secure`: a development node with TLS and passwords, on which only its admin has permissions. A
+// folder beside the data has its certificates, its own properties and those of the admin's client.
 import { randomBytes } from 'node:crypto'
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { hostname } from 'node:os'

@@ -1,5 +1,5 @@
-// The file server.log, where Kafka's scripts have it. Standard output stays the log that counts: a file that cannot be written is given
-// up, and a slow disk loses lines instead of delaying the node.
+// The file server.log, where Kafka's scripts have it. Standard output stays the log that counts: a file that cannot be
+// written is given up, and a slow disk loses lines instead of delaying the node.
 import { appendFileSync, mkdirSync, statSync } from 'node:fs'
 import { appendFile, rename } from 'node:fs/promises'
 import { resolve } from 'node:path'

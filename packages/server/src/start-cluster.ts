@@ -1,5 +1,6 @@
-// odradek start --brokers N: a cluster on this machine with one process for each broker, so that each has a core of its own and can be
-// killed. This process starts them, prints their output, restarts killed ones, serves their console, and stops them all at its end.
+// odradek start --brokers N: a cluster on this machine with one process for each broker, so that each has a core of its
+// own and can be killed. This process starts them, prints their output, restarts killed ones, serves their console, and
+// stops them all at its end.
 
 import { randomBytes } from 'node:crypto'
 import { join } from 'node:path'
@@ -90,7 +91,10 @@ export async function startCluster(options: ClusterOptions): Promise<number> {
   return nodes.some(({ hasFailed }) => hasFailed) ? 1 : 0
 }
 
-/** The nodes share a machine, so they get consecutive ports. A node finds a free one for port 0, and refuses an invalid address itself. */
+/**
+ * The nodes share a machine, so they get consecutive ports. A node finds a free one for port 0, and refuses an invalid
+ * address itself.
+ */
 function metricsAddresses({ brokers, overrides }: ClusterOptions): string[] {
   const given = overrides.get(METRICS) ?? settingsFromEnvironment(process.env).get(METRICS) ?? ''
   const [, host, first] = /^(.*):(\d+)$/.exec(given.trim()) ?? []

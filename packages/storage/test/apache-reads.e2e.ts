@@ -1,5 +1,6 @@
-// Apache Kafka's own reader of segments, indexes, snapshots and transaction indexes over files that Odradek wrote. Needs
-// Java and the jars of Apache Kafka 4.3 in the folder named by KAFKA_LIBS; skipped without (a failure under CI=true).
+// Apache Kafka's own reader of segments, indexes, snapshots and transaction indexes over files that Odradek wrote.
+// Needs Java and the jars of Apache Kafka 4.3 in the folder named by KAFKA_LIBS; skipped without (a failure under
+// CI=true).
 
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'

@@ -1,5 +1,5 @@
-// Opens the log directories that Apache Kafka left (cleanly, killed, killed and damaged) and compares every partition with
-// what Apache Kafka itself read from them.
+// Opens the log directories that Apache Kafka left (cleanly, killed, killed and damaged) and compares every partition
+// with what Apache Kafka itself read from them.
 
 import assert from 'node:assert/strict'
 import { createHash } from 'node:crypto'

@@ -1,4 +1,5 @@
-// Helpers that the tests of storage share: a world over a memory disk or a temporary folder, batches, and reading everything back.
+// Helpers that the tests of storage share: a world over a memory disk or a temporary folder, batches, and reading
+// everything back.
 
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'

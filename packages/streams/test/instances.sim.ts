@@ -1,5 +1,5 @@
-// Instances of one application are frozen, killed, cut off, closed and started while records arrive. Their functions are async, with
-// random delays. The invariants hold for the committed output after every event.
+// Instances of one application are frozen, killed, cut off, closed and started while records arrive. Their functions
+// are async, with random delays. The invariants hold for the committed output after every event.
 import assert from 'node:assert/strict'
 import { sweepSeeds } from '@odradek/testkit'
 import type { Simulation } from '@odradek/world/sim'

@@ -1,4 +1,5 @@
-// Random topologies with random delays and failures give the results of their plain synchronous run. SEEDS=1-5000 runs more of them.
+// Random topologies with random delays and failures give the results of their plain synchronous run. SEEDS=1-5000 runs
+// more of them.
 
 import assert from 'node:assert/strict'
 import { mkdtempSync, rmSync } from 'node:fs'
@@ -119,7 +120,9 @@ async function inDriver(seed: number, isAsync: boolean): Promise<Trace> {
   return trace
 }
 
-/** A commit comes before each wait. The records of repartition topics arrive after it, and time slices end at random. */
+/**
+ * A commit comes before each wait. The records of repartition topics arrive after it, and time slices end at random.
+ */
 async function inTask(seed: number, isAsync: boolean, storage?: TaskStorage): Promise<Trace> {
   const trace = new Trace(seed, isAsync)
   const { plan } = trace

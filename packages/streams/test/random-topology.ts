@@ -114,7 +114,10 @@ function windowed(stream: Stream, parts: Parts): Stream {
     .map(({ key, window }, value) => [key, mix(window.start, window.end, value)])
 }
 
-/** A processor that uses its store and its context before and after its call, with punctuators from its start or from a later record. */
+/**
+ * A processor that uses its store and its context before and after its call, with punctuators from its start or from a
+ * later record.
+ */
 function processed(stream: Stream, { id, random, builder, call }: Parts): Stream {
   const schedulesAt = random.pick([-1, 0, 3])
   builder.addStateStore(keyValueStore(id, { ...text, caching: random.below(2) === 0 }))

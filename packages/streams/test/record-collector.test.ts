@@ -1,4 +1,5 @@
-// What a thread may commit after its records were refused, and how far a standby reads, with clients that are plain objects.
+// What a thread may commit after its records were refused, and how far a standby reads, with clients that are plain
+// objects.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { KafkaError } from '@odradek/client'

@@ -21,7 +21,10 @@ interface Instance {
   readonly endsApplication?: boolean
 }
 
-/** `racks` has a letter for each partition. Returns `active/standby` for each instance, and `@time` for a scheduled rebalance. A negative `end` is unknown. */
+/**
+ * `racks` has a letter for each partition. Returns `active/standby` for each instance, and `@time` for a scheduled
+ * rebalance. A negative `end` is unknown.
+ */
 async function rebalance(
   racks: string,
   end: number,

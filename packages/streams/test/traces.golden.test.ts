@@ -1,4 +1,5 @@
-// Every program of the goldens does with its records what it does in Java: the same bytes on the same topics, internal ones too, and in the stores.
+// Every program of the goldens does with its records what it does in Java: the same bytes on the same topics, internal
+// ones too, and in the stores.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { isDeepStrictEqual } from 'node:util'
@@ -59,7 +60,10 @@ function outputOf(driver: TopologyTestDriver): Output[] {
   )
 }
 
-/** Returns the keys of the final results that Java loses, because a gap in time expires their windows before it forwards them. */
+/**
+ * Returns the keys of the final results that Java loses, because a gap in time expires their windows before it forwards
+ * them.
+ */
 function replay({ name, outline, steps, storesAtEnd }: Trace): (string | null)[] {
   const keysOfJava = new Set(steps.flatMap(({ output }) => output.map(({ keyHex }) => keyHex)))
   const isLostInJava = ({ topic, keyHex }: Output): boolean =>

@@ -1,5 +1,5 @@
-// The calls of fake clients in virtual time. Each takes a millisecond and has its effect at its end, so a caller that does not wait for one
-// shows in the trace. A test can fail or hold each call by its name.
+// The calls of fake clients in virtual time. Each takes a millisecond and has its effect at its end, so a caller that
+// does not wait for one shows in the trace. A test can fail or hold each call by its name.
 import assert from 'node:assert/strict'
 import { setImmediate } from 'node:timers/promises'
 import { sleep, unlessAborted, type World } from '@odradek/world'

@@ -1,5 +1,6 @@
-// For a test that needs a few members of a large type. Unlike with a cast, the type checker reports a member that was renamed.
-// A real part, or a fake of a narrow interface, is better: a member that the code begins to use is still missing here.
+// For a test that needs a few members of a large type. Unlike with a cast, the type checker reports a member that was
+// renamed. A real part, or a fake of a narrow interface, is better: a member that the code begins to use is still
+// missing here.
 
 /** Some members of `T`, at any depth. A function may take and return less than the real one. */
 export type Some<T> = T extends (...args: never[]) => unknown

@@ -1,8 +1,8 @@
 // Ports for servers whose address a test needs before they start, or again after a restart.
 //
-// A port that `listen(0)` gave and that was closed again is not safe: the system hands it to the next outgoing connection of any process.
-// These ports lie below the range of the system. Each belongs to a block whose last port stays bound until this process ends, so that test
-// files that run at the same time never get the same block.
+// A port that `listen(0)` gave and that was closed again is not safe: the system hands it to the next outgoing
+// connection of any process. These ports lie below the range of the system. Each belongs to a block whose last port
+// stays bound until this process ends, so that test files that run at the same time never get the same block.
 import { createServer, type Server } from 'node:net'
 
 /** Above the ports that a broker chooses for itself, which knows nothing of these blocks. */
@@ -11,7 +11,9 @@ const BLOCK_PORTS = 8
 const BLOCKS = 1_500
 const TRIES = 200
 
-/** A free port of 127.0.0.1. The six ports after it are free too, for the controller of `--port` and for `--brokers 3`. */
+/**
+ * A free port of 127.0.0.1. The six ports after it are free too, for the controller of `--port` and for `--brokers 3`.
+ */
 export async function freePort(): Promise<number> {
   for (let tries = 0; tries < TRIES; tries++) {
     const first = FIRST_PORT + BLOCK_PORTS * Math.floor(Math.random() * BLOCKS)

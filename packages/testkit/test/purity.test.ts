@@ -8,7 +8,10 @@ import { test } from 'node:test'
 
 const packages = join(import.meta.dirname, '../..')
 
-/** Not simulated: the real world itself, the test kit, the commands, the packages that make the real world, and kafkajs's interface. */
+/**
+ * Not simulated: the real world itself, the test kit, the commands, the packages that make the real world, and
+ * kafkajs's interface.
+ */
 const EXEMPT = [/^world\/src\/node\//, /^(testkit|cli|odradek|server|embedded|kafkajs)\//]
 /** The names that a single file may use, and why. */
 const ALLOWED: Record<string, RegExp> = {

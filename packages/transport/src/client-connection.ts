@@ -1,11 +1,12 @@
 // One TCP connection of a client to a broker, with pipelined requests and responses in the order of the requests.
 //
-// A response belongs to the oldest request in flight, and its correlation id must match. A wrong id, an oversized frame or undecodable
-// bytes end the connection, and that request fails with PROTOCOL_VIOLATION. Any other end (closed by the peer, closed here, idle, a
-// request timed out) fails the requests in flight with a retriable error. At most `inFlightMax` requests are in flight and at most
-// WAITING_MAX wait behind them. Nothing is sent while the kernel's buffer is full or the broker throttles the client (KIP-219). Requests
-// of one turn of the event loop are sent as one vectored write. Each connection has one timer. Buffers of a request body are written
-// without a copy: the connection owns them until the promise of the request settles.
+// A response belongs to the oldest request in flight, and its correlation id must match. A wrong id, an oversized frame
+// or undecodable bytes end the connection, and that request fails with PROTOCOL_VIOLATION. Any other end (closed by the
+// peer, closed here, idle, a request timed out) fails the requests in flight with a retriable error. At most
+// `inFlightMax` requests are in flight and at most WAITING_MAX wait behind them. Nothing is sent while the kernel's
+// buffer is full or the broker throttles the client (KIP-219). Requests of one turn of the event loop are sent as one
+// vectored write. Each connection has one timer. Buffers of a request body are written without a copy: the connection
+// owns them until the promise of the request settles.
 import { assert, type BufferPool, errorText, OdradekError, VERSION } from '@odradek/base'
 import {
   ApiKey,
@@ -86,7 +87,10 @@ export interface SendOptions {
   readonly signal?: AbortSignal
   /** False for Produce with acks=0: resolves to undefined when the socket has accepted the bytes. */
   readonly expectsResponse?: boolean
-  /** Receives a function that returns the buffer of the response to the pool. Call it at most once, when no view of the response is in use. */
+  /**
+   * Receives a function that returns the buffer of the response to the pool. Call it at most once, when no view of the
+   * response is in use.
+   */
   readonly onBorrowed?: (giveBack: () => void) => void
   /** Becomes the pool of the connection. */
   readonly buffers?: BufferPool
@@ -145,8 +149,9 @@ export class ClientConnection {
   #linger: TimerHandle | undefined
 
   /**
-   * Resolves when the broker has sent its supported versions and accepted the credentials. Rejects with the retriable CONNECTION_FAILED,
-   * or with permanent errors: SSL_AUTHENTICATION_FAILED, SASL_AUTHENTICATION_FAILED and similar ones, PROTOCOL_VIOLATION.
+   * Resolves when the broker has sent its supported versions and accepted the credentials. Rejects with the retriable
+   * CONNECTION_FAILED, or with permanent errors: SSL_AUTHENTICATION_FAILED, SASL_AUTHENTICATION_FAILED and similar
+   * ones, PROTOCOL_VIOLATION.
    */
   static async connect(options: ClientConnectionOptions): Promise<ClientConnection> {
     const { world, host, port, signal, security = {}, socketBuffers } = options
@@ -283,7 +288,10 @@ export class ClientConnection {
     else this.#closeListeners.add(listener)
   }
 
-  /** Fails the requests in flight with a retriable error. Bytes that the socket already has are still sent. Can be called twice. */
+  /**
+   * Fails the requests in flight with a retriable error. Bytes that the socket already has are still sent. Can be
+   * called twice.
+   */
   close(): void {
     if (this.#closeError !== undefined) return
     this.#flush()
@@ -320,13 +328,17 @@ export class ClientConnection {
         )
       if (response.errorCode !== ErrorCode.UNSUPPORTED_VERSION || version === 0)
         throw protocolViolation(this.address, `it answered ApiVersions with error ${response.errorCode}`)
-      // The response lists the supported versions. Brokers before 2.4 do not list them, and version 0 always works there.
+      // The response lists the supported versions. Brokers before 2.4 do not list them, and version 0 always works
+      // there.
       const theirs = response.apiKeys.find(({ apiKey }) => apiKey === ApiVersionsRequest.apiKey)?.maxVersion ?? 0
       version = Math.max(0, Math.min(theirs, version - 1))
     }
   }
 
-  /** Other requests wait meanwhile. The requests in flight are answered first, because a broker handles one request at a time. */
+  /**
+   * Other requests wait meanwhile. The requests in flight are answered first, because a broker handles one request at a
+   * time.
+   */
   async #authenticate(mechanism: ClientMechanism): Promise<void> {
     const isAgain = this.#reauthenticateAtMs !== Infinity
     const beganMs = this.#now()

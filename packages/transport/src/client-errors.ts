@@ -1,4 +1,5 @@
-// Errors that end a request or a connection of a client. An error is retriable when another connection or a later attempt may succeed.
+// Errors that end a request or a connection of a client. An error is retriable when another connection or a later
+// attempt may succeed.
 import { errorText, OdradekError } from '@odradek/base'
 import { isTlsError } from '@odradek/world'
 import { printable } from './rate-limited-log.ts'
@@ -25,7 +26,9 @@ export function connectionClosed(address: string, reason: string, cause?: unknow
   })
 }
 
-/** The connection's queue is full. The connection still works; the caller must wait for responses before it sends more. */
+/**
+ * The connection's queue is full. The connection still works; the caller must wait for responses before it sends more.
+ */
 export function connectionBusy(address: string, waiting: number): OdradekError {
   return new OdradekError('CONNECTION_BUSY', `${waiting} requests already wait for the connection to ${address}`, {
     retriable: true

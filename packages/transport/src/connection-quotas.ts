@@ -1,13 +1,16 @@
-// Limits for connections: totals for the node, a listener and an address, and the rate of new connections (max.connections,
-// max.connections.per.ip, max.connection.creation.rate). As in Kafka, connections above a total are refused, and those above the rate have
-// to wait.
+// Limits for connections: totals for the node, a listener and an address, and the rate of new connections
+// (max.connections, max.connections.per.ip, max.connection.creation.rate). As in Kafka, connections above a total are
+// refused, and those above the rate have to wait.
 
 /** The limits of one listener: its own settings, or the node's settings for each listener. */
 export interface ListenerLimits {
   readonly connectionsMax: number
   /** New connections per second. */
   readonly creationRate: number
-  /** True when the limits of the whole node do not apply, so that clients of other listeners cannot stop the replication. */
+  /**
+   * True when the limits of the whole node do not apply, so that clients of other listeners cannot stop the
+   * replication.
+   */
   readonly isProtected?: boolean
 }
 

@@ -1,6 +1,6 @@
-// The client side of an incremental fetch session (KIP-227) with one broker, for consumers and followers. It decides which partitions a
-// request must name, given the partitions that the broker already knows. Synchronous: the fetcher sends the result of `next` and reports
-// the outcome. One request at a time.
+// The client side of an incremental fetch session (KIP-227) with one broker, for consumers and followers. It decides
+// which partitions a request must name, given the partitions that the broker already knows. Synchronous: the fetcher
+// sends the result of `next` and reports the outcome. One request at a time.
 //
 // A session stores topic ids: a recreated topic is removed with its old id and added with the new one.
 import { type Uuid, ZERO_UUID } from '@odradek/base'
@@ -42,7 +42,10 @@ export class FetchSession {
     return this.#epoch !== INITIAL_EPOCH
   }
 
-  /** A caller that knows which keys may have changed since the last request gives them as `renewed`, and always uses topic ids. */
+  /**
+   * A caller that knows which keys may have changed since the last request gives them as `renewed`, and always uses
+   * topic ids.
+   */
   next(wanted: ReadonlyMap<string, SessionPartition>, renewed?: ReadonlySet<string>): SessionRequest {
     if (renewed === undefined && wanted.size > 0) this.#chooseNaming(wanted)
     if (!this.isOpen) {
@@ -98,7 +101,10 @@ export class FetchSession {
     return true
   }
 
-  /** The request got no response, so the broker's state is uncertain. The id is kept, so that the broker can close the session. */
+  /**
+   * The request got no response, so the broker's state is uncertain. The id is kept, so that the broker can close the
+   * session.
+   */
   onFailure(): void {
     this.#epoch = INITIAL_EPOCH
   }

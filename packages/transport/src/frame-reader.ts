@@ -1,6 +1,6 @@
-// Splits a byte stream into Kafka frames (int32 size, then the content). Memory grows with the received bytes, never with the announced
-// size. A chunk is valid only during the call, so each frame is copied into a buffer of its own, a large one from a pool. The rest of an
-// incomplete frame can be read directly into that buffer (`target`).
+// Splits a byte stream into Kafka frames (int32 size, then the content). Memory grows with the received bytes, never
+// with the announced size. A chunk is valid only during the call, so each frame is copied into a buffer of its own, a
+// large one from a pool. The rest of an incomplete frame can be read directly into that buffer (`target`).
 import { type BufferPool, DecodeError } from '@odradek/base'
 
 const SIZE_BYTES = 4
@@ -47,9 +47,10 @@ export class FrameReader {
   }
 
   /**
-   * The buffer that receives the next bytes without a copy; undefined while no large frame is being read. A buffer for a single read reaches
-   * beyond the frame, so that the read also brings enough of a similar frame to allocate all its room. TLS must not get such a buffer: it fills
-   * one buffer in several reads, and would write into it after its reuse.
+   * The buffer that receives the next bytes without a copy; undefined while no large frame is being read. A buffer for
+   * a single read reaches beyond the frame, so that the read also brings enough of a similar frame to allocate all its
+   * room. TLS must not get such a buffer: it fills one buffer in several reads, and would write into it after its
+   * reuse.
    */
   target(isForOneRead = false): Buffer | undefined {
     const frame = this.#frame
@@ -69,7 +70,9 @@ export class FrameReader {
     }
   }
 
-  /** The next whole frame without its size; undefined when bytes are missing. Throws DecodeError on a size out of range. */
+  /**
+   * The next whole frame without its size; undefined when bytes are missing. Throws DecodeError on a size out of range.
+   */
   next(): Buffer | undefined {
     if (this.#readyHead === this.#ready.length) {
       if (this.#error !== undefined) throw this.#error

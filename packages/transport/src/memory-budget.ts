@@ -1,9 +1,11 @@
-// A memory limit that all connections of a node share (queued.max.request.bytes). When the budget is full, nothing is dropped: connections
-// stop reading and continue in the order of their requests. One holder may exceed a full budget, so that partly received frames can never
-// block each other forever; the real bound is therefore the limit plus one frame.
+// A memory limit that all connections of a node share (queued.max.request.bytes). When the budget is full, nothing is
+// dropped: connections stop reading and continue in the order of their requests. One holder may exceed a full budget,
+// so that partly received frames can never block each other forever; the real bound is therefore the limit plus one
+// frame.
 //
-// Each principal has a share as large as the budget, of which at most `countedShare` counts for the others: a principal that uses all of it
-// leaves them the rest. The total can therefore exceed the limit by that rest, and by one frame more.
+// Each principal has a share as large as the budget, of which at most `countedShare` counts for the others: a principal
+// that uses all of it leaves them the rest. The total can therefore exceed the limit by that rest, and by one frame
+// more.
 import { COUNTED_SHARE, RESPONSES } from '@odradek/base'
 
 export interface BudgetHolder {
@@ -205,7 +207,10 @@ export class MemoryShare {
     this.#count()
   }
 
-  /** A holder that may exceed the whole budget is not limited by its share: otherwise two holders could wait for each other forever. */
+  /**
+   * A holder that may exceed the whole budget is not limited by its share: otherwise two holders could wait for each
+   * other forever.
+   */
   mayGrow(holder: BudgetHolder): boolean {
     return this.#all.isExempt(holder) || (this.#own.mayGrow(holder) && this.#all.mayGrow(holder))
   }

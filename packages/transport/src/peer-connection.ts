@@ -1,9 +1,9 @@
-// A node's connection to another node of the cluster: one at a time, opened by the first request and again after each failure, with a
-// back-off that grows. Requests are pipelined and answered in their order. A request fails with the error of its connection attempt and is
-// not sent twice, because only its caller knows whether it may be repeated.
+// A node's connection to another node of the cluster: one at a time, opened by the first request and again after each
+// failure, with a back-off that grows. Requests are pipelined and answered in their order. A request fails with the
+// error of its connection attempt and is not sent twice, because only its caller knows whether it may be repeated.
 //
-// One owner: the part of the node that talks to the peer (a fetcher, a quorum member, the broker's lifecycle). Parts that must not wait for
-// each other have separate ones.
+// One owner: the part of the node that talks to the peer (a fetcher, a quorum member, the broker's lifecycle). Parts
+// that must not wait for each other have separate ones.
 import { type BufferPool, OdradekError } from '@odradek/base'
 import type { Input, MessageCodec } from '@odradek/protocol'
 import { type Backoff, backoffMs, sleep, unlessAborted, type World } from '@odradek/world'

@@ -6,8 +6,8 @@
 // handled, and while none is handled, the socket is soon paused. An error while decoding or handling closes only this
 // connection; an AssertionError stops the node.
 //
-// Sockets stay on the event loop: threads for them cost more CPU than a second broker, and limiting the bytes read in one turn costs a
-// quarter of the throughput.
+// Sockets stay on the event loop: threads for them cost more CPU than a second broker, and limiting the bytes read in
+// one turn costs a quarter of the throughput.
 import { AssertionError, assert, type BufferPool, CONNECTION, DecodeError } from '@odradek/base'
 import type { Identity } from '@odradek/security'
 import type { Socket, World } from '@odradek/world'
@@ -25,33 +25,44 @@ import {
 } from './response-writer.ts'
 
 /**
- * Bytes of a response (frames with their size), `none` when the request has no response, `close` when the connection must be closed. With
- * `later`, a request that may not overlap gets its response from {@link ServerConnection.respond}.
+ * Bytes of a response (frames with their size), `none` when the request has no response, `close` when the connection
+ * must be closed. With `later`, a request that may not overlap gets its response from {@link ServerConnection.respond}.
  */
 export type FrameResult = readonly Chunk[] | ReleasableResponse | 'none' | 'close' | 'later'
 
 /**
- * Tells that nothing refers to the bytes of a frame any more. They count as memory for requests until the response, because a copy may wait
- * for the disk. `stored` ends that earlier, for a request that waits for requests of other connections, which need memory to be read.
- * `lent` lets the next frame start although the bytes are still in use; a call without a state follows.
+ * Tells that nothing refers to the bytes of a frame any more. They count as memory for requests until the response,
+ * because a copy may wait for the disk. `stored` ends that earlier, for a request that waits for requests of other
+ * connections, which need memory to be read. `lent` lets the next frame start although the bytes are still in use; a
+ * call without a state follows.
  */
 export type ReleaseFrame = (state?: 'stored' | 'lent') => void
 
 export interface FrameHandler {
   /**
-   * Call `release` when nothing refers to the bytes of the frame any more; the next frame can then be handled if it may overlap. It may be
-   * called in `onFrame`, later or never: the bytes of a frame that is not released are left to the garbage collector.
+   * Call `release` when nothing refers to the bytes of the frame any more; the next frame can then be handled if it may
+   * overlap. It may be called in `onFrame`, later or never: the bytes of a frame that is not released are left to the
+   * garbage collector.
    */
   onFrame(frame: Buffer, connection: ServerConnection, release: ReleaseFrame): FrameResult | Promise<FrameResult>
   /** True when this frame may be handled before the frames in front of it, all of this kind too, are answered. */
   mayOverlap(frame: Buffer): boolean
   /** Tells whether the current request waits for something that may take long, and whose response can be dropped. */
   isParked?(connection: ServerConnection): boolean
-  /** The connection only awaits the responses to its current requests, so these should not wait for anything that may take long. */
+  /**
+   * The connection only awaits the responses to its current requests, so these should not wait for anything that may
+   * take long.
+   */
   onClosing?(connection: ServerConnection): void
-  /** Receives the time between the response to this frame and its write to the socket. Without a recorder the clock is not read. */
+  /**
+   * Receives the time between the response to this frame and its write to the socket. Without a recorder the clock is
+   * not read.
+   */
   responseQueueTimes?(frame: Buffer): TimeRecorder | undefined
-  /** Receives the time between that write and the moment at which the socket has room again. Asked only with `responseQueueTimes`. */
+  /**
+   * Receives the time between that write and the moment at which the socket has room again. Asked only with
+   * `responseQueueTimes`.
+   */
   responseSendTimes?(frame: Buffer): TimeRecorder | undefined
   onClosed(connection: ServerConnection): void
 }
@@ -73,8 +84,8 @@ export interface ConnectionOptions extends MemoryBudgets {
 const SIZE_ADVICE = '; the limit is socket.request.max.bytes, and sasl.server.max.receive.size before a login'
 
 /**
- * The states in the only order in which they can follow each other. `peerDone`: the peer sends no more data, and its earlier requests are
- * still handled and answered. `closing`: only the requests in progress are answered.
+ * The states in the only order in which they can follow each other. `peerDone`: the peer sends no more data, and its
+ * earlier requests are still handled and answered. `closing`: only the requests in progress are answered.
  */
 const STATES = ['open', 'peerDone', 'closing', 'closed'] as const
 type ConnectionState = (typeof STATES)[number]
@@ -108,7 +119,10 @@ export class ServerConnection implements BudgetHolder {
   readonly #memory: ConnectionMemory
   readonly #times: ConnectionTimes
   #slots: Slot[] = []
-  /** The slots while a request is answered `later`. They are reused, because new ones would live long enough to need a full collection. */
+  /**
+   * The slots while a request is answered `later`. They are reused, because new ones would live long enough to need a
+   * full collection.
+   */
   #laterSlots: [Slot] | undefined
   #next: Buffer | undefined
   /** The bytes of unanswered requests that no longer count as memory. */
@@ -168,7 +182,10 @@ export class ServerConnection implements BudgetHolder {
     return this.#slots.length
   }
 
-  /** The time since the last activity on this connection; 0 while a request is being handled. Called periodically, not on each event. */
+  /**
+   * The time since the last activity on this connection; 0 while a request is being handled. Called periodically, not
+   * on each event.
+   */
   idleMs(now: number): number {
     const idleMs = this.#times.idleMs(now, this.socket.bufferedBytes)
     return this.#slots.length > 0 ? 0 : idleMs
@@ -275,8 +292,9 @@ export class ServerConnection implements BudgetHolder {
   }
 
   /**
-   * After sending its requests, a client may disconnect (acks=0), or only read its responses. Neither can be distinguished from a client that
-   * has crashed: waiting requests are dropped, and everything ends a few seconds after the last request.
+   * After sending its requests, a client may disconnect (acks=0), or only read its responses. Neither can be
+   * distinguished from a client that has crashed: waiting requests are dropped, and everything ends a few seconds after
+   * the last request.
    */
   #onEnd(): void {
     if (this.isClosed) return

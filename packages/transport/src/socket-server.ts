@@ -1,5 +1,5 @@
-// One listener. It accepts connections within the quotas, owns them, and regularly looks for connections that are idle, that send a frame
-// too slowly, or that do not read their responses while memory for responses is short.
+// One listener. It accepts connections within the quotas, owns them, and regularly looks for connections that are idle,
+// that send a frame too slowly, or that do not read their responses while memory for responses is short.
 import { BufferPool } from '@odradek/base'
 import { anonymous, type Identity } from '@odradek/security'
 import type { Listener, ListenOptions, Socket, TimerHandle, World } from '@odradek/world'
@@ -24,8 +24,8 @@ export interface SocketServerOptions {
   readonly requestMemory: MemoryBudget
   readonly responseMemory: MemoryBudget
   /**
-   * Returns the identity of a new connection, undefined when the client must authenticate first, or 'unknown' to refuse it. Default: every
-   * connection is accepted.
+   * Returns the identity of a new connection, undefined when the client must authenticate first, or 'unknown' to refuse
+   * it. Default: every connection is accepted.
    */
   readonly identify?: (socket: Socket) => Identity | 'unknown' | undefined
   readonly requestBytesMax: (connection: ServerConnection) => number
@@ -38,7 +38,10 @@ export interface SocketServerOptions {
 /** Unused buffers for large frames kept for the next ones. */
 const FRAME_POOL_BYTES = 32 * 1024 * 1024
 const FRAME_DEADLINE_MS = 30_000
-/** The time without any byte sent while the memory for responses is full and others wait for it. It is shorter than a client's timeout. */
+/**
+ * The time without any byte sent while the memory for responses is full and others wait for it. It is shorter than a
+ * client's timeout.
+ */
 const STALL_MS = 5_000
 const SWEEP_MS = 1_000
 /** Clients that have not authenticated are disconnected soon, so that they do not use up connections. */

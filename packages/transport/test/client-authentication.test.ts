@@ -1,5 +1,5 @@
-// Authentication of a client connection, in virtual time, with a broker that keeps to KIP-368: after its session has ended it takes
-// nothing but a new authentication, and after a handshake nothing but the rest of it.
+// Authentication of a client connection, in virtual time, with a broker that keeps to KIP-368: after its session has
+// ended it takes nothing but a new authentication, and after a handshake nothing but the rest of it.
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import { OdradekError } from '@odradek/base'

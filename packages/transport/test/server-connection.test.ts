@@ -13,8 +13,8 @@ import {
 import { FakeSocket, FakeWorld, frame, sizePrefix } from './fakes.ts'
 
 /**
- * Requests are words: `echo…` is answered immediately, `wait…` on request of the test. `over…` waits and may overlap; `over late…` does so
- * after the test releases it.
+ * Requests are words: `echo…` is answered immediately, `wait…` on request of the test. `over…` waits and may overlap;
+ * `over late…` does so after the test releases it.
  */
 class WordHandler implements FrameHandler {
   readonly started: string[] = []

@@ -11,8 +11,8 @@ export function createDiskError(code: string, message: string, path?: string, ca
 }
 
 /**
- * The message of a system error of a file or socket (EACCES, EIO, …). Its text explains everything, so a stack trace adds nothing.
- * Undefined for other errors.
+ * The message of a system error of a file or socket (EACCES, EIO, …). Its text explains everything, so a stack trace
+ * adds nothing. Undefined for other errors.
  */
 export function systemMessage(error: unknown): string | undefined {
   return isError(error) && /^E[A-Z0-9]+$/.test(systemErrorCode(error) ?? '') ? error.message : undefined

@@ -1,5 +1,5 @@
-// The port to the Kerberos library of the machine. Calls reject with KERBEROS_FAILED, which is retriable when the KDC or
-// the library has given no response.
+// The port to the Kerberos library of the machine. Calls reject with KERBEROS_FAILED, which is retriable when the KDC
+// or the library has given no response.
 
 export interface KerberosKey {
   /** Default: the owner of the ticket cache. For a listener, `*` means each principal of the keytab. */

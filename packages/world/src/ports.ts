@@ -1,5 +1,5 @@
-// The interfaces to the outside world. A node accesses time, random numbers, disk and network only through them, so that a simulated world
-// can replace the real one. Each node has its own World.
+// The interfaces to the outside world. A node accesses time, random numbers, disk and network only through them, so
+// that a simulated world can replace the real one. Each node has its own World.
 
 import type { Kerberos } from './kerberos.ts'
 
@@ -63,14 +63,20 @@ export interface FileStat {
 }
 
 /**
- * An open file. Operations of one file may be issued without waiting; where their order matters, the caller awaits one before it starts the
- * next. A failed operation rejects with a {@link DiskError}.
+ * An open file. Operations of one file may be issued without waiting; where their order matters, the caller awaits one
+ * before it starts the next. A failed operation rejects with a {@link DiskError}.
  */
 export interface DiskFile {
   readonly path: string
-  /** Reads up to `length` bytes at `position` into `target` at `offset`; resolves to the bytes read, fewer only at the end of the file. */
+  /**
+   * Reads up to `length` bytes at `position` into `target` at `offset`; resolves to the bytes read, fewer only at the
+   * end of the file.
+   */
   read(position: number, target: Buffer, offset: number, length: number): Promise<number>
-  /** Writes all of `buffers` at `position`, one vectored write. Nothing is copied: the caller leaves the bytes alone until it resolves. */
+  /**
+   * Writes all of `buffers` at `position`, one vectored write. Nothing is copied: the caller leaves the bytes alone
+   * until it resolves.
+   */
   write(position: number, buffers: readonly Buffer[]): Promise<void>
   /** fdatasync: the bytes and the size survive a power loss once it resolves. Never retried after a failure. */
   sync(): Promise<void>
@@ -87,18 +93,23 @@ export interface PageCache {
   /** Fills `target`; false when the bytes are not cached. */
   peek(position: number, target: Buffer): boolean
   /**
-   * Undefined when the bytes are not cached. They must never change in this file afterwards, not even by a truncation: the kernel refers to
-   * its pages until the peer has them. The file may be closed, renamed and removed.
+   * Undefined when the bytes are not cached. They must never change in this file afterwards, not even by a truncation:
+   * the kernel refers to its pages until the peer has them. The file may be closed, renamed and removed.
    */
   lend(position: number, length: number): FileRegion | undefined
-  /** Call it before a read of cold bytes, and its result afterwards: that drops the pages which the read has brought in. */
+  /**
+   * Call it before a read of cold bytes, and its result afterwards: that drops the pages which the read has brought in.
+   */
   spare?(position: number, length: number): (() => void) | undefined
 }
 
 /** Bytes of a file that a socket sends without reading them into the process. */
 export interface FileRegion {
   readonly length: number
-  /** For a region that is not sent; may be called more than once. Without it, a closed file keeps its descriptor for some seconds. */
+  /**
+   * For a region that is not sent; may be called more than once. Without it, a closed file keeps its descriptor for
+   * some seconds.
+   */
   release(): void
 }
 
@@ -117,12 +128,15 @@ export interface Disk {
   open(path: string, mode: OpenMode): Promise<DiskFile>
   readFile(path: string): Promise<Buffer>
   /**
-   * Replaces a whole file, so that a crash leaves either the old or the new content: writes `path.tmp`, syncs it, renames it, syncs the
-   * folder. `sync: false` omits both syncs, for content that recovery can rebuild. Calls for the same path take effect in order.
-   * With `isPrivate` only the owner can read the file.
+   * Replaces a whole file, so that a crash leaves either the old or the new content: writes `path.tmp`, syncs it,
+   * renames it, syncs the folder. `sync: false` omits both syncs, for content that recovery can rebuild. Calls for the
+   * same path take effect in order. With `isPrivate` only the owner can read the file.
    */
   writeFileAtomic(path: string, data: Buffer, options?: { sync?: boolean; isPrivate?: boolean }): Promise<void>
-  /** Takes all permissions of a file or folder from other users, where this user may. A disk without permissions lacks the method. */
+  /**
+   * Takes all permissions of a file or folder from other users, where this user may. A disk without permissions lacks
+   * the method.
+   */
   makePrivate?(path: string): Promise<void>
   /** Creates the folder and its missing parents. True when it did not exist. */
   mkdir(path: string): Promise<boolean>
@@ -140,13 +154,14 @@ export interface Disk {
   /** Free and total bytes of the file system that holds `path`. */
   space(path: string): Promise<{ freeBytes: number; totalBytes: number }>
   /**
-   * Takes the exclusive lock on the file `path` (`…/.lock`, created when absent, always empty). Rejects with code `EBUSY` while another
-   * live node holds it, in this or another process. The lock ends with its process. Nothing else opens the file.
+   * Takes the exclusive lock on the file `path` (`…/.lock`, created when absent, always empty). Rejects with code
+   * `EBUSY` while another live node holds it, in this or another process. The lock ends with its process. Nothing else
+   * opens the file.
    */
   lock(path: string): Promise<{ release(): Promise<void> }>
   /**
-   * A disk on which a hang under one of `directories` holds up neither the process nor the other directories. Small operations cost more
-   * on it. Absent where no operation blocks.
+   * A disk on which a hang under one of `directories` holds up neither the process nor the other directories. Small
+   * operations cost more on it. Absent where no operation blocks.
    */
   isolate?(directories: readonly string[]): Disk
   /** The smallest region that is worth its system calls, where that differs from a real machine. */
@@ -160,11 +175,15 @@ export interface DiskError extends Error {
 }
 
 export interface SocketHandlers {
-  /** Called with received data. With `target` the buffer is only valid until this returns; otherwise the handler may keep it. */
+  /**
+   * Called with received data. With `target` the buffer is only valid until this returns; otherwise the handler may
+   * keep it.
+   */
   onData(chunk: Buffer): void
   /**
-   * The preferred buffer for the next data, or undefined. It is only a hint: a world may ignore it, and may ask for it before another
-   * chunk of earlier data arrives. With `isForOneRead` the socket never writes to the buffer again after its next `onData`.
+   * The preferred buffer for the next data, or undefined. It is only a hint: a world may ignore it, and may ask for it
+   * before another chunk of earlier data arrives. With `isForOneRead` the socket never writes to the buffer again after
+   * its next `onData`.
    */
   target?(isForOneRead?: boolean): Buffer | undefined
   /** All written bytes were accepted by the kernel after `write` had returned false. */
@@ -172,8 +191,8 @@ export interface SocketHandlers {
   /** Called once when the socket has closed for any reason; no other handler is called afterwards. */
   onClose(error?: Error): void
   /**
-   * The peer has closed its sending side, and may still read. Return `true` for an accepted socket to close it later; otherwise it is
-   * closed now.
+   * The peer has closed its sending side, and may still read. Return `true` for an accepted socket to close it later;
+   * otherwise it is closed now.
    */
   onEnd(): unknown
 }
@@ -189,11 +208,14 @@ export interface Socket {
   readonly sendsFiles?: boolean
   /** The number of written bytes that the kernel has not accepted yet. */
   readonly bufferedBytes: number
-  /** Set by the owner in the turn of accept or connect, and again when another owner takes over. No byte is lost before. */
+  /**
+   * Set by the owner in the turn of accept or connect, and again when another owner takes over. No byte is lost before.
+   */
   setHandlers(handlers: SocketHandlers): void
   /**
-   * Queues `chunks` as one vectored write, without a copy; they are never written to again. False when more than the high-water mark is
-   * buffered (wait for onDrain), and when the socket is closed (onClose is called). Regions need `sendsFiles`.
+   * Queues `chunks` as one vectored write, without a copy; they are never written to again. False when more than the
+   * high-water mark is buffered (wait for onDrain), and when the socket is closed (onClose is called). Regions need
+   * `sendsFiles`.
    */
   write(chunks: readonly (Buffer | FileRegion)[]): boolean
   /** Stops and restarts reading: backpressure on the peer. */
@@ -275,7 +297,10 @@ export interface HttpRequest {
   readonly headers: Readonly<Record<string, string>>
   readonly body?: string | Buffer
   readonly tls?: TlsOptions
-  /** The connection stays open for the next request. A request that meets a closed one is sent again, so it may arrive twice. */
+  /**
+   * The connection stays open for the next request. A request that meets a closed one is sent again, so it may arrive
+   * twice.
+   */
   readonly keepsConnection?: boolean
   /** Follows redirects that keep the method, but never from HTTPS to HTTP. Credentials go only to the first origin. */
   readonly followsRedirects?: boolean
@@ -308,7 +333,10 @@ export interface ServedRequest {
   readonly address: string | undefined
   /** The client's certificate in DER, if it is trusted. */
   readonly certificate?: Buffer | undefined
-  /** Nothing is read until the handler asks, so it sets the limit. A handler that stops early responds with `connection: close`. */
+  /**
+   * Nothing is read until the handler asks, so it sets the limit. A handler that stops early responds with
+   * `connection: close`.
+   */
   readonly body: AsyncIterable<Buffer>
   /** Aborted when the response is sent or the client has disconnected. */
   readonly signal: AbortSignal
@@ -334,12 +362,15 @@ export interface HttpServerOptions {
   readonly headersMs: number
   readonly requestMs: number
   /**
-   * For scrapers: a connection has one request and ends after this time. A new connection is never refused: when the server is full, one
-   * of the address with the most ends.
+   * For scrapers: a connection has one request and ends after this time. A new connection is never refused: when the
+   * server is full, one of the address with the most ends.
    */
   readonly singleRequestMs?: number
   readonly tls?: TlsListenerOptions | undefined
-  /** Reads `tls` again, for a new connection and at most every few seconds. After a rejection the previous options stay in use. */
+  /**
+   * Reads `tls` again, for a new connection and at most every few seconds. After a rejection the previous options stay
+   * in use.
+   */
   readonly renewTls?: (() => Promise<TlsListenerOptions>) | undefined
 }
 
@@ -360,8 +391,8 @@ export interface Network {
   /** `host` '' or 0.0.0.0 means all interfaces, and `port` 0 a free port. Rejects with codes such as `EADDRINUSE`. */
   listen(options: ListenOptions, onConnection: (socket: Socket) => void): Promise<Listener>
   /**
-   * Rejects with a code (`ECONNREFUSED`, `ETIMEDOUT`, `ENOTFOUND`, …); or with a TLS error (see {@link isTlsError}) for a failed handshake
-   * or an untrusted certificate. A socket may close with such an error as well.
+   * Rejects with a code (`ECONNREFUSED`, `ETIMEDOUT`, `ENOTFOUND`, …); or with a TLS error (see {@link isTlsError}) for
+   * a failed handshake or an untrusted certificate. A socket may close with such an error as well.
    */
   connect(options: ConnectOptions): Promise<Socket>
   /** The host names of the addresses of `host`; an address without a name stays unchanged. Rejects with `ENOTFOUND`. */
@@ -385,15 +416,17 @@ export interface Logger {
 /** The codecs of a thread beside the event loop. The next call may begin when the previous one has ended. */
 export interface CodecThread {
   /**
-   * Decodes raw deflate data or one whole zstd frame. The output is valid until the next call. It is undefined when the input is invalid,
-   * has bytes after its end, or exceeds the limit.
+   * Decodes raw deflate data or one whole zstd frame. The output is valid until the next call. It is undefined when the
+   * input is invalid, has bytes after its end, or exceeds the limit.
    */
   decompress(format: 'deflate' | 'zstd', input: Buffer, outputBytesMax: number): Promise<Buffer | undefined>
   compress(format: 'gzip' | 'zstd', input: Buffer, level: number): Promise<Buffer>
 }
 
 export interface CodecThreads {
-  /** Runs jobs in their order, each with a thread of its own. Returns undefined when too many bytes wait for a thread. */
+  /**
+   * Runs jobs in their order, each with a thread of its own. Returns undefined when too many bytes wait for a thread.
+   */
   run<T>(inputBytes: number, job: (thread: CodecThread) => Promise<T>): Promise<T> | undefined
 }
 
@@ -459,8 +492,8 @@ export interface World {
   readonly kerberosPrincipal?: string | undefined
   readonly logger: Logger
   /**
-   * Stops the node after an internal error or a failure that makes it unsafe to continue. The caller returns immediately and does nothing
-   * more.
+   * Stops the node after an internal error or a failure that makes it unsafe to continue. The caller returns
+   * immediately and does nothing more.
    */
   halt(reason: string, error?: unknown): void
 }

@@ -1,5 +1,5 @@
-// Access to znodes: lists of permissions for identities, with the schemes world, ip, digest and auth. The list of a znode does not apply to
-// its children.
+// Access to znodes: lists of permissions for identities, with the schemes world, ip, digest and auth. The list of a
+// znode does not apply to its children.
 import { createHash } from 'node:crypto'
 import { ZkError, type ZkErrorCode } from './codes.ts'
 import type { JuteReader, JuteWriter } from './jute.ts'

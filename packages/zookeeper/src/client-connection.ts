@@ -1,5 +1,6 @@
-// One connection of a client. It splits bytes into frames, and sends the responses in order. A response is sent when the log contains the
-// transactions that it depends on. Nothing is read while too many responses wait, so that memory stays limited.
+// One connection of a client. It splits bytes into frames, and sends the responses in order. A response is sent when
+// the log contains the transactions that it depends on. Nothing is read while too many responses wait, so that memory
+// stays limited.
 import { DecodeError } from '@odradek/base'
 import { FrameReader } from '@odradek/transport/frame-reader'
 import type { Socket } from '@odradek/world'
@@ -26,7 +27,10 @@ export interface ConnectionOwner {
   monotonicMs(): number
   /** Reads the first four bytes; true when they are a four-letter word and not a length. */
   onWord(connection: ClientConnection, word: string): boolean
-  /** Called with a client's first bytes. Returns true when the connection is relayed to another server, which takes over the socket. */
+  /**
+   * Called with a client's first bytes. Returns true when the connection is relayed to another server, which takes over
+   * the socket.
+   */
   relay(connection: ClientConnection, first: Buffer): boolean
   onFrame(connection: ClientConnection, frame: Buffer): void
   onBroken(connection: ClientConnection, reason: string): void

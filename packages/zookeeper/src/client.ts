@@ -1,5 +1,5 @@
-// A client of any ZooKeeper service, for brokers and commands: one session on one connection. It does not reconnect after a loss: its
-// owner creates a new one.
+// A client of any ZooKeeper service, for brokers and commands: one session on one connection. It does not reconnect
+// after a loss: its owner creates a new one.
 import { DecodeError, errorText, OdradekError } from '@odradek/base'
 import { FrameReader } from '@odradek/transport/frame-reader'
 import type { Socket, TimerHandle, World } from '@odradek/world'

@@ -1,5 +1,5 @@
-// The four-letter words: plain questions about the service, for monitoring and for people with netcat. Programs read the responses, so that their
-// form is ZooKeeper's.
+// The four-letter words: plain questions about the service, for monitoring and for people with netcat. Programs read
+// the responses, so that their form is ZooKeeper's.
 import type { ClientConnection } from './client-connection.ts'
 import type { DataTree } from './data-tree.ts'
 import type { ZooKeeperServer } from './zookeeper-server.ts'

@@ -1,5 +1,6 @@
-// Jute, the encoding of ZooKeeper: numbers are big-endian, and strings, buffers and lists follow an int32 with their length, which is -1 where
-// they are absent. Int64s are numbers here: a value beyond 2^53 loses digits, and no id or transaction of this server is that large.
+// Jute, the encoding of ZooKeeper: numbers are big-endian, and strings, buffers and lists follow an int32 with their
+// length, which is -1 where they are absent. Int64s are numbers here: a value beyond 2^53 loses digits, and no id or
+// transaction of this server is that large.
 import { DecodeError } from '@odradek/base'
 
 const HIGH = 2 ** 32
@@ -77,8 +78,8 @@ export class JuteReader {
 }
 
 /**
- * Writes one message after the other into a slab of memory; `take` and `frame` return them. Returned bytes are never changed: a full slab
- * is replaced.
+ * Writes one message after the other into a slab of memory; `take` and `frame` return them. Returned bytes are never
+ * changed: a full slab is replaced.
  */
 export class JuteWriter {
   #slab: Buffer = Buffer.allocUnsafeSlow(SLAB_BYTES)

@@ -1,4 +1,5 @@
-// Limits that Apache ZooKeeper does not have, far above the needs of Kafka and Curator. docs/reference/limits.md lists their refusals.
+// Limits that Apache ZooKeeper does not have, far above the needs of Kafka and Curator. docs/reference/limits.md lists
+// their refusals.
 import { DecodeError } from '@odradek/base'
 
 export const ACL_ENTRIES_MAX = 256
@@ -15,7 +16,9 @@ export const ALL_UNREAD_BYTES_MAX = 256 * 1024 * 1024
 const MULTI_STEPS_MAX = 100_000
 const PART_STEPS = 4
 
-/** Counts the parts of one multi and the ACL entries that they check or create. Throws a DecodeError beyond the limit. */
+/**
+ * Counts the parts of one multi and the ACL entries that they check or create. Throws a DecodeError beyond the limit.
+ */
 export class MultiSteps {
   #steps = 0
 
@@ -41,9 +44,9 @@ interface Watcher {
 }
 
 /**
- * Counts the events of one transaction, which are its changes times their watchers. Beyond the limit the watcher is closed, because a
- * refused change would let watchers stop writers. A client that reconnects sets its watches again, and is told what it has missed as after
- * any loss of its connection.
+ * Counts the events of one transaction, which are its changes times their watchers. Beyond the limit the watcher is
+ * closed, because a refused change would let watchers stop writers. A client that reconnects sets its watches again,
+ * and is told what it has missed as after any loss of its connection.
  */
 export class EventSteps {
   readonly #byAddress = new Map<string, number>()

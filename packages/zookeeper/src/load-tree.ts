@@ -41,8 +41,8 @@ export async function openDirectory({ world, directory, nodeId }: DirectoryOptio
     const directoryId = randomUuid((size) => world.random.bytes(size))
     await writeMetaProperties(disk, directory, { clusterId: CLUSTER_ID, nodeId, directoryId })
   }
-  // The parent folders are synced, even if an earlier process created them: a power loss would remove a folder whose name is not durable.
-  // Folders above that this process may not open are the responsibility of their owner.
+  // The parent folders are synced, even if an earlier process created them: a power loss would remove a folder whose
+  // name is not durable. Folders above that this process may not open are the responsibility of their owner.
   for (let above = directory; above !== ''; ) {
     above = above.slice(0, above.lastIndexOf('/'))
     await disk.syncDir(above || '/').catch(() => undefined)

@@ -1,5 +1,5 @@
-// Checks whether a request may change the tree, and computes the changes without applying them. The parts of a multi see the earlier ones
-// in a draft over the tree.
+// Checks whether a request may change the tree, and computes the changes without applying them. The parts of a multi
+// see the earlier ones in a draft over the tree.
 import { type AclEntry, completeAcl, type Identity, isAllowed } from './acl.ts'
 import { CreateFlag, OpCode, Permission, ZkError, type ZkErrorCode } from './codes.ts'
 import { aclBytes, type DataTree } from './data-tree.ts'
@@ -108,7 +108,10 @@ function prepareDelete(
   return { type: 'delete', path }
 }
 
-/** The changes of a multi, or one error for each part: 0 before the failed part, {@link ZkError.runtimeInconsistency} after it. */
+/**
+ * The changes of a multi, or one error for each part: 0 before the failed part, {@link ZkError.runtimeInconsistency}
+ * after it.
+ */
 export function prepareMulti(
   tree: DataTree,
   parts: readonly WriteRequest[],

@@ -1,4 +1,5 @@
-// Answers the requests of the other servers' quorum members. They are those of Kafka's metadata quorum, in Kafka's frames.
+// Answers the requests of the other servers' quorum members. They are those of Kafka's metadata quorum, in Kafka's
+// frames.
 import { DecodeError, SerialQueue } from '@odradek/base'
 import {
   ApiKey,

@@ -1,12 +1,15 @@
-// Clients may connect to any server of an ensemble, and the one that leads serves them all. The others relay the bytes in both directions.
-// They send the client's address first, because access lists may name it.
+// Clients may connect to any server of an ensemble, and the one that leads serves them all. The others relay the bytes
+// in both directions. They send the client's address first, because access lists may name it.
 import type { Listener, Socket, World } from '@odradek/world'
 import { JuteReader, JuteWriter } from './jute.ts'
 
 const ADDRESS_BYTES_MAX = 200
 const CONNECT_TIMEOUT_MS = 2_000
 
-/** Takes over the socket of a client; `first` are the bytes that were received from it. `onClosed` is called when the client is gone. */
+/**
+ * Takes over the socket of a client; `first` are the bytes that were received from it. `onClosed` is called when the
+ * client is gone.
+ */
 export function relayToLeader(
   world: World,
   client: Socket,

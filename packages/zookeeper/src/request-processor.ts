@@ -1,6 +1,6 @@
-// Answers the requests of clients: reads directly from the tree, writes with a transaction that is replayed and appended to the log.
-// Responses and events wait until the log contains everything that they depend on (`send`), so that no client sees a change that a crash
-// could undo.
+// Answers the requests of clients: reads directly from the tree, writes with a transaction that is replayed and
+// appended to the log. Responses and events wait until the log contains everything that they depend on (`send`), so
+// that no client sees a change that a crash could undo.
 import { DecodeError } from '@odradek/base'
 import { digestIdentity, type Identity, isAllowed, SUPER_USER } from './acl.ts'
 import {
@@ -257,7 +257,8 @@ export class RequestProcessor {
   }
 
   /**
-   * Returns the id of the new session. Ids grow with the time, so that a client of a deleted tree never gets a session of its successor.
+   * Returns the id of the new session. Ids grow with the time, so that a client of a deleted tree never gets a session
+   * of its successor.
    */
   createSession(timeoutMs: number, password: Buffer): number {
     const sessionId = Math.max(this.#tree.lastSessionId + 1, this.#options.now() * 1024)

@@ -8,8 +8,8 @@ import type { JuteWriter } from './jute.ts'
 export interface Outcome {
   readonly error: ZkErrorCode
   /**
-   * The last transaction that the response depends on: it is sent when that is committed. Unchanged znodes can therefore be read while
-   * changes of others wait for the disk.
+   * The last transaction that the response depends on: it is sent when that is committed. Unchanged znodes can
+   * therefore be read while changes of others wait for the disk.
    */
   readonly afterZxid: number
   readonly body?: (writer: JuteWriter) => void

@@ -1,5 +1,5 @@
-// The expiry of sessions. Each request of a client extends its session; this is not part of the log, and after a start every session has
-// its full timeout again.
+// The expiry of sessions. Each request of a client extends its session; this is not part of the log, and after a start
+// every session has its full timeout again.
 
 export interface SessionClockOptions {
   readonly monotonicMs: () => number

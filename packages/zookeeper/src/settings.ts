@@ -1,5 +1,5 @@
-// The settings of a service, from an unchanged zookeeper.properties. Names are those of ZooKeeper; settings from system properties
-// (`zookeeper.…`) may be in the file without that prefix, as in ZooKeeper.
+// The settings of a service, from an unchanged zookeeper.properties. Names are those of ZooKeeper; settings from system
+// properties (`zookeeper.…`) may be in the file without that prefix, as in ZooKeeper.
 
 import { closest, editDistance, OdradekError } from '@odradek/base'
 import { defineSettings, type Setting, setting } from '@odradek/config/define'

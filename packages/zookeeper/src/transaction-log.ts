@@ -1,9 +1,9 @@
-// The log of the service: transactions as records of a quorum's log (packages/raft) in Kafka's files, and snapshots of the tree, which
-// replace the log before them. Transactions of one turn of the event loop are one batch. A transaction is committed when a majority has it
-// on disk; for a standalone service, when its own disk has it.
+// The log of the service: transactions as records of a quorum's log (packages/raft) in Kafka's files, and snapshots of
+// the tree, which replace the log before them. Transactions of one turn of the event loop are one batch. A transaction
+// is committed when a majority has it on disk; for a standalone service, when its own disk has it.
 //
-// The tree is always the replay of the whole log. A server that leads replays a transaction before it appends it. If it loses the lead before the
-// append, or the new leader truncates the log, the tree is loaded again.
+// The tree is always the replay of the whole log. A server that leads replays a transaction before it appends it. If it
+// loses the lead before the append, or the new leader truncates the log, the tree is loaded again.
 import { assert, METADATA_TOPIC_ID, type Uuid, ZERO_UUID } from '@odradek/base'
 import { PartitionRaftLog } from '@odradek/metadata/raft-log'
 import { CommittedOffsetWriter, onLogCopied } from '@odradek/metadata/voter-files'

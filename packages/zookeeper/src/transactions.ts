@@ -1,5 +1,6 @@
-// The records of the log. A transaction contains only changes, so that a replay of the same records restores the same tree, including
-// sessions. On disk a transaction is the value of one record: a byte for the version of this encoding, then Jute.
+// The records of the log. A transaction contains only changes, so that a replay of the same records restores the same
+// tree, including sessions. On disk a transaction is the value of one record: a byte for the version of this encoding,
+// then Jute.
 import { DecodeError } from '@odradek/base'
 import { type AclEntry, OPEN_ACL, readAcl, writeAcl } from './acl.ts'
 import { JuteReader, type JuteWriter } from './jute.ts'

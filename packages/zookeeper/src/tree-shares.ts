@@ -1,6 +1,6 @@
-// The shares of addresses in the memory of the tree. An address is charged with what it has added under this leader, and may add at most
-// three times the room that is left. That is three quarters of an empty tree, and it leaves room for others after a restart too, when the
-// stored znodes belong to nobody.
+// The shares of addresses in the memory of the tree. An address is charged with what it has added under this leader,
+// and may add at most three times the room that is left. That is three quarters of an empty tree, and it leaves room
+// for others after a restart too, when the stored znodes belong to nobody.
 const BYTES_PER_FREE_BYTE_MAX = 3
 
 interface Charge {

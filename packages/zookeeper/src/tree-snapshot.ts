@@ -1,5 +1,6 @@
-// Converts the tree to records and back. A capture reads the tree in slices while the service continues: a znode that changes before it is
-// reached is stored in its old state, so that the records contain the state at the start of the capture.
+// Converts the tree to records and back. A capture reads the tree in slices while the service continues: a znode that
+// changes before it is reached is stored in its old state, so that the records contain the state at the start of the
+// capture.
 import { assert, DecodeError } from '@odradek/base'
 import { writeAcl } from './acl.ts'
 import { type Capture, DataTree, type Znode } from './data-tree.ts'

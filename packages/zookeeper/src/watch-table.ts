@@ -1,5 +1,5 @@
-// The watches of the clients of this server. They are not part of the log: a client that reconnects sets them again. A watcher gets each
-// event once, even if several of its watches match.
+// The watches of the clients of this server. They are not part of the log: a client that reconnects sets them again. A
+// watcher gets each event once, even if several of its watches match.
 import { EventType, type EventTypeCode } from './codes.ts'
 import { parentZnode } from './znode-path.ts'
 

@@ -1,5 +1,5 @@
-// A ZooKeeper service in this process: the listener with its connections, the sessions, and the state machine behind them. In an ensemble the
-// server that leads serves all clients, and the others pass theirs on to it.
+// A ZooKeeper service in this process: the listener with its connections, the sessions, and the state machine behind
+// them. In an ensemble the server that leads serves all clients, and the others pass theirs on to it.
 import { timingSafeEqual } from 'node:crypto'
 import { fileText, OdradekError } from '@odradek/base'
 import { RateLimitedLog } from '@odradek/transport/rate-limited-log'
@@ -198,7 +198,10 @@ export class ZooKeeperServer implements ConnectionOwner, LogListener {
     return this.#listener?.port ?? this.settings.port
   }
 
-  /** Stops serving clients and completes the log. Sessions are kept, because their clients may return after the next start. */
+  /**
+   * Stops serving clients and completes the log. Sessions are kept, because their clients may return after the next
+   * start.
+   */
   async stop(): Promise<void> {
     if (this.#isStopping) return
     this.#isStopping = true
@@ -471,7 +474,10 @@ async function loadLog(world: World, settings: ServiceSettings, own: Member | un
   })
 }
 
-/** Refuses an empty service beside the data of another one, because clients would see a cluster that has lost everything. */
+/**
+ * Refuses an empty service beside the data of another one, because clients would see a cluster that has lost
+ * everything.
+ */
 async function refuseForeignData({ disk }: World, { dataDir, dataLogDir }: ServiceSettings): Promise<void> {
   if (await disk.exists(`${dataLogDir}/${FOLDER}`)) return
   for (const folder of [dataDir, dataLogDir]) {

@@ -1,4 +1,5 @@
-// Brokers up to the start of their nodes, and the view, on a memory disk. Whole clusters run in test/interop of the repository.
+// Brokers up to the start of their nodes, and the view, on a memory disk. Whole clusters run in test/interop of the
+// repository.
 import assert from 'node:assert/strict'
 import { describe, type TestContext, test } from 'node:test'
 import { MetadataImage, metadataRecord } from '@odradek/metadata'

@@ -1,5 +1,6 @@
-// A service whose machine is killed or loses power at any effect, also during its start or a snapshot. After every crash each acknowledged
-// change exists, each other one exists completely or not at all, and no client has read a lost change.
+// A service whose machine is killed or loses power at any effect, also during its start or a snapshot. After every
+// crash each acknowledged change exists, each other one exists completely or not at all, and no client has read a lost
+// change.
 import assert from 'node:assert/strict'
 import { createPrng } from '@odradek/base'
 import { sweepSeeds } from '@odradek/testkit'

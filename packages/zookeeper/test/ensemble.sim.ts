@@ -1,5 +1,5 @@
-// Three servers that are killed, lose power and are isolated, one at a time: clients of any of them find each acknowledged change, the
-// ephemeral znodes of live sessions, and no refused change.
+// Three servers that are killed, lose power and are isolated, one at a time: clients of any of them find each
+// acknowledged change, the ephemeral znodes of live sessions, and no refused change.
 import assert from 'node:assert/strict'
 import { createPrng, type Prng } from '@odradek/base'
 import { sweepSeeds } from '@odradek/testkit'

@@ -1,5 +1,5 @@
-// A service with a bystander in its thread. Each message of the parent is answered with the bystander's longest wait since the last one,
-// in CPU time of that thread.
+// A service with a bystander in its thread. Each message of the parent is answered with the bystander's longest wait
+// since the last one, in CPU time of that thread.
 import type { TestContext } from 'node:test'
 import { setTimeout } from 'node:timers/promises'
 import { startService } from './support.ts'

@@ -1,4 +1,5 @@
-// Three servers in separate processes. The leader is killed while clients write: the others continue with every acknowledged change.
+// Three servers in separate processes. The leader is killed while clients write: the others continue with every
+// acknowledged change.
 
 import assert from 'node:assert/strict'
 import { type ChildProcess, spawn } from 'node:child_process'

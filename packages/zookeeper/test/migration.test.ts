@@ -1,4 +1,5 @@
-// Old clusters whose znodes and directories are as Kafka 2 and 3 leave them. The migration of a real one is in test/interop of the repository.
+// Old clusters whose znodes and directories are as Kafka 2 and 3 leave them. The migration of a real one is in
+// test/interop of the repository.
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import { loadBrokerConfig } from '@odradek/config'

@@ -1,4 +1,5 @@
-// The data of a release. `node packages/zookeeper/test/release-data.ts > FILE`, in a checkout of the release, records a fixture.
+// The data of a release. `node packages/zookeeper/test/release-data.ts > FILE`, in a checkout of the release, records a
+// fixture.
 import type { TestContext } from 'node:test'
 import { gzipSync } from 'node:zlib'
 import type { Disk } from '@odradek/world'

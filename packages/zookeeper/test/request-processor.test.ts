@@ -1,4 +1,5 @@
-// The processor without sockets and log: nothing is committed, so each response shows the transaction that it waits for.
+// The processor without sockets and log: nothing is committed, so each response shows the transaction that it waits
+// for.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { assertFields } from '@odradek/testkit/assert-fields'

@@ -1,5 +1,5 @@
-// The service on a loopback socket: responses to clients, and to connections that are not clients. The same requests against Apache ZooKeeper are in
-// test/interop/zookeeper/zookeeper.e2e.ts of the repository.
+// The service on a loopback socket: responses to clients, and to connections that are not clients. The same requests
+// against Apache ZooKeeper are in test/interop/zookeeper/zookeeper.e2e.ts of the repository.
 import assert from 'node:assert/strict'
 import { connect } from 'node:net'
 import { test } from 'node:test'

@@ -1,5 +1,5 @@
-// Members whose event loop is blocked keep their session, until max.poll.interval.ms. The blocking call is another process, which
-// changes the groups meanwhile, and ends when a frozen member that it has started has lost its session.
+// Members whose event loop is blocked keep their session, until max.poll.interval.ms. The blocking call is another
+// process, which changes the groups meanwhile, and ends when a frozen member that it has started has lost its session.
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { describe, type TestContext, test } from 'node:test'

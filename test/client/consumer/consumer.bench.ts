@@ -1,5 +1,5 @@
-// The throughput of the consumer: records of 100 bytes from an Odradek broker in its own process, without deserialising and as
-// strings. Run: node test/client/consumer/consumer.bench.ts [records]
+// The throughput of the consumer: records of 100 bytes from an Odradek broker in its own process, without deserialising
+// and as strings. Run: node test/client/consumer/consumer.bench.ts [records]
 
 import { Kafka, string } from '@odradek/client'
 import { serverJavaFlags, startBroker } from '../../interop/support/brokers.ts'

@@ -1,5 +1,5 @@
-// An assignor of the application in classic groups that run, against a real broker: Odradek's by default, Apache Kafka's with
-// ODRADEK_INTEROP_BROKER=apache.
+// An assignor of the application in classic groups that run, against a real broker: Odradek's by default, Apache
+// Kafka's with ODRADEK_INTEROP_BROKER=apache.
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import type { Consumer, ConsumerAssignor, MemberAssignment, RebalanceProtocol } from '@odradek/client'
@@ -15,7 +15,10 @@ interface Told {
   readonly generationId: number
 }
 
-/** Assigns by weight, which members send in their subscriptions: a member of weight 2 gets twice as much as one of weight 1. */
+/**
+ * Assigns by weight, which members send in their subscriptions: a member of weight 2 gets twice as much as one of
+ * weight 1.
+ */
 class WeightedAssignor implements ConsumerAssignor {
   readonly name = 'weighted'
   readonly protocols: readonly RebalanceProtocol[]

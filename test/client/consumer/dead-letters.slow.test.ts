@@ -1,4 +1,5 @@
-// Dead letters of a share group (KIP-1191): rejected records, and records delivered as often as allowed, are in the topic that the group names.
+// Dead letters of a share group (KIP-1191): rejected records, and records delivered as often as allowed, are in the
+// topic that the group names.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Kafka } from '@odradek/client'

@@ -1,5 +1,5 @@
-// Memory of a consumer that stops reading under full load. This file is both sides: `measure` loads a broker and starts a process of its
-// own with a consumer in it (this file again), which reads, stops, reports its memory, and continues.
+// Memory of a consumer that stops reading under full load. This file is both sides: `measure` loads a broker and starts
+// a process of its own with a consumer in it (this file again), which reads, stops, reports its memory, and continues.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { createInterface } from 'node:readline'
@@ -19,7 +19,10 @@ export interface Stopped {
   readonly stoppedMegabytes: number
   /** At the end of that time, after a collection of the garbage. */
   readonly collectedMegabytes: number
-  /** Objects and buffers in use at the end of that time, without garbage and without memory that was freed but not given back. */
+  /**
+   * Objects and buffers in use at the end of that time, without garbage and without memory that was freed but not given
+   * back.
+   */
   readonly heldMegabytes: number
   /** The amount produced while the consumer did not read. */
   readonly producedMegabytes: number

@@ -1,5 +1,5 @@
-// Consumers whose topics are deleted, recreated and given partitions while they read: no existing record may be skipped, and a deleted topic delays
-// no consumer.
+// Consumers whose topics are deleted, recreated and given partitions while they read: no existing record may be
+// skipped, and a deleted topic delays no consumer.
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import { Kafka } from '@odradek/client'

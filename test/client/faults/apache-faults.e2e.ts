@@ -1,5 +1,5 @@
-// Tests groups of the consumer protocol (KIP-848) and transactions against Apache Kafka in real time, through the fault proxy and with a
-// killed broker.
+// Tests groups of the consumer protocol (KIP-848) and transactions against Apache Kafka in real time, through the fault
+// proxy and with a killed broker.
 import assert from 'node:assert/strict'
 import { rmSync } from 'node:fs'
 import { after, before, describe, test } from 'node:test'
@@ -78,9 +78,10 @@ describe(`clients among faults with apache (SEED=${seed})`, { timeout: 480_000 }
   }
 
   /**
-   * Apache Kafka 4.4 takes a partition without a leader for a deleted one, and completes a transaction without its marker (KAFKA-20734).
-   * A kill between a decision and its markers leads there: the restarted broker resumes the transaction before it is fenced. The records
-   * then stay open, or share the outcome of the next transaction, and no client can prevent it.
+   * Apache Kafka 4.4 takes a partition without a leader for a deleted one, and completes a transaction without its
+   * marker (KAFKA-20734). A kill between a decision and its markers leads there: the restarted broker resumes the
+   * transaction before it is fenced. The records then stay open, or share the outcome of the next transaction, and no
+   * client can prevent it.
    */
   async function transactionLog(topic: string): Promise<TransactionLog> {
     const { port } = broker as BrokerProcess
@@ -143,7 +144,8 @@ describe(`clients among faults with apache (SEED=${seed})`, { timeout: 480_000 }
     proxy.heal()
   }
 
-  // After a kill Apache's broker knows the last batch of each producer only, and calls copies of those before it out of order.
+  // After a kill Apache's broker knows the last batch of each producer only, and calls copies of those before it out of
+  // order.
   test('an idempotent producer duplicates nothing when the broker is killed with several batches unanswered', async (t) => {
     if (broker === undefined) return t.skip('no Java')
     await create('killed')
@@ -263,7 +265,8 @@ describe(`clients among faults with apache (SEED=${seed})`, { timeout: 480_000 }
     }
     await stormy
     await producer.close()
-    // The next producer of this id ends an open transaction, and gets its epoch only after the last markers were written.
+    // The next producer of this id ends an open transaction, and gets its epoch only after the last markers were
+    // written.
     const last = kafka.producer(options)
     await last.initTransactions()
     await last.close()

@@ -1,5 +1,5 @@
-// The wall clock of the broker jumps by hours in both directions under load, and once while it is down: no record is lost or duplicated,
-// the group stays stable, and timers work.
+// The wall clock of the broker jumps by hours in both directions under load, and once while it is down: no record is
+// lost or duplicated, the group stays stable, and timers work.
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import { Kafka } from '@odradek/client'
@@ -35,7 +35,8 @@ class Scene {
       appended: { 'segment.ms': '1800000', 'message.timestamp.type': 'LogAppendTime' },
       compacted: { 'cleanup.policy': 'compact', 'internal.segment.bytes': '2000', 'min.cleanable.dirty.ratio': '0.01' }
     }
-    // records from before the clock went back have a time in the future; by default it would be refused, as by Apache Kafka
+    // records from before the clock went back have a time in the future; by default it would be refused, as by Apache
+    // Kafka
     const any = { 'message.timestamp.after.max.ms': '9223372036854775807' }
     const topics = TOPICS.map((name) => ({
       name,

@@ -1,5 +1,6 @@
-// Consumer groups with all kinds of faults and killed members: every record is processed, no commit is ahead of the processing, keys keep
-// their order, and no member stalls. The same for run, for stream (ended by break repeatedly) and for poll.
+// Consumer groups with all kinds of faults and killed members: every record is processed, no commit is ahead of the
+// processing, keys keep their order, and no member stalls. The same for run, for stream (ended by break repeatedly) and
+// for poll.
 import assert from 'node:assert/strict'
 import {
   backoff,

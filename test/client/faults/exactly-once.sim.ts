@@ -1,6 +1,6 @@
-// Consume, transform, produce in transactions, among faults of all kinds, by members that are killed or suspended while others take
-// over, and with requests of abandoned connections that arrive late: each record is copied once, a transaction is there whole or not at
-// all, and none stays open.
+// Consume, transform, produce in transactions, among faults of all kinds, by members that are killed or suspended while
+// others take over, and with requests of abandoned connections that arrive late: each record is copied once, a
+// transaction is there whole or not at all, and none stays open.
 import assert from 'node:assert/strict'
 import { sweepSeeds } from '@odradek/testkit'
 import { readLog } from '@odradek/testkit/delivery'

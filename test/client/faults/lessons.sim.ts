@@ -1,5 +1,5 @@
-// Problems that users of other Node clients have reported, one test for each, and the expected behaviour of a consumer. In virtual time,
-// against Odradek's broker behind a fault proxy.
+// Problems that users of other Node clients have reported, one test for each, and the expected behaviour of a consumer.
+// In virtual time, against Odradek's broker behind a fault proxy.
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import {

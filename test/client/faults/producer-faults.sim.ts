@@ -1,4 +1,5 @@
-// The producer with faults of all kinds: acknowledged records are in the log, once, at the reported offset, and keys keep their order.
+// The producer with faults of all kinds: acknowledged records are in the log, once, at the reported offset, and keys
+// keep their order.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { type KafkaError, string, topic } from '@odradek/client'

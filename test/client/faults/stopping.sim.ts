@@ -1,5 +1,5 @@
-// A service that loses its broker and then gets SIGTERM, whichever call it waits in: `kafka.close()` keeps its time, runs and loops end
-// without an error, and no timer keeps the process alive.
+// A service that loses its broker and then gets SIGTERM, whichever call it waits in: `kafka.close()` keeps its time,
+// runs and loops end without an error, and no timer keeps the process alive.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Kafka, retryTopics } from '@odradek/client'

@@ -1,4 +1,5 @@
-// The options of kafkajs that are functions, and the offsets of its transactions. Each test also runs with kafkajs itself.
+// The options of kafkajs that are functions, and the offsets of its transactions. Each test also runs with kafkajs
+// itself.
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { once } from 'node:events'

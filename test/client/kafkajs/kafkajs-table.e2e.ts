@@ -1,4 +1,5 @@
-// kafkajs is the judge of odradek/kafkajs: every field of its results, errors and exports must be there with the same value.
+// kafkajs is the judge of odradek/kafkajs: every field of its results, errors and exports must be there with the same
+// value.
 import assert from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'
 import ours, * as named from 'odradek/kafkajs'

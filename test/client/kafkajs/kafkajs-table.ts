@@ -1,4 +1,5 @@
-// Calls of kafkajs's interface. kafkajs-table.e2e.ts runs each row with kafkajs and with odradek/kafkajs, and compares what they return or throw.
+// Calls of kafkajs's interface. kafkajs-table.e2e.ts runs each row with kafkajs and with odradek/kafkajs, and compares
+// what they return or throw.
 import { setTimeout as delay } from 'node:timers/promises'
 import type * as real from 'kafkajs'
 import { type KafkaJS, values } from './kafkajs-support.ts'

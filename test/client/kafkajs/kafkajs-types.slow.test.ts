@@ -1,5 +1,5 @@
-// The one import is all that changes: the same application compiles with the types of odradek/kafkajs. (npm run types compiles it with
-// those of kafkajs.)
+// The one import is all that changes: the same application compiles with the types of odradek/kafkajs. (npm run types
+// compiles it with those of kafkajs.)
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'

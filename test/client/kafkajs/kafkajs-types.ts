@@ -1,5 +1,5 @@
-// An application as it was written for kafkajs, typed by its package. kafkajs-types.slow.test.ts compiles it a second time with the one import
-// changed.
+// An application as it was written for kafkajs, typed by its package. kafkajs-types.slow.test.ts compiles it a second
+// time with the one import changed.
 import {
   AssignerProtocol,
   CompressionTypes,

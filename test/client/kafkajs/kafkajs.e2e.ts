@@ -1,5 +1,5 @@
-// The examples of kafkajs's documentation, written once and run by kafkajs itself and by odradek/kafkajs against the same broker, with the
-// same outcome asserted.
+// The examples of kafkajs's documentation, written once and run by kafkajs itself and by odradek/kafkajs against the
+// same broker, with the same outcome asserted.
 import assert from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'
 import type * as real from 'kafkajs'

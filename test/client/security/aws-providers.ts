@@ -1,5 +1,5 @@
-// Makes AWS's package for credentials importable in this process, and keeps its search away from the machine's own credentials and from
-// the metadata service of instances.
+// Makes AWS's package for credentials importable in this process, and keeps its search away from the machine's own
+// credentials and from the metadata service of instances.
 import { registerHooks } from 'node:module'
 import { devNull } from 'node:os'
 import { pathToFileURL } from 'node:url'

@@ -1,4 +1,5 @@
-// Amazon MSK with IAM. AWS's library for Java is the judge of the signatures; a front on loopback stands for the brokers, and a mock for STS.
+// Amazon MSK with IAM. AWS's library for Java is the judge of the signatures; a front on loopback stands for the
+// brokers, and a mock for STS.
 import './aws-providers.ts'
 import assert from 'node:assert/strict'
 import { execFile, spawn } from 'node:child_process'

@@ -1,5 +1,5 @@
-// TLS and SASL against both brokers, whatever ODRADEK_INTEROP_BROKER says: certificates, credentials and tokens that are right,
-// those that are wrong, and sessions that end under load.
+// TLS and SASL against both brokers, whatever ODRADEK_INTEROP_BROKER says: certificates, credentials and tokens that
+// are right, those that are wrong, and sessions that end under load.
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
@@ -285,7 +285,8 @@ for (const kind of ['apache', 'odradek'] as const)
           await Promise.all(offsets),
           Array.from({ length: sent }, (_, index) => index)
         )
-        // The broker closes the connection if a request is delayed past the end of its session, which may be 100 ms away.
+        // The broker closes the connection if a request is delayed past the end of its session, which may be 100 ms
+        // away.
         for (const [at, { beganMs, isAgain }] of sessions.slice(1).entries())
           assert.ok(isAgain || beganMs - sessions[at].beganMs >= SESSION_MS, 'one connection while its session lasts')
         assert.ok((producer.metrics().get('successful-reauthentication-total') ?? 0) >= 2)

@@ -1,5 +1,5 @@
-// Each kind of disk call of a step in a node's life fails in a run of its own. The node may refuse to start, halt, or give up a directory.
-// It must not hang, leak or lose a record, and it must start again.
+// Each kind of disk call of a step in a node's life fails in a run of its own. The node may refuse to start, halt, or
+// give up a directory. It must not hang, leak or lose a record, and it must start again.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { developmentProperties, loadBrokerConfig } from '@odradek/config'

@@ -1,4 +1,5 @@
-// Producers with several batches in flight: acknowledged records are in the log, once, at their offset, and in the order of their sends.
+// Producers with several batches in flight: acknowledged records are in the log, once, at their offset, and in the
+// order of their sends.
 import { string, topic } from '@odradek/client'
 import { DeliveryHistory } from '@odradek/testkit/delivery'
 import { attempt, type Clients, type Load, readAll } from './clients.ts'

@@ -1,5 +1,5 @@
-// Members of a consumer group join, leave and stall: every record is processed, a partition has one owner in a generation (G1), and no
-// acknowledged commit is undone, whichever broker coordinates the group (G2).
+// Members of a consumer group join, leave and stall: every record is processed, a partition has one owner in a
+// generation (G1), and no acknowledged commit is undone, whichever broker coordinates the group (G2).
 import assert from 'node:assert/strict'
 import { attempt, type Clients, type Load, type Worker } from './clients.ts'
 

@@ -1,4 +1,5 @@
-// A topic is deleted and recreated under its name, over and over: it has the records written to it since, and none of the earlier ones.
+// A topic is deleted and recreated under its name, over and over: it has the records written to it since, and none of
+// the earlier ones.
 import assert from 'node:assert/strict'
 import type { Kafka } from '@odradek/client'
 import { attempt, type Clients, type Load, readAll, type Worker } from './clients.ts'

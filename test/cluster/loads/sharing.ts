@@ -1,5 +1,5 @@
-// Members of a share group: every record is accepted in the end, or reaches its delivery limit; one whose acceptance was acknowledged
-// is never delivered again, whichever broker keeps the state (G3).
+// Members of a share group: every record is accepted in the end, or reaches its delivery limit; one whose acceptance
+// was acknowledged is never delivered again, whichever broker keeps the state (G3).
 import assert from 'node:assert/strict'
 import { attempt, type Clients, type Load, type Worker } from './clients.ts'
 

@@ -1,4 +1,5 @@
-// A broker of Apache Kafka with a controller of Odradek: it registers, forwards requests to the controller, and leads its partitions.
+// A broker of Apache Kafka with a controller of Odradek: it registers, forwards requests to the controller, and leads
+// its partitions.
 
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'

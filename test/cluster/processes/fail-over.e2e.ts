@@ -1,4 +1,5 @@
-// A Java producer with acks=all writes to a cluster of three processes, while leaders and the active controller are killed.
+// A Java producer with acks=all writes to a cluster of three processes, while leaders and the active controller are
+// killed.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { type Admin, Kafka } from '../../../packages/client/src/index.ts'

@@ -1,4 +1,5 @@
-// Brokers of Odradek under a controller of Apache Kafka: a full disk hands its partitions over with requests that Apache Kafka knows.
+// Brokers of Odradek under a controller of Apache Kafka: a full disk hands its partitions over with requests that
+// Apache Kafka knows.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'

@@ -1,4 +1,5 @@
-// Under load every node is restarted in turn, one joins and one leaves. No record of a Java producer with acks=all fails or is lost.
+// Under load every node is restarted in turn, one joins and one leaves. No record of a Java producer with acks=all
+// fails or is lost.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { type Admin, Kafka } from '../../../packages/client/src/index.ts'

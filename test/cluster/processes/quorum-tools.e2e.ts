@@ -1,4 +1,5 @@
-// Changes the voters with kafka-metadata-quorum and raises versions with kafka-features, with Apache's tools and Odradek's in turn.
+// Changes the voters with kafka-metadata-quorum and raises versions with kafka-features, with Apache's tools and
+// Odradek's in turn.
 import assert from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'
 import { Kafka } from '@odradek/client'
@@ -28,7 +29,10 @@ describe('the metadata quorum, administered by tools', { timeout: 280_000 }, () 
       ? ours(tool, args)
       : java.run(tool === 'kafka-features' ? javaTools.features : javaTools.metadataQuorum, args)
 
-  /** Retries the command: a controller has to fetch the log before it can vote, and each change is committed before the next. */
+  /**
+   * Retries the command: a controller has to fetch the log before it can vote, and each change is committed before the
+   * next.
+   */
   const succeeds = (run: typeof ours, quorum: Controllers, tool: Tool, ...args: string[]): Promise<string> =>
     eventually(async () => {
       const { exitCode, stdout, stderr } = await run(tool, [

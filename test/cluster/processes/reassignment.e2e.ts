@@ -1,5 +1,5 @@
-// Partitions move to other brokers with kafka-reassign-partitions, Apache's and Odradek's: within the throttle, and back after a
-// cancellation.
+// Partitions move to other brokers with kafka-reassign-partitions, Apache's and Odradek's: within the throttle, and
+// back after a cancellation.
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'

@@ -1,5 +1,5 @@
-// Writes to the leaders of a tiered partition and remembers every batch with the one before it, also those that a later leader replaces.
-// The history of any replica is then the chain that ends with its last batch.
+// Writes to the leaders of a tiered partition and remembers every batch with the one before it, also those that a later
+// leader replaces. The history of any replica is then the chain that ends with its last batch.
 import assert from 'node:assert/strict'
 import { encodeBatch, encodeEndTransactionMarker, iterateBatches } from '@odradek/protocol'
 import type { PartitionLog } from '@odradek/storage'

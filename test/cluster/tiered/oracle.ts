@@ -1,5 +1,5 @@
-// Checks the replicas of a tiered partition against the objects in the store, whenever either has changed. The codes are those of
-// docs/internals/guarantees.md.
+// Checks the replicas of a tiered partition against the objects in the store, whenever either has changed. The codes
+// are those of docs/internals/guarantees.md.
 import assert from 'node:assert/strict'
 import { epochRange } from '@odradek/remote'
 import type { PartitionLog } from '@odradek/storage'
@@ -41,9 +41,11 @@ export class TieredOracle {
       const log = this.#cluster.replica(id)?.log
       if (log?.status !== 'open' || log.config.tier === undefined) continue
       if (log.logStartOffset > this.releasedOffset) this.#checkStart(id, log, log.logStartOffset)
-      // A leader has no epochs before its start. A diverged follower is truncated there, maybe within a batch, and deletes the rest later.
+      // A leader has no epochs before its start. A diverged follower is truncated there, maybe within a batch, and
+      // deletes the rest later.
       if (log.logEndOffset <= this.releasedOffset) continue
-      // A power loss may take the file of the epochs. Without local batches they return from the store, before the last check.
+      // A power loss may take the file of the epochs. Without local batches they return from the store, before the last
+      // check.
       if (log.leaderEpochs.length === 0 && log.localLogStartOffset === log.logEndOffset) continue
       // Recovery may adopt a rotten leader epoch. The first fetch truncates the log there, before the last check.
       if (id === this.badDiskId && log.latestEpoch > this.#cluster.registration().leaderEpoch) continue
@@ -98,7 +100,8 @@ export class TieredOracle {
         .filter((copy) => !('end' in copy) || offset < copy.end)
         .map(({ segment }) => epochRange(segment, leaderEpoch))
         .find((each) => each !== undefined && each.startOffset <= offset && offset <= each.endOffset)
-      // Records that an unclean election has replaced expire in the store, while a replica that was away still counts on them.
+      // Records that an unclean election has replaced expire in the store, while a replica that was away still counts
+      // on them.
       if (range === undefined && this.#retention.isUnclean && this.#isExpired(timestamp, log)) continue
       // A broker may lead and expire records before its start returns, and until then its log cannot be seen.
       const starting = this.#cluster.brokers.find(({ node, server }) => node.isAlive && server === undefined)

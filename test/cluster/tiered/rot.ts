@@ -17,7 +17,10 @@ export class RottingStore extends SimulatedStore {
     Uuid,
     { readonly segment: RemoteSegment; readonly keeperId: number; readonly intactEnd: number }
   >()
-  /** The copies that each process has begun to read back. Nothing could save records that go between that read and its deletion. */
+  /**
+   * The copies that each process has begun to read back. Nothing could save records that go between that read and its
+   * deletion.
+   */
   readonly #read = new WeakMap<Timers, Set<Uuid>>()
 
   override connect(timers: Timers) {

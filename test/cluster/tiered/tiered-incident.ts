@@ -1,4 +1,5 @@
-// The steps of an incident with a tiered topic. Each batch has one record and the same size, and ten batches fill a segment.
+// The steps of an incident with a tiered topic. Each batch has one record and the same size, and ten batches fill a
+// segment.
 import assert from 'node:assert/strict'
 import { DeleteRecordsRequest, DeleteRecordsResponse } from '@odradek/protocol'
 import { SimulatedStore } from '@odradek/remote/sim'

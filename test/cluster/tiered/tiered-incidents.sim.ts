@@ -1,4 +1,5 @@
-// Tiered storage in single situations, with exact expectations: offsets, retention, limits, damage, and Odradek's own features.
+// Tiered storage in single situations, with exact expectations: offsets, retention, limits, damage, and Odradek's own
+// features.
 import assert from 'node:assert/strict'
 import { createPrng, REMOTE_LOG_METADATA_TOPIC, randomUuid } from '@odradek/base'
 import { Kafka } from '@odradek/client'

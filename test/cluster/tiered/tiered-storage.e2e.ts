@@ -1,4 +1,5 @@
-// Brokers with a folder as their remote store, and kafkajs as their client: records are copied, leave the disk, and are read back.
+// Brokers with a folder as their remote store, and kafkajs as their client: records are copied, leave the disk, and are
+// read back.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { tierProperties } from '@odradek/config'

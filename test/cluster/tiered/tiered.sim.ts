@@ -1,5 +1,6 @@
-// A tiered partition under the faults of its brokers and of its store. No record is gone before its retention, every replica serves the
-// same records and outcomes of transactions, and nothing is left in the store afterwards (tiered/oracle.ts checks after every event).
+// A tiered partition under the faults of its brokers and of its store. No record is gone before its retention, every
+// replica serves the same records and outcomes of transactions, and nothing is left in the store afterwards
+// (tiered/oracle.ts checks after every event).
 
 import assert from 'node:assert/strict'
 import { createPrng, type Prng } from '@odradek/base'
@@ -308,7 +309,10 @@ class Run {
     return this.#cluster.registration().replicas.map((id) => this.#cluster.replica(id))
   }
 
-  /** A leader that began at the log start offset does not know transactions of deleted records. Their coordinator ends them all the same. */
+  /**
+   * A leader that began at the log start offset does not know transactions of deleted records. Their coordinator ends
+   * them all the same.
+   */
   #openTransactions({ log }: Partition) {
     const known = [...log.state.producers.ongoingTxns]
     if (known.length > 0) return known
@@ -395,7 +399,9 @@ class Run {
     return [...this.#store.segments.keys()].every((id) => this.#store.isWhole(id))
   }
 
-  /** S1: without any log, and without `__remote_log_metadata`, the partition continues after the records in the store. */
+  /**
+   * S1: without any log, and without `__remote_log_metadata`, the partition continues after the records in the store.
+   */
   async loseAllDisks(): Promise<void> {
     const [sim, cluster, store, random] = [this.#sim, this.#cluster, this.#store, this.#random]
     await this.#until('half-written copies are gone', () => this.#isStoreWhole)
@@ -420,7 +426,10 @@ class Run {
     store.conditions = { ...healthyStore }
   }
 
-  /** S4: half-written copies go by themselves, and all objects go with their records, also when the leader dies meanwhile. */
+  /**
+   * S4: half-written copies go by themselves, and all objects go with their records, also when the leader dies
+   * meanwhile.
+   */
   async end(): Promise<void> {
     assertNodesHaveListedFiles(this.#cluster.servers)
     const [cluster, store] = [this.#cluster, this.#store]

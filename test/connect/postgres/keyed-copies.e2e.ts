@@ -1,4 +1,5 @@
-// What a copy with one row for each key can trust of its topic: the PostgreSQL sink and the Iceberg sink in a worker, and `odradek table`.
+// What a copy with one row for each key can trust of its topic: the PostgreSQL sink and the Iceberg sink in a worker,
+// and `odradek table`.
 import assert from 'node:assert/strict'
 import { cpSync, rmSync } from 'node:fs'
 import { join } from 'node:path'

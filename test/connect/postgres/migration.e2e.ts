@@ -1,4 +1,5 @@
-// The connectors under Debezium's and Confluent's class names, on what Debezium, an administrator or an earlier release has left.
+// The connectors under Debezium's and Confluent's class names, on what Debezium, an administrator or an earlier release
+// has left.
 import assert from 'node:assert/strict'
 import {
   type ConnectObject,

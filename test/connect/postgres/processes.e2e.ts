@@ -73,7 +73,10 @@ postgresTest('a worker without the package pg runs, and the task says how to ins
   )
 })
 
-/** The source, in a worker that gets SIGKILL once it has stored an offset among the records of the operation DIE_IN and has taken more. */
+/**
+ * The source, in a worker that gets SIGKILL once it has stored an offset among the records of the operation DIE_IN and
+ * has taken more.
+ */
 const doomed = `import { source } from '${import.meta.resolve('./reader.ts')}'
 let count = 0
 export default {

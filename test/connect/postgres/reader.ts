@@ -89,7 +89,10 @@ export class Reader implements AsyncDisposable {
   }
 }
 
-/** Applies events to an empty table with REPLICA IDENTITY FULL. An event that is doubled, missing or out of order fails here, or changes the rows. */
+/**
+ * Applies events to an empty table with REPLICA IDENTITY FULL. An event that is doubled, missing or out of order fails
+ * here, or changes the rows.
+ */
 export function replay(events: readonly Event[]): string[] {
   const counts = new Map<string, number>()
   for (const { op, before, after } of events) {

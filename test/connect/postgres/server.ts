@@ -1,4 +1,5 @@
-// A PostgreSQL server for the tests of one file, on loopback and in a temporary folder, with a new database for each test.
+// A PostgreSQL server for the tests of one file, on loopback and in a temporary folder, with a new database for each
+// test.
 import assert from 'node:assert/strict'
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'

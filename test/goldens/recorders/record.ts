@@ -1,4 +1,5 @@
-// Records the files of test/goldens again with Apache Kafka. It needs JDK 17, Maven, Python 3 and bash; ../README.md has the names.
+// Records the files of test/goldens again with Apache Kafka. It needs JDK 17, Maven, Python 3 and bash; ../README.md
+// has the names.
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { cpSync, existsSync, globSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'

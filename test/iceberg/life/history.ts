@@ -1,4 +1,5 @@
-// The two sides of a life. A history changes a source and knows what its user believes; a copy follows the history's topic.
+// The two sides of a life. A history changes a source and knows what its user believes; a copy follows the history's
+// topic.
 import { crc32 } from 'node:zlib'
 import type { Settings, SinkRecord } from '@odradek/connect'
 import { JsonConverter, type RecordConverter } from '@odradek/connect'
@@ -27,7 +28,10 @@ export interface History extends Partial<AsyncDisposable> {
   readonly copies: readonly ('iceberg' | 'jdbc' | 'avro' | 'parquet')[]
   /** Changes the source, and returns when the topic has the records. */
   step(): Promise<void>
-  /** Names the way on of a refusal that only the source can help, if this history has given a cause for it. The copy then ends. */
+  /**
+   * Names the way on of a refusal that only the source can help, if this history has given a cause for it. The copy
+   * then ends.
+   */
   findWayAtSource?(message: string): string | undefined
   checkTable(view: TableView): void
   /** For files that have each record. `leftOut` are the names of the fields that a setting of the copy has dropped. */
@@ -75,7 +79,10 @@ export class Topic {
     await Promise.all(deliveries)
   }
 
-  /** The records from an offset on, as a worker gives them to a sink from one partition. `settings` are further ones of its converter. */
+  /**
+   * The records from an offset on, as a worker gives them to a sink from one partition. `settings` are further ones of
+   * its converter.
+   */
   async read(from: number, settings?: Settings): Promise<SinkRecord[]> {
     const converter = settings === undefined ? this.converter : this.#createConverter(settings)
     const records: SinkRecord[] = []

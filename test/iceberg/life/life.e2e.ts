@@ -1,7 +1,8 @@
-// A table's life: a source changes at random, copies follow it with restarts, and independent readers compare every value.
+// A table's life: a source changes at random, copies follow it with restarts, and independent readers compare every
+// value.
 //
-// The rule: a run of a copy gives what the model says, or refuses with a way on, which the life takes. `SEEDS=1-500` runs more lives,
-// and `COPIES=jdbc,avro` only some copies. A failed life prints its steps.
+// The rule: a run of a copy gives what the model says, or refuses with a way on, which the life takes. `SEEDS=1-500`
+// runs more lives, and `COPIES=jdbc,avro` only some copies. A failed life prints its steps.
 import assert from 'node:assert/strict'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'

@@ -1,7 +1,8 @@
 // Random DML and DDL on a table that the PostgreSQL source reads with the settings of its guide.
 //
-// The truth is the table itself. With the default of unlogged.changes an ALTER TABLE gives no records, so the model adds what the log has told about
-// each row: where the two differ a copy may have the older value, once it has warned about that column.
+// The truth is the table itself. With the default of unlogged.changes an ALTER TABLE gives no records, so the model
+// adds what the log has told about each row: where the two differ a copy may have the older value, once it has warned
+// about that column.
 import assert from 'node:assert/strict'
 import { type ConnectObject, JsonConverter, type SourceRecord, withPrefix } from '@odradek/connect'
 import type { Kafka } from 'odradek'
@@ -351,7 +352,9 @@ export class PostgresHistory implements History {
     this.#source = undefined
   }
 
-  /** Sends the source's records up to that of the last write, and to the end of the snapshots that have been asked for. */
+  /**
+   * Sends the source's records up to that of the last write, and to the end of the snapshots that have been asked for.
+   */
   async #deliver(): Promise<void> {
     this.#source ??= new Reader(this.#settings, this.#offset)
     const records: RawRecord[] = []

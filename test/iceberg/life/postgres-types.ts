@@ -10,7 +10,9 @@ interface ColumnType {
 }
 
 const quoted = (...texts: string[]): string[] => texts.map((text) => `'${text}'`)
-/** PostgreSQL cannot compress it, so it is stored out of line, and the log omits it from an update of another column. */
+/**
+ * PostgreSQL cannot compress it, so it is stored out of line, and the log omits it from an update of another column.
+ */
 const large = (salt: number): string =>
   `(SELECT string_agg(md5((i + ${salt})::text), '') FROM generate_series(1, 300) i)`
 const INSTANTS = quoted(

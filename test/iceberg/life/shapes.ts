@@ -64,7 +64,10 @@ export class Shapes {
   readonly #language: Language
   readonly #types: readonly string[]
   #count = 1
-  /** The numbers of the record's own fields in the last accepted version, and those that an accepted version has removed. */
+  /**
+   * The numbers of the record's own fields in the last accepted version, and those that an accepted version has
+   * removed.
+   */
   #usedNumbers: readonly number[] = []
   #freeNumbers: number[] = []
   /** The former names of fields that a new field has got. */

@@ -1,4 +1,5 @@
-// What happens to the topic of a keyed copy: it gets more partitions, and its old records expire. Only the command reads the topic itself.
+// What happens to the topic of a keyed copy: it gets more partitions, and its old records expire. Only the command
+// reads the topic itself.
 import type { Admin } from 'odradek'
 import type { Dice } from './dice.ts'
 import type { Topic } from './history.ts'

@@ -1,5 +1,6 @@
-// kill -9 during work that changes files: compaction, moves between directories, DeleteRecords, topics that come and go, commits of
-// groups. The kill comes when a file of that work appears. KILL_ROUNDS says how often (3 in the usual run).
+// kill -9 during work that changes files: compaction, moves between directories, DeleteRecords, topics that come and
+// go, commits of groups. The kill comes when a file of that work appears. KILL_ROUNDS says how often (3 in the usual
+// run).
 import assert from 'node:assert/strict'
 import { mkdirSync, readdirSync, rmSync, watch } from 'node:fs'
 import { join } from 'node:path'

@@ -1,5 +1,5 @@
-// Limits of the real process: connections, idle ones, their rate, bytes of requests in flight and of unread responses. Slots of fetch sessions are in
-// hostile-requests.e2e.ts, the deadline of frames in hostile-frames.e2e.ts.
+// Limits of the real process: connections, idle ones, their rate, bytes of requests in flight and of unread responses.
+// Slots of fetch sessions are in hostile-requests.e2e.ts, the deadline of frames in hostile-frames.e2e.ts.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import {
@@ -128,7 +128,8 @@ row(
     await createTopic(victim.client, 'source')
     for (let index = 0; index < 20; index++) await produce(victim.client, 'source', batchOf('x'.repeat(900_000)))
     const bytesBefore = await victim.liveBytes()
-    // The responses exceed the kernel's buffers, so the response memory stays full until the broker closes some connections.
+    // The responses exceed the kernel's buffers, so the response memory stays full until the broker closes some
+    // connections.
     const attackers = await Promise.all(Array.from({ length: 300 }, () => victim.connect()))
     for (const attacker of attackers) {
       attacker.socket.pause()

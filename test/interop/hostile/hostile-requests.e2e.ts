@@ -1,5 +1,5 @@
-// Sends invalid requests to a real broker process: requests reserved for brokers, names that are paths, numbers out of range, invented
-// sessions, and floods of group members.
+// Sends invalid requests to a real broker process: requests reserved for brokers, names that are paths, numbers out of
+// range, invented sessions, and floods of group members.
 import assert from 'node:assert/strict'
 import { existsSync, readdirSync } from 'node:fs'
 import { join as joinPath } from 'node:path'
@@ -195,7 +195,8 @@ row(
       assert.equal(response.responses[0].partitions.length, 100_000)
       growths.push(Math.round((victim.rss() - rssBefore) / MiB))
     }
-    // One request and its response are 50 MiB of objects, and the garbage collector lags behind, so only the low points count.
+    // One request and its response are 50 MiB of objects, and the garbage collector lags behind, so only the low points
+    // count.
     assert.ok(Math.min(...growths.slice(12)) <= 256, `the resident memory grew by ${growths.join(', ')} MiB`)
   },
   { liveGrowthMax: 8 * MiB }

@@ -1,4 +1,5 @@
-// Builds and runs the small applications of fixtures/applications, and those of the guides for Next.js and NestJS, in one installation.
+// Builds and runs the small applications of fixtures/applications, and those of the guides for Next.js and NestJS, in
+// one installation.
 import assert from 'node:assert/strict'
 import { execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'

@@ -1,5 +1,6 @@
-// Apache Kafka needs the same permissions for each API as the table (packages/broker/test/support/access-cases.ts) has: the same requests of a user
-// without permissions, and with just enough of them, against Apache Kafka and against Odradek.
+// Apache Kafka needs the same permissions for each API as the table (packages/broker/test/support/access-cases.ts) has:
+// the same requests of a user without permissions, and with just enough of them, against Apache Kafka and against
+// Odradek.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { brokerHandlers } from '@odradek/broker'

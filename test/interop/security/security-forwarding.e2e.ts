@@ -1,5 +1,6 @@
-// ACLs and quotas with a controller and a broker in separate processes, where the broker is no super user. ODRADEK_INTEROP_BROKER=apache
-// checks the same expectations against Apache Kafka, and ODRADEK_INTEROP_CONTROLLER gives the controller another kind.
+// ACLs and quotas with a controller and a broker in separate processes, where the broker is no super user.
+// ODRADEK_INTEROP_BROKER=apache checks the same expectations against Apache Kafka, and ODRADEK_INTEROP_CONTROLLER gives
+// the controller another kind.
 import assert from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'
 import * as protocol from '@odradek/protocol'

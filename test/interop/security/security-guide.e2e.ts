@@ -1,4 +1,5 @@
-// The lines of docs/guides/security.md, in their order, in an empty folder: from nothing to a secured broker and its clients.
+// The lines of docs/guides/security.md, in their order, in an empty folder: from nothing to a secured broker and its
+// clients.
 import assert from 'node:assert/strict'
 import { mkdtempDisposableSync } from 'node:fs'
 import { tmpdir } from 'node:os'

@@ -1,5 +1,5 @@
-// The effect of each security setting, on one broker with a listener for each. ODRADEK_INTEROP_BROKER=apache checks the same expectations
-// against Apache Kafka.
+// The effect of each security setting, on one broker with a listener for each. ODRADEK_INTEROP_BROKER=apache checks the
+// same expectations against Apache Kafka.
 import assert from 'node:assert/strict'
 import { X509Certificate } from 'node:crypto'
 import { copyFileSync, rmSync, writeFileSync } from 'node:fs'

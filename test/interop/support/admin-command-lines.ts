@@ -1,5 +1,6 @@
-// Command lines of the admin tools, and the files that they name. <B> is a broker, <S> its listener with authentication, <C> a controller.
-// <who> differs between the two compared tools, so that the second does not find the resources of the first.
+// Command lines of the admin tools, and the files that they name. <B> is a broker, <S> its listener with
+// authentication, <C> a controller. <who> differs between the two compared tools, so that the second does not find the
+// resources of the first.
 
 const partitions = (...list: object[]): string => JSON.stringify({ version: 1, partitions: list })
 const first = { topic: 'three', partition: 0, replicas: [1] }

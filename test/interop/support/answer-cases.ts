@@ -1,5 +1,6 @@
-// Requests whose responses must be those of Apache Kafka: valid ones, ones with missing topics or groups, and ones that are wrong in
-// every way that a client can be wrong. `body` makes the request for a version; `ids` has the ids of the topics.
+// Requests whose responses must be those of Apache Kafka: valid ones, ones with missing topics or groups, and ones that
+// are wrong in every way that a client can be wrong. `body` makes the request for a version; `ids` has the ids of the
+// topics.
 import { crc32c } from '@odradek/base'
 import { encodeBatch } from '@odradek/protocol'
 import { adminCases } from './admin-answer-cases.ts'
@@ -160,7 +161,8 @@ const badBatches: Record<string, () => Buffer> = {
 for (const [label, records] of Object.entries(badBatches))
   add('Produce', `batch: ${label}`, produceTo('topic', records), [3, 6, 8, 12])
 
-// A record has 6 bytes besides a short value, and 8 besides one of 100,000 bytes, which is more than a window of decompression.
+// A record has 6 bytes besides a short value, and 8 besides one of 100,000 bytes, which is more than a window of
+// decompression.
 for (const [name, valueBytesMax] of Object.entries({ limited: 51, 'limited-gzip': 51, 'limited-large': 100_000 }))
   for (const compression of ['none', 'gzip', 'snappy', 'lz4', 'zstd'] as const)
     for (const valueBytes of [valueBytesMax, valueBytesMax + 1]) {

@@ -14,8 +14,8 @@ const WAIT_MS = 60_000
 const entity = [{ entityType: 'client-id', entityName: 'applied' }]
 
 /**
- * Resolves when the broker has applied all earlier changes. It sets a quota and removes it: a broker describes a change before it has made
- * the logs and ACLs for it, but begins with the next change only afterwards.
+ * Resolves when the broker has applied all earlier changes. It sets a quota and removes it: a broker describes a change
+ * before it has made the logs and ACLs for it, but begins with the next change only afterwards.
  */
 export async function untilApplied(port: number): Promise<void> {
   const client = await RawClient.connect(port, { answerTimeoutMs: WAIT_MS })

@@ -63,7 +63,10 @@ export const serverJavaFlags: readonly string[] = ['-Xmx1g', '-Xms1g', '-XX:+Use
 /** Broker settings with which a killed broker is fenced, and may register again, after 4 seconds in place of 9. */
 export const shortBrokerSessions = { 'broker.session.timeout.ms': '4000', 'broker.heartbeat.interval.ms': '500' }
 
-/** Broker settings with which members of consumer and share groups learn of a new assignment within half a second in place of 5. */
+/**
+ * Broker settings with which members of consumer and share groups learn of a new assignment within half a second in
+ * place of 5.
+ */
 export const quickHeartbeats = {
   'group.consumer.min.heartbeat.interval.ms': '500',
   'group.consumer.heartbeat.interval.ms': '500',

@@ -1,4 +1,5 @@
-// Certificates of two authorities, made in a folder of the test by openssl and keytool: a broker's, a client's, and stores of each kind.
+// Certificates of two authorities, made in a folder of the test by openssl and keytool: a broker's, a client's, and
+// stores of each kind.
 import { execFileSync } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -8,7 +9,10 @@ export const storePassword = 'store-secret'
 
 export interface Certificates {
   readonly dir: string
-  /** Path of a file in the folder: ca.pem, other-ca.pem, broker.p12, client.pem, client.key, client-encrypted.key, trust.jks, … */
+  /**
+   * Path of a file in the folder: ca.pem, other-ca.pem, broker.p12, client.pem, client.key, client-encrypted.key,
+   * trust.jks, …
+   */
   file(name: string): string
 }
 

@@ -1,4 +1,5 @@
-// Controllers that make up one metadata quorum, each in a process of its own: one of Apache Kafka may halt its JVM when it is stopped.
+// Controllers that make up one metadata quorum, each in a process of its own: one of Apache Kafka may halt its JVM when
+// it is stopped.
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
 import { readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -16,7 +17,10 @@ interface Controller {
 }
 
 export interface ControllersOptions {
-  /** The first one begins the quorum alone; Odradek's others join it by themselves, and those of Apache Kafka when they are added. */
+  /**
+   * The first one begins the quorum alone; Odradek's others join it by themselves, and those of Apache Kafka when they
+   * are added.
+   */
   readonly isDynamic?: boolean
   /** Odradek's controllers join the quorum by themselves. Default: true. */
   readonly joinsByItself?: boolean

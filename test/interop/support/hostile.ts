@@ -1,6 +1,6 @@
-// The common part of all tests of bad input: it starts the real broker by its command, and after each row asks whether others were
-// harmed: a connection that was there before and a new one are answered ApiVersions and write and read a record, the
-// broker's memory has not grown by more than RSS_GROWTH_MAX, and it has logged no error of its own.
+// The common part of all tests of bad input: it starts the real broker by its command, and after each row asks whether
+// others were harmed: a connection that was there before and a new one are answered ApiVersions and write and read a
+// record, the broker's memory has not grown by more than RSS_GROWTH_MAX, and it has logged no error of its own.
 // ODRADEK_INTEROP_BROKER=apache runs the same rows against Apache Kafka, but those whose response is ours alone.
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
@@ -13,7 +13,10 @@ import { batchOf, createTopic, fetchOne, int32, produce, RawClient, valuesOf } f
 /** A server lets 40 MiB of garbage gather between two collections (server-heap.mjs), and any test may see all of it. */
 const RSS_GROWTH_MAX = (32 + 40) * 1024 * 1024
 const HEALTHY_TOPIC = 'healthy'
-/** A warm-up load, so that the broker's working memory (young heap, pools) does not count as the growth caused by a test. */
+/**
+ * A warm-up load, so that the broker's working memory (young heap, pools) does not count as the growth caused by a
+ * test.
+ */
 const WARM_UP_ROUNDS = 200
 const WARM_UP_PIPELINED = 100_000
 
@@ -65,7 +68,9 @@ export class Victim {
     newcomer.close()
   }
 
-  /** Makes the broker collect its garbage, and returns the bytes of the objects and buffers that remain; 0 for a JVM. */
+  /**
+   * Makes the broker collect its garbage, and returns the bytes of the objects and buffers that remain; 0 for a JVM.
+   */
   async liveBytes(): Promise<number> {
     if (this.broker.kind !== 'odradek') return 0
     const from = this.broker.output().length
@@ -112,8 +117,8 @@ export interface RowOptions {
   /** The limit for the growth of the resident memory, garbage included. */
   readonly rssGrowthMax?: number
   /**
-   * Replaces that limit with one for the memory that survives a collection. With more garbage than fits between two collections, the resident
-   * memory rises and falls by up to 100 MiB, and two samples of it say nothing.
+   * Replaces that limit with one for the memory that survives a collection. With more garbage than fits between two
+   * collections, the resident memory rises and falls by up to 100 MiB, and two samples of it say nothing.
    */
   readonly liveGrowthMax?: number
   /** Lines of the level ERROR that the broker may log for this test; none by default. */

@@ -1,4 +1,5 @@
-// Two nodes of Odradek or of Apache Kafka, and steps of work whose metrics do not depend on timing. Node 1 is the controller too.
+// Two nodes of Odradek or of Apache Kafka, and steps of work whose metrics do not depend on timing. Node 1 is the
+// controller too.
 import assert from 'node:assert/strict'
 import { rmSync } from 'node:fs'
 import { join } from 'node:path'
@@ -57,7 +58,10 @@ export class MetricsLoad implements AsyncDisposable {
     rmSync(this.#dir, { recursive: true, force: true })
   }
 
-  /** With ODRADEK_INTEROP_BROKER=apache, JMX_EXPORTER_JAR names the agent and JMX_EXPORTER_RULES the rules that Strimzi gives it. */
+  /**
+   * With ODRADEK_INTEROP_BROKER=apache, JMX_EXPORTER_JAR names the agent and JMX_EXPORTER_RULES the rules that Strimzi
+   * gives it.
+   */
   async #start(id: NodeId): Promise<void> {
     const { controller, sasl, [`broker${id}`]: port, [`metrics${id}`]: metrics } = this.#ports
     const { JMX_EXPORTER_JAR: jar, JMX_EXPORTER_RULES: rules } = process.env

@@ -27,7 +27,10 @@ export const int32 = (value: number) => {
   return buffer
 }
 
-/** The frame (without its size) of a request: key, version, then `rest` (by default correlation id 1 and a null client id). */
+/**
+ * The frame (without its size) of a request: key, version, then `rest` (by default correlation id 1 and a null client
+ * id).
+ */
 export const frameOf = (apiKey: number, version: number, rest = Buffer.from([0, 0, 0, 1, 0xff, 0xff])) =>
   Buffer.concat([int16(apiKey), int16(version), rest])
 

@@ -1,5 +1,5 @@
-// Apicurio Registry, which speaks the REST interface of Confluent's, with its schemas in a broker; and a proxy in front of it that counts
-// requests and asks for a password, which Apicurio alone does not.
+// Apicurio Registry, which speaks the REST interface of Confluent's, with its schemas in a broker; and a proxy in front
+// of it that counts requests and asks for a password, which Apicurio alone does not.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { createServer, request } from 'node:http'

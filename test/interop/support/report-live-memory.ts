@@ -1,4 +1,5 @@
-// Loaded into a server's process by `--import`: on SIGUSR2 it collects the garbage and prints the bytes of objects and buffers that remain.
+// Loaded into a server's process by `--import`: on SIGUSR2 it collects the garbage and prints the bytes of objects and
+// buffers that remain.
 import { setImmediate } from 'node:timers/promises'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'

@@ -71,7 +71,10 @@ export async function ask<Q, R>(
   }
 }
 
-/** The broker's name for the client, which the response about a delegation token contains; `refused` without a connection. */
+/**
+ * The broker's name for the client, which the response about a delegation token contains; `refused` without a
+ * connection.
+ */
 export function principalAt(target: Target): Promise<string> {
   const request = { maxLifetimeMs: -1, ownerPrincipalName: null, ownerPrincipalType: null }
   return ask(target, CreateDelegationTokenRequest, CreateDelegationTokenResponse, request).then(

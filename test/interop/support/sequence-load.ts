@@ -1,5 +1,5 @@
-// Apache's Java producer writes 0, 1, 2, … to each partition, idempotent and with acks=all, while a test disrupts brokers; in the
-// end every acknowledged record must be there once and in order.
+// Apache's Java producer writes 0, 1, 2, … to each partition, idempotent and with acks=all, while a test disrupts
+// brokers; in the end every acknowledged record must be there once and in order.
 import assert from 'node:assert/strict'
 import { type ChildProcess, spawn } from 'node:child_process'
 import type { TestHost } from '@odradek/testkit/hosts'
@@ -63,7 +63,10 @@ export class SequenceLoad {
     }
   }
 
-  /** Ends the load and reads the topic: all that was acknowledged, once, in the order of sending. Returns the number of records. */
+  /**
+   * Ends the load and reads the topic: all that was acknowledged, once, in the order of sending. Returns the number of
+   * records.
+   */
   async finish(): Promise<number> {
     const { bootstrapServers, topic, describe } = this.#options
     this.#child.stdin?.end('stop\n')

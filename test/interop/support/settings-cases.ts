@@ -1,5 +1,5 @@
-// Topics whose settings decide what is kept of the same records. The records come first and the settings after them, so that the outcome does
-// not depend on how fast a broker is.
+// Topics whose settings decide what is kept of the same records. The records come first and the settings after them, so
+// that the outcome does not depend on how fast a broker is.
 import { encodeBatch } from '@odradek/protocol'
 
 const HOUR_MS = 3_600_000

@@ -1,5 +1,5 @@
-// Plays the scripts of classic groups over sockets, against a broker in this process whose time passes only when a script waits. In real
-// time a pause of 250 ms changes their responses.
+// Plays the scripts of classic groups over sockets, against a broker in this process whose time passes only when a
+// script waits. In real time a pause of 250 ms changes their responses.
 import assert from 'node:assert/strict'
 import { setImmediate } from 'node:timers/promises'
 import { BrokerServer } from '@odradek/broker'

@@ -1,6 +1,6 @@
-// Command lines for which Apache's tools and Odradek's must print the same, beyond the recorded runs. They run in order on one broker, each
-// first with Odradek's tool and then with Java's, so a repeated command must leave the same state. `$` stands for --bootstrap-server with
-// its address, `%` for --bootstrap-controller with its address.
+// Command lines for which Apache's tools and Odradek's must print the same, beyond the recorded runs. They run in order
+// on one broker, each first with Odradek's tool and then with Java's, so a repeated command must leave the same state.
+// `$` stands for --bootstrap-server with its address, `%` for --bootstrap-controller with its address.
 import type { javaTools } from './java-tools.ts'
 
 export interface ToolCases {

@@ -1,4 +1,5 @@
-// Apache Kafka's tools by their main classes, many in one process: a tool costs milliseconds where a process for each costs seconds.
+// Apache Kafka's tools by their main classes, many in one process: a tool costs milliseconds where a process for each
+// costs seconds.
 import { type ChildProcess, spawn } from 'node:child_process'
 import { delimiter } from 'node:path'
 import { createInterface } from 'node:readline'
@@ -16,7 +17,10 @@ export class ToolRunner implements AsyncDisposable {
   #onEnd: Promise<number | null> | undefined
   #onLine: ((line: string) => void) | undefined
 
-  /** Paths in arguments are relative to `cwd`. `programs` names classes of test/interop/java that can run like Apache's tools. */
+  /**
+   * Paths in arguments are relative to `cwd`. `programs` names classes of test/interop/java that can run like Apache's
+   * tools.
+   */
   constructor(cwd: string, programs: readonly string[] = [], javaFlags: readonly string[] = []) {
     this.#javaFlags = javaFlags
     this.#cwd = cwd

@@ -99,7 +99,10 @@ const KAFKA_44 = '4.4.0'
 
 let isKafka43 = false
 
-/** Apache Kafka's brokers, clients and tools in this process are those of 4.3 in place of 4.4. Call it before the first one starts. */
+/**
+ * Apache Kafka's brokers, clients and tools in this process are those of 4.3 in place of 4.4. Call it before the first
+ * one starts.
+ */
 export function useKafka43(): void {
   isKafka43 = true
 }
@@ -111,8 +114,9 @@ export const kafka43ClassPath = (): string => join(kafkaLibs(), '*')
 export const kafkaClassPath = (): string => (isKafka43 ? kafka43ClassPath() : kafka44ClassPath())
 
 /**
- * Flags of Java for processes that live for seconds: little is compiled, and Kafka's classes come from an archive, which saves two thirds of the
- * work of a broker's start. The archive serves class paths that begin with the jars of its release; with others Java silently ignores it.
+ * Flags of Java for processes that live for seconds: little is compiled, and Kafka's classes come from an archive,
+ * which saves two thirds of the work of a broker's start. The archive serves class paths that begin with the jars of
+ * its release; with others Java silently ignores it.
  */
 export const quickJava = (classPath = kafkaClassPath()): readonly string[] =>
   classPath.includes(`kafka-${KAFKA_44}-`) ? quickJava44() : quickJava43()
@@ -236,7 +240,10 @@ export function minioProgram(): string {
   return join(dir, 'env/bin/minio')
 }
 
-/** A folder with @aws-sdk/credential-providers. AWS releases its many packages daily and together, so no version is fixed. */
+/**
+ * A folder with @aws-sdk/credential-providers. AWS releases its many packages daily and together, so no version is
+ * fixed.
+ */
 export function awsProvidersFolder(): string {
   return cached('aws-providers', (target) => {
     run('npm', [
@@ -322,7 +329,9 @@ export function debeziumPlugins(): string {
   })
 }
 
-/** Compiles test/interop/java/<name>.java once and returns the class path that runs it, by default with today's Kafka. */
+/**
+ * Compiles test/interop/java/<name>.java once and returns the class path that runs it, by default with today's Kafka.
+ */
 export function compiledJava(name: string, classPath = kafkaClassPath()): string {
   const source = join(repositoryRoot, 'test/interop/java', `${name}.java`)
   const key = [javaVersion(), classPath, readFileSync(source, 'utf8')]
@@ -436,7 +445,10 @@ export function apicurioJar(): string {
   return join(dir, `apicurio-registry-app-${version}-runner.jar`)
 }
 
-/** The slow preparations, which the runner starts ahead of the tests. The lists can run beside each other; two Mavens cannot. */
+/**
+ * The slow preparations, which the runner starts ahead of the tests. The lists can run beside each other; two Mavens
+ * cannot.
+ */
 export const downloads: Readonly<Record<string, readonly (() => unknown)[]>> = {
   java: [
     kafkaLibs,

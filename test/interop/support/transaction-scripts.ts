@@ -1,5 +1,5 @@
-// Scripts of valid and invalid transaction requests. A script runs against any broker and records the responses, with producer ids numbered
-// in the order of their appearance.
+// Scripts of valid and invalid transaction requests. A script runs against any broker and records the responses, with
+// producer ids numbered in the order of their appearance.
 import {
   AddOffsetsToTxnRequest,
   AddOffsetsToTxnResponse,

@@ -1,4 +1,5 @@
-// Our brokers with the files of Kafka 3, as the first chapters of a textbook run them, on our ZooKeeper service and on Apache's.
+// Our brokers with the files of Kafka 3, as the first chapters of a textbook run them, on our ZooKeeper service and on
+// Apache's.
 import assert from 'node:assert/strict'
 import { rmSync } from 'node:fs'
 import { join } from 'node:path'

@@ -1,5 +1,5 @@
-// A cluster of Apache Kafka 2.8 or 3.9 on ZooKeeper is migrated, and then opened by Odradek and by Apache Kafka 4.4: records, offsets of groups, settings,
-// rules, credentials and quotas are as they were.
+// A cluster of Apache Kafka 2.8 or 3.9 on ZooKeeper is migrated, and then opened by Odradek and by Apache Kafka 4.4:
+// records, offsets of groups, settings, rules, credentials and quotas are as they were.
 import assert from 'node:assert/strict'
 import { cpSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'

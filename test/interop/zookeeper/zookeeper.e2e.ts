@@ -1,4 +1,5 @@
-// The ZooKeeper service under clients that others wrote. Scripts get the same responses from Apache ZooKeeper 3.8, and Apache Kafka 3.9 runs on it.
+// The ZooKeeper service under clients that others wrote. Scripts get the same responses from Apache ZooKeeper 3.8, and
+// Apache Kafka 3.9 runs on it.
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -31,7 +32,10 @@ import {
 const SHELL = 'org.apache.zookeeper.ZooKeeperMainWithTlsSupportForKafka'
 const command = (name: string): string => join(repositoryRoot, 'node_modules/.bin', name)
 
-/** The result of `run` with a new service of each kind. Both runs end before a failure is reported, so that no service is left behind. */
+/**
+ * The result of `run` with a new service of each kind. Both runs end before a failure is reported, so that no service
+ * is left behind.
+ */
 async function withBoth<T>(run: (address: string, kind: ServiceKind) => Promise<T>): Promise<{ ours: T; apache: T }> {
   const runs = (['odradek', 'apache'] as const).map(async (kind) => {
     await using service = await startZooKeeper(kind)
@@ -120,8 +124,8 @@ const changed = 'state:SyncConnected type:NodeDataChanged path:/shell'
 const closed = 'state:Closed type:None path:null'
 
 /**
- * Separates the watch events from the other output, and removes transaction ids, times and ports. Apache's shell prints an event from a thread of
- * its own, in two pieces, and each piece can land anywhere, also inside a line.
+ * Separates the watch events from the other output, and removes transaction ids, times and ports. Apache's shell prints
+ * an event from a thread of its own, in two pieces, and each piece can land anywhere, also inside a line.
  */
 function comparable({ exitCode, stdout, stderr }: ToolResult): { events: string[]; rest: object } {
   const plain = (text: string): string =>
@@ -146,7 +150,10 @@ test('the output of a shell is compared without regard to the place of its event
     }
 })
 
-/** Types the commands, and `quit` only after the event of the change: Apache's shell drops the events that it has not printed at its exit. */
+/**
+ * Types the commands, and `quit` only after the event of the change: Apache's shell drops the events that it has not
+ * printed at its exit.
+ */
 async function typeInto(program: string, args: string[]): Promise<ToolResult> {
   const child = spawn(program, args, { timeout: 120_000, killSignal: 'SIGKILL' })
   const stderr = text(child.stderr)

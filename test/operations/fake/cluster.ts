@@ -1,4 +1,5 @@
-// A cluster as plain data, behind the interfaces of the clients. It notes each change as a line, and refuses chosen calls.
+// A cluster as plain data, behind the interfaces of the clients. It notes each change as a line, and refuses chosen
+// calls.
 import assert from 'node:assert/strict'
 import { setImmediate } from 'node:timers/promises'
 import { topicPartitionKey } from '@odradek/base'
@@ -221,7 +222,10 @@ export interface Tolerance {
   readonly cleanUp?: RegExp
 }
 
-/** The work makes exactly these changes. Whichever call is refused, it still makes all, or makes no further one and fails. */
+/**
+ * The work makes exactly these changes. Whichever call is refused, it still makes all, or makes no further one and
+ * fails.
+ */
 export async function assertWholeOrStopped(
   attempt: (refusedAt: number) => Promise<Attempt>,
   expected: readonly string[],

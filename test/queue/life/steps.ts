@@ -183,7 +183,8 @@ async function passWindow(life: Life): Promise<void> {
   const untilMs = life.nowMs + (life.queue === undefined ? 12_000 : 25_000)
   while (countWaiting() > 0 && life.nowMs < untilMs) await life.sleep(250)
 
-  // A job in its last run has its worker to itself for a minute. That is its eighth delivery in a queue, else its fourth.
+  // A job in its last run has its worker to itself for a minute. That is its eighth delivery in a queue, else its
+  // fourth.
   const { unfinished, faults, disturbedUntilMs } = life.model
   const lostMin = life.queue === undefined ? 3 : 7
   const mayBeInLastRun = unfinished.some(

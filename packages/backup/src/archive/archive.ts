@@ -220,7 +220,9 @@ export class Archive {
     return this.#read(log, advance, [])
   }
 
-  /** Like `read`, but batches are valid only until the next are asked for. New buffers cause full garbage collections. */
+  /**
+   * Like `read`, but batches are valid only until the next are asked for. New buffers cause full garbage collections.
+   */
   borrow(log: SavedLog, advance?: Advance): AsyncGenerator<RecordBatch[]> {
     return this.#read(log, advance, [reusedBuffer(), reusedBuffer()])
   }

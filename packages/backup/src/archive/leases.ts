@@ -138,7 +138,9 @@ export class Lease {
     this.#timer = this.#world.timers.schedule(RENEW_MS[this.#kind], () => void this.renew().then(again, again))
   }
 
-  /** Waits until another writer has left or has fallen silent. Of two that wait, the one with the lower name goes on. */
+  /**
+   * Waits until another writer has left or has fallen silent. Of two that wait, the one with the lower name goes on.
+   */
   async #outlast(rival: string): Promise<void> {
     const { clock } = this.#world
     let seen = await this.#read(rival)

@@ -1,4 +1,5 @@
-// Reads all that any finished backup needs, and marks damaged chunks so that the next backup copies their records again.
+// Reads all that any finished backup needs, and marks damaged chunks so that the next backup copies their records
+// again.
 import { errorText } from '@odradek/base'
 import type { Job } from '../job.ts'
 import { hasCode, runStep } from '../steps.ts'

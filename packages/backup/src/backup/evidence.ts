@@ -140,7 +140,8 @@ interface KeyChange {
 
 /**
  * The keys whose last committed record is a value that the cluster has removed. A restore would bring them back.
- * A removed tombstone counts too if its own marker may be missing: it may be aborted, and a later commit would cover it.
+ * A removed tombstone counts too if its own marker may be missing: it may be aborted, and a later commit would cover
+ * it.
  */
 class LostKeys {
   readonly #offsets = new Map<string, number>()

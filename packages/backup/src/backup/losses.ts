@@ -1,7 +1,8 @@
 // Finds the backups that have what the cluster has lost. They are held, so that --keep does not take that last copy.
 //
 // What somebody has deleted ages out. A loss shows when a log has other records than its copy, when a topic has fewer
-// partitions or is deleted while it cannot be read, and when the metadata has gone back: then nothing counts as deleted.
+// partitions or is deleted while it cannot be read, and when the metadata has gone back: then nothing counts as
+// deleted.
 import type { ListedBackup } from '../archive/archive.ts'
 import { COORDINATOR_TOPICS, type Manifest, mayLackTopic, type SavedTopic } from '../archive/manifest.ts'
 import type { EarlierBackups } from './earlier-backups.ts'

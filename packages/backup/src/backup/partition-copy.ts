@@ -95,7 +95,9 @@ export class PartitionCopy {
     }
   }
 
-  /** Whether a later leader has begun below the end of the base. Unlike records, epochs show that after compaction too. */
+  /**
+   * Whether a later leader has begun below the end of the base. Unlike records, epochs show that after compaction too.
+   */
   async #wasTruncated(): Promise<boolean> {
     const saved = this.#base?.saved
     if (saved === undefined || saved.leaderEpoch < 0 || saved.listedEpoch === this.source.epoch.first) return false

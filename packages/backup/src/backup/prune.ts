@@ -1,8 +1,8 @@
 // Removes old backups, and the chunks that only they need.
 //
 // A backup goes only in favour of later ones that replace it: they lack nothing that it has, unless the cluster is
-// proven to have deleted it. Its `.done` object goes first, so after a crash each listed backup is whole, and the rest is garbage that
-// the next run finds again.
+// proven to have deleted it. Its `.done` object goes first, so after a crash each listed backup is whole, and the rest
+// is garbage that the next run finds again.
 
 import { assert, atMost, errorText, OdradekError } from '@odradek/base'
 import { configResourceKey } from '@odradek/client/admin'

@@ -32,7 +32,10 @@ export class Series {
   bytes = 0
   /** Counts the fetches of this run that had offsets without a record. */
   gaps = 0
-  /** The cluster still has the last batch of the base. Without it, a table can be right and its past be of another history. */
+  /**
+   * The cluster still has the last batch of the base. Without it, a table can be right and its past be of another
+   * history.
+   */
   sharesEndOfBase = false
   readonly #job: BackupJob
   readonly #source: SourceLog
@@ -126,7 +129,10 @@ export class Series {
     return flaw
   }
 
-  /** Ends a series that cannot be continued. Its history is still checked, since it may be the last copy of lost records. */
+  /**
+   * Ends a series that cannot be continued. Its history is still checked, since it may be the last copy of lost
+   * records.
+   */
   async #abandon(): Promise<Flaw> {
     const flaw = await this.#checkHistory()
     return flaw === 'diverged' ? flaw : 'unproven'

@@ -53,7 +53,9 @@ export class SourceLog {
     this.epoch.hasChanged ||= leaderEpoch !== this.epoch.first
   }
 
-  /** With `mayEndEarly`, an empty response ends the range: an older Kafka's compaction can remove a log's last batch. */
+  /**
+   * With `mayEndEarly`, an empty response ends the range: an older Kafka's compaction can remove a log's last batch.
+   */
   async *read(range: OffsetRange, options: { maxBytes?: number; mayEndEarly?: boolean } = {}): AsyncGenerator<Piece> {
     let release: Piece['release']
     const onBorrowed = (giveBack: () => void): void => {

@@ -1,4 +1,5 @@
-// What a backup leaves in the cluster's metadata: the time of the last good one, the held ones, and a mark for each location.
+// What a backup leaves in the cluster's metadata: the time of the last good one, the held ones, and a mark for each
+// location.
 //
 // A mark is the time of the location's newest backup. A cluster that lacks it has returned to older metadata. Each
 // location adds and removes only its own, so jobs that run side by side do not disturb each other.

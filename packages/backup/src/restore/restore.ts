@@ -73,7 +73,9 @@ async function carryOut(job: Job, { topics, positions, replication, additions }:
   await awaitTopics(job, topics, ({ mark }) => mark === undefined)
 }
 
-/** A topic may have been replaced since its records were written, or have lost its mark at a controller of Apache Kafka. */
+/**
+ * A topic may have been replaced since its records were written, or have lost its mark at a controller of Apache Kafka.
+ */
 async function checkUntouched(job: Job, topics: readonly PlannedTopic[], topicIds: ReadonlyMap<string, Uuid>) {
   const present = await awaitTopics(job, topics)
   const isUntouched = ({ name, mark, topicId }: ExistingTopic, index: number): boolean =>

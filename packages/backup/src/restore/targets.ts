@@ -120,7 +120,9 @@ export async function createTopics({ admin }: Job, targets: readonly Target[], {
 const isOfCluster = (name: string): boolean =>
   name === 'remote.storage.enable' || name.includes('.replication.throttled.')
 
-/** Replaces the interim settings, and so the marks, by the final ones. Those of an interrupted run's --config go too. */
+/**
+ * Replaces the interim settings, and so the marks, by the final ones. Those of an interrupted run's --config go too.
+ */
 export async function releaseTopics(job: Job, targets: readonly Target[], { validateOnly = false } = {}) {
   const existing = await findExisting(
     job,

@@ -1,4 +1,6 @@
-/** A limited number of things in use, of which each visitor gets only a part, so that one cannot lock out the others. */
+/**
+ * A limited number of things in use, of which each visitor gets only a part, so that one cannot lock out the others.
+ */
 export class Shares {
   readonly #totalMax: number
   readonly #shareMax: number

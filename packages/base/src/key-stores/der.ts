@@ -1,5 +1,5 @@
-// The parts of DER (X.690) that key stores need: a tree of tags and contents, which never reads beyond the given bytes. Indefinite
-// lengths of BER are read too, because Bouncy Castle and NSS write them.
+// The parts of DER (X.690) that key stores need: a tree of tags and contents, which never reads beyond the given bytes.
+// Indefinite lengths of BER are read too, because Bouncy Castle and NSS write them.
 
 export interface DerNode {
   readonly tag: number

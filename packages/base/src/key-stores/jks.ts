@@ -1,5 +1,6 @@
-// Java's own key store format (JKS), the default of `ssl.truststore.type`, although keytool has written PKCS #12 since Java 9. A digest
-// reveals a wrong password; keys are encrypted with a stream of SHA-1 values. JCEKS is the same format with another encryption of keys.
+// Java's own key store format (JKS), the default of `ssl.truststore.type`, although keytool has written PKCS #12 since
+// Java 9. A digest reveals a wrong password; keys are encrypted with a stream of SHA-1 values. JCEKS is the same format
+// with another encryption of keys.
 import { createHash, type KeyObject } from 'node:crypto'
 import { children, derNodes, expect, readOid, Tag } from './der.ts'
 import { decodePrivateKey, type KeyEntry, type KeyStore, storeInvalid } from './key-store.ts'
@@ -37,8 +38,8 @@ class Reader {
 }
 
 /**
- * Without a password the digest is not checked, and without `keyPassword` the keys are left out. Throws SSL_STORE_INVALID for a wrong
- * password, and other errors for invalid bytes.
+ * Without a password the digest is not checked, and without `keyPassword` the keys are left out. Throws
+ * SSL_STORE_INVALID for a wrong password, and other errors for invalid bytes.
  */
 export function readJks(bytes: Buffer, password: string | undefined, keyPassword: string | undefined): KeyStore {
   const content = bytes.subarray(0, Math.max(0, bytes.length - DIGEST_BYTES))

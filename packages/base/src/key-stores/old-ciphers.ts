@@ -1,4 +1,5 @@
-// Decryption with RC2 (RFC 2268) and RC4, which node:crypto no longer offers. Java 8, OpenSSL 1.1 and cert-manager protect stores with them.
+// Decryption with RC2 (RFC 2268) and RC4, which node:crypto no longer offers. Java 8, OpenSSL 1.1 and cert-manager
+// protect stores with them.
 
 /** The table PITABLE of RFC 2268. */
 const PI = Buffer.from(
@@ -11,7 +12,9 @@ const PI = Buffer.from(
 const BLOCK_BYTES = 8
 const ROTATIONS = [1, 2, 3, 5]
 
-/** RC2 in CBC mode, with all bits of the key effective. Throws a RangeError for wrong padding, which a wrong key causes. */
+/**
+ * RC2 in CBC mode, with all bits of the key effective. Throws a RangeError for wrong padding, which a wrong key causes.
+ */
 export function decryptRc2(key: Buffer, iv: Buffer, bytes: Buffer): Buffer {
   const words = rc2KeyWords(key)
   const plain = Buffer.alloc(bytes.length)

@@ -1,5 +1,5 @@
-// Decrypts the parts of key stores and private keys with a password: PBES2 and PBES1 (RFC 8018), the schemes of PKCS #12 (RFC 7292), and
-// the scheme of Java's JCEKS.
+// Decrypts the parts of key stores and private keys with a password: PBES2 and PBES1 (RFC 8018), the schemes of PKCS
+// #12 (RFC 7292), and the scheme of Java's JCEKS.
 import { createDecipheriv, createHmac, createPrivateKey, hash, type KeyObject, pbkdf2Sync } from 'node:crypto'
 import { children, type DerNode, derNodes, expect, readInteger, readOid, Tag } from './der.ts'
 import { decodePrivateKey, storeInvalid } from './key-store.ts'
@@ -59,7 +59,10 @@ const olderSchemes: Readonly<Record<string, Scheme>> = {
   '1.3.6.1.4.1.42.2.19.1': jceks
 }
 
-/** Throws SSL_STORE_INVALID for an unknown scheme. A wrong password leads to another error, or to bytes that cannot be parsed. */
+/**
+ * Throws SSL_STORE_INVALID for an unknown scheme. A wrong password leads to another error, or to bytes that cannot be
+ * parsed.
+ */
 export function decrypted(algorithm: DerNode | undefined, bytes: Buffer, password: string): Buffer {
   const [id, parameters] = children(algorithm)
   const oid = readOid(id)
@@ -77,7 +80,9 @@ export function decryptedKey(der: Buffer, password: string): KeyObject {
   return decodePrivateKey(decrypted(algorithm, expect(octets, Tag.OCTET_STRING).content, password))
 }
 
-/** Checks the MacData of PKCS #12 (RFC 7292, or PBMAC1 of RFC 9579). Throws SSL_STORE_INVALID for an unknown algorithm. */
+/**
+ * Checks the MacData of PKCS #12 (RFC 7292, or PBMAC1 of RFC 9579). Throws SSL_STORE_INVALID for an unknown algorithm.
+ */
 export function hasValidMac(macData: DerNode, content: Buffer, password: string): boolean {
   const [digestInfo, ...saltAndRounds] = children(macData)
   const [algorithm, mac] = children(digestInfo)

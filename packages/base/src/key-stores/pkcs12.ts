@@ -1,5 +1,5 @@
-// PKCS #12 (RFC 7292) as written by keytool and OpenSSL. node:tls only reads such files when they contain a key, which a trust store does
-// not, and refuses the older encryptions.
+// PKCS #12 (RFC 7292) as written by keytool and OpenSSL. node:tls only reads such files when they contain a key, which
+// a trust store does not, and refuses the older encryptions.
 import { X509Certificate } from 'node:crypto'
 import { children, type DerNode, derNodes, readOctets, readOid, Tag } from './der.ts'
 import { decodePrivateKey, type KeyEntry, type KeyStore, storeInvalid } from './key-store.ts'
@@ -27,8 +27,8 @@ interface CertificateBag extends Bag {
 }
 
 /**
- * Without a password the MAC is not checked, and without `keyPassword` the keys are left out. Throws SSL_STORE_INVALID for a wrong password
- * or an unknown encryption, and other errors for invalid bytes.
+ * Without a password the MAC is not checked, and without `keyPassword` the keys are left out. Throws SSL_STORE_INVALID
+ * for a wrong password or an unknown encryption, and other errors for invalid bytes.
  */
 export function readPkcs12(bytes: Buffer, password: string | undefined, keyPassword: string | undefined): KeyStore {
   const bags = readBags(bytes, password)

@@ -1,7 +1,8 @@
-// Snapshots of timeline collections. Creating a snapshot copies nothing. Each collection that changes afterwards stores its previous
-// content in the newest snapshot once (a delta). The state at epoch E is the current state with the deltas applied from the newest
-// snapshot back to E; reverting to E applies them in that order. Without a snapshot a change costs one comparison more than in a plain
-// collection. One replicated state machine owns the registry, and all its collections share it. Epochs are usually log offsets.
+// Snapshots of timeline collections. Creating a snapshot copies nothing. Each collection that changes afterwards stores
+// its previous content in the newest snapshot once (a delta). The state at epoch E is the current state with the deltas
+// applied from the newest snapshot back to E; reverting to E applies them in that order. Without a snapshot a change
+// costs one comparison more than in a plain collection. One replicated state machine owns the registry, and all its
+// collections share it. Epochs are usually log offsets.
 
 import { assert } from '../assert.ts'
 
@@ -26,7 +27,10 @@ export class SnapshotRegistry {
   readonly #snapshots: Snapshot[] = []
   #newest: Snapshot | undefined
 
-  /** Makes the current state readable and revertible as `epoch`. Epochs only grow; a repeated call with the newest one does nothing. */
+  /**
+   * Makes the current state readable and revertible as `epoch`. Epochs only grow; a repeated call with the newest one
+   * does nothing.
+   */
   getOrCreateSnapshot(epoch: number): void {
     assert(Number.isSafeInteger(epoch), `epoch ${epoch}`)
     const newest = this.#newest
@@ -58,7 +62,8 @@ export class SnapshotRegistry {
       if (snapshot === target) break
       this.#snapshots.pop()
     }
-    // The snapshot is replaced by a new object, because collections cache the delta of the snapshot that they last wrote to.
+    // The snapshot is replaced by a new object, because collections cache the delta of the snapshot that they last
+    // wrote to.
     this.#snapshots.pop()
     const renewed = new Snapshot(epoch)
     const older = this.#snapshots.at(-1)
@@ -72,7 +77,8 @@ export class SnapshotRegistry {
     let count = 0
     while (count < this.#snapshots.length && this.#snapshots[count].epoch < epoch) count++
     for (const snapshot of this.#snapshots.splice(0, count)) {
-      // A collection that has not changed since still refers to this snapshot, which would keep every later one alive through `next`.
+      // A collection that has not changed since still refers to this snapshot, which would keep every later one alive
+      // through `next`.
       snapshot.next = undefined
       snapshot.deltas.clear()
     }

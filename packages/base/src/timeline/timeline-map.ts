@@ -24,9 +24,9 @@ class MapDelta<K, V> implements Delta {
 }
 
 /**
- * A Map that can be read at a snapshot of its registry, and is reverted with it. Reads without an epoch are those of the newest state.
- * Values must not be changed in place: `set` a new one, or nest timeline collections. Iteration is by insertion at the newest state; a
- * revert may move restored keys to the end.
+ * A Map that can be read at a snapshot of its registry, and is reverted with it. Reads without an epoch are those of
+ * the newest state. Values must not be changed in place: `set` a new one, or nest timeline collections. Iteration is by
+ * insertion at the newest state; a revert may move restored keys to the end.
  */
 export class TimelineMap<K, V> {
   readonly #registry: SnapshotRegistry
@@ -85,7 +85,8 @@ export class TimelineMap<K, V> {
   }
 
   /**
-   * Without an epoch, the iterator follows changes as that of a Map does. With an epoch, it reads a copy that later changes do not affect.
+   * Without an epoch, the iterator follows changes as that of a Map does. With an epoch, it reads a copy that later
+   * changes do not affect.
    */
   entries(epoch?: number): IterableIterator<[K, V]> {
     return epoch === undefined ? this.#map.entries() : this.#entriesAt(epoch)[Symbol.iterator]()

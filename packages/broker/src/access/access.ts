@@ -1,6 +1,6 @@
-// The permissions that requests need, as their handlers declare them. The declaration is checked before the handler runs: resources that
-// the client may not use are removed from the request and answered by `failure`, as if the handler had failed only for them. The handler
-// sees the rest.
+// The permissions that requests need, as their handlers declare them. The declaration is checked before the handler
+// runs: resources that the client may not use are removed from the request and answered by `failure`, as if the handler
+// had failed only for them. The handler sees the rest.
 
 import { AclOperation, ConfigResourceType, ErrorCode, ResourceType } from '@odradek/protocol'
 import { CLUSTER_NAME } from '@odradek/security'
@@ -64,8 +64,8 @@ type ListKey<Q> = { [K in keyof Q]-?: NonNullable<Q[K]> extends readonly unknown
 type ItemOf<L> = NonNullable<L> extends readonly (infer Item)[] ? Item : never
 
 /**
- * Checks each item of a list of the request separately. `response` creates the response to a refused item if `failure` can only answer the
- * whole request.
+ * Checks each item of a list of the request separately. `response` creates the response to a refused item if `failure`
+ * can only answer the whole request.
  */
 export function forEachItem<B, Q, R, K extends ListKey<Q>>(
   key: K,
@@ -160,7 +160,10 @@ export function handleAdmitted<B extends Authorizing & Auditing>(
   return response instanceof Promise ? response.then(complete) : complete(response)
 }
 
-/** Adds the refusal to a response. A response without a field for it closes the connection, so that the client notices it. */
+/**
+ * Adds the refusal to a response. A response without a field for it closes the connection, so that the client notices
+ * it.
+ */
 export function withRefused(response: unknown, refusal: unknown): unknown {
   if (refusal === undefined || response === NO_RESPONSE || response === CLOSE_CONNECTION) return CLOSE_CONNECTION
   if (response === undefined) return refusal

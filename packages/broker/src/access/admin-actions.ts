@@ -1,5 +1,6 @@
-// The actions of administrators for the audit log: every resource that a request changes and its outcome, taken from the request and its
-// response. Settings are logged by name without their values, delegation tokens by id without their secret.
+// The actions of administrators for the audit log: every resource that a request changes and its outcome, taken from
+// the request and its response. Settings are logged by name without their values, delegation tokens by id without their
+// secret.
 
 import {
   AclOperation,

@@ -1,10 +1,10 @@
 // The file of odradek.audit.log: one line of JSON for each refusal and each admin action, in order.
 //
-// The file is opened for each write, so that it can be moved or emptied while the node runs. Lines that the disk has not taken yet are
-// kept up to a limit; further ones are dropped, and a line reports their number. Unauthenticated clients can cause any number of refusals:
-// an identical one is written once a minute, different ones of a principal up to a limit, and a line at the end of the minute reports how
-// many were left out. Names come from clients: they are shortened and written in ASCII without control characters, so that a reader never
-// finds more lines than were written.
+// The file is opened for each write, so that it can be moved or emptied while the node runs. Lines that the disk has
+// not taken yet are kept up to a limit; further ones are dropped, and a line reports their number. Unauthenticated
+// clients can cause any number of refusals: an identical one is written once a minute, different ones of a principal up
+// to a limit, and a line at the end of the minute reports how many were left out. Names come from clients: they are
+// shortened and written in ASCII without control characters, so that a reader never finds more lines than were written.
 //
 // Each line has the SHA-256 of the line before it, so that a copy of the newest line vouches for all earlier ones.
 import { createHash } from 'node:crypto'

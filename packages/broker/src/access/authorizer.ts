@@ -1,5 +1,5 @@
-// The authorizer of a node: ACLs from the metadata, super users from the properties file, and a log line for each refusal in the format of
-// Apache Kafka's authorizer.
+// The authorizer of a node: ACLs from the metadata, super users from the properties file, and a log line for each
+// refusal in the format of Apache Kafka's authorizer.
 import { shorten } from '@odradek/base'
 import type { BrokerConfig } from '@odradek/config'
 import { type MetadataDelta, MetadataImage } from '@odradek/metadata'
@@ -24,7 +24,10 @@ export interface Need {
   readonly isWanted: boolean
 }
 
-/** Undefined where authorizer.class.name is not set: everything is allowed then. Throws for super users that are not valid principals. */
+/**
+ * Undefined where authorizer.class.name is not set: everything is allowed then. Throws for super users that are not
+ * valid principals.
+ */
 export function authorizerFrom(config: BrokerConfig, logger: Logger, audit?: AuditLog): Authorizer | undefined {
   if (config.get('authorizer.class.name') === '') return undefined
   return new Authorizer(new StandardAuthorizer(authorizerSettings((name) => config.textOf(name))), logger, audit)

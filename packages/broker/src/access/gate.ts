@@ -1,5 +1,5 @@
-// Answers whether the client of one request may perform an operation on a resource. A node without an authorizer has no gate and allows
-// everything.
+// Answers whether the client of one request may perform an operation on a resource. A node without an authorizer has no
+// gate and allows everything.
 import { REMOTE_LOG_METADATA_TOPIC } from '@odradek/base'
 import { AclOperation, ErrorCode, ResourceType } from '@odradek/protocol'
 import { CLUSTER_NAME } from '@odradek/security'

@@ -1,5 +1,5 @@
-// Identifies clients according to the security protocol of their listener. Clients of plain listeners are anonymous; those of SASL
-// listeners must authenticate first.
+// Identifies clients according to the security protocol of their listener. Clients of plain listeners are anonymous;
+// those of SASL listeners must authenticate first.
 import type { BrokerConfig, Endpoint } from '@odradek/config'
 import { type MetadataImage, scramCredentialKey } from '@odradek/metadata'
 import { ScramMechanism } from '@odradek/protocol'
@@ -76,7 +76,10 @@ export class Authentication {
     this.#tokenLogins = new TokenLogins((size) => options.world.random.bytes(size))
   }
 
-  /** Undefined when the client has to authenticate by SASL; unknown when its certificate is valid but no rule maps it to a principal. */
+  /**
+   * Undefined when the client has to authenticate by SASL; unknown when its certificate is valid but no rule maps it to
+   * a principal.
+   */
   identify({ listenerName, securityProtocol }: Endpoint, socket: Socket): Identity | 'unknown' | undefined {
     if (securityProtocol.startsWith('SASL')) return undefined
     const identity = this.#transportIdentity(listenerName, socket)
@@ -104,7 +107,8 @@ export class Authentication {
         `No rule of ssl.principal.mapping.rules matches the certificate of ${subject}, from ${host}`
       )
     } catch (error) {
-      // Rules that were stored through a controller are unchecked, and OpenSSL accepts some certificates that are not DER.
+      // Rules that were stored through a controller are unchecked, and OpenSSL accepts some certificates that are not
+      // DER.
       this.#log.log('WARN', 'principal', `The certificate from ${host} has no principal: ${(error as Error).message}`)
     }
     this.auditRefusal(host, listenerName, 'TLS')

@@ -1,4 +1,5 @@
-// The rules for stores that an administrator replaces while a broker runs: its clients and the other brokers must still accept it.
+// The rules for stores that an administrator replaces while a broker runs: its clients and the other brokers must still
+// accept it.
 import { X509Certificate } from 'node:crypto'
 import type { BrokerConfig } from '@odradek/config'
 import { distinguishedName, storeInvalid } from '@odradek/security'

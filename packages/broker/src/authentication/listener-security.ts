@@ -1,5 +1,5 @@
-// The certificates, token keys and PLAIN users of a node's listeners. They are checked at the start and before a change of settings is
-// accepted, and an accepted change applies to new connections.
+// The certificates, token keys and PLAIN users of a node's listeners. They are checked at the start and before a change
+// of settings is accepted, and an accepted change applies to new connections.
 import { OdradekError } from '@odradek/base'
 import type { BrokerConfig, Endpoint } from '@odradek/config'
 import { parseJaasSection, plainUsers, principalMapper } from '@odradek/security'
@@ -18,7 +18,9 @@ export class ListenerSecurity {
   readonly #config: BrokerConfig
   readonly #certificates = new Map<string, ListenerTls>()
   readonly #tokenKeys = new Map<string, TokenKeys>()
-  /** The users with the dynamic settings that they were read from, because parsing a long list for each login is slow. */
+  /**
+   * The users with the dynamic settings that they were read from, because parsing a long list for each login is slow.
+   */
   readonly #plainUsers = new Map<string, { dynamic: BrokerConfig['dynamic']; users: ReadonlyMap<string, string> }>()
   readonly #kerberos = new Map<string, KerberosListener & { dynamic: BrokerConfig['dynamic'] }>()
   readonly #unsubscribe: () => void
@@ -30,7 +32,10 @@ export class ListenerSecurity {
     this.#unsubscribe = config.subscribe((changed) => void this.reload([...changed]))
   }
 
-  /** Returns the certificates of a listener with TLS. Rejects with an OdradekError when no client could use the listener. */
+  /**
+   * Returns the certificates of a listener with TLS. Rejects with an OdradekError when no client could use the
+   * listener.
+   */
   async open(endpoint: Endpoint): Promise<ListenerTls | undefined> {
     const { listenerName, securityProtocol } = endpoint
     checkSettings(this.#config, endpoint)

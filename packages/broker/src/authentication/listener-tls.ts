@@ -1,5 +1,6 @@
-// The certificates of a listener. Stores are read again when their settings change and once a minute, so that new connections get a
-// renewed certificate without a restart. When a store cannot be read, the previous certificates stay in use.
+// The certificates of a listener. Stores are read again when their settings change and once a minute, so that new
+// connections get a renewed certificate without a restart. When a store cannot be read, the previous certificates stay
+// in use.
 
 import { X509Certificate } from 'node:crypto'
 import { SerialQueue } from '@odradek/base'
@@ -34,7 +35,9 @@ export function tlsSettings(config: BrokerConfig, listenerName: string): TlsSett
   })
 }
 
-/** Settings without a trust store get that of -Djavax.net.ssl.trustStore, as in Java, instead of the public authorities. */
+/**
+ * Settings without a trust store get that of -Djavax.net.ssl.trustStore, as in Java, instead of the public authorities.
+ */
 export function withDefaultTrustStore({ javaOptions }: BrokerConfig, settings: TlsSettings): TlsSettings {
   const { trustStore } = javaOptions
   const hasOwn = settings['ssl.truststore.location'] !== null || settings['ssl.truststore.certificates'] !== null
@@ -121,7 +124,9 @@ export class ListenerTls {
     this.#timer?.cancel()
   }
 
-  /** Clients that refuse an expired certificate tell the broker nothing but an alert, so the broker warns once a day. */
+  /**
+   * Clients that refuse an expired certificate tell the broker nothing but an alert, so the broker warns once a day.
+   */
   #warnOfExpiry(): void {
     const { clock, logger } = this.#world
     const nowMs = clock.now()
@@ -160,7 +165,8 @@ export async function loadListenerTls(
   const settings = tlsSettings(config, listenerName)
   const hasKey = settings['ssl.keystore.location'] !== null || settings['ssl.keystore.key'] !== null
   if (!hasKey) throw noKey(listenerName)
-  // With SASL a client certificate proves nothing more, so it is requested only when this listener's own setting asks for it.
+  // With SASL a client certificate proves nothing more, so it is requested only when this listener's own setting asks
+  // for it.
   const own = `listener.name.${listenerName.toLowerCase()}.ssl.client.auth`
   const isAsked = securityProtocol === 'SSL' || config.textOf(own) !== undefined
   const clientAuth = isAsked ? config.getForListener(listenerName, 'ssl.client.auth') : 'none'

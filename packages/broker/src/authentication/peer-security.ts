@@ -1,5 +1,5 @@
-// The credentials of this node for connections to others: the security protocol of the target listener, and the credentials that are
-// configured for it.
+// The credentials of this node for connections to others: the security protocol of the target listener, and the
+// credentials that are configured for it.
 import { OdradekError } from '@odradek/base'
 import type { BrokerConfig, BrokerConfigName } from '@odradek/config'
 import {

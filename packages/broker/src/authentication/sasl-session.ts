@@ -1,5 +1,5 @@
-// The SASL state of one connection (KIP-43, KIP-152, KIP-368): the mechanism, the progress of the exchange and its result. A connection
-// can authenticate again while it is in use, but only as the same principal.
+// The SASL state of one connection (KIP-43, KIP-152, KIP-368): the mechanism, the progress of the exchange and its
+// result. A connection can authenticate again while it is in use, but only as the same principal.
 import type { OdradekError } from '@odradek/base'
 import { ApiKey, ErrorCode } from '@odradek/protocol'
 import { Identity, principalName, type SaslProof, type SaslServer } from '@odradek/security'
@@ -48,7 +48,10 @@ export interface SaslOutcome {
 const NO_BYTES = Buffer.alloc(0)
 /** The first byte of a client's first token. No API key begins with it. */
 const GSSAPI_TAG = 0x60
-/** The shortest time between two re-authentications, because each costs time. The first one may follow the login at once. */
+/**
+ * The shortest time between two re-authentications, because each costs time. The first one may follow the login at
+ * once.
+ */
 const REAUTHENTICATION_MIN_MS = 1_000
 
 export class SaslSession {

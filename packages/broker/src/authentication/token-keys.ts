@@ -1,5 +1,5 @@
-// The keys that verify OAUTHBEARER tokens, from `sasl.oauthbearer.jwks.endpoint.url`. They are read at the start, periodically, and soon
-// after a token names an unknown key.
+// The keys that verify OAUTHBEARER tokens, from `sasl.oauthbearer.jwks.endpoint.url`. They are read at the start,
+// periodically, and soon after a token names an unknown key.
 
 import { fileURLToPath } from 'node:url'
 import { fileText, OdradekError } from '@odradek/base'
@@ -35,8 +35,8 @@ export function readKeySource(config: BrokerConfig, listenerName: string): KeySo
 }
 
 /**
- * The options of the login module, if the listener accepts unsigned tokens. They are Apache Kafka's default; here an option must name
- * them, and no setting may ask for signatures.
+ * The options of the login module, if the listener accepts unsigned tokens. They are Apache Kafka's default; here an
+ * option must name them, and no setting may ask for signatures.
  */
 export function unsecuredOptions(config: BrokerConfig, listenerName: string): JaasEntry['options'] | undefined {
   const ofSignatures = ['sasl.oauthbearer.jwks.endpoint.url', 'sasl.server.callback.handler.class'] as const
@@ -79,7 +79,10 @@ export class TokenKeys {
   #readAtMs: number
   #timer: TimerHandle | undefined
 
-  /** Rejects with CONFIG_INVALID when the source has no keys. A server is asked repeatedly, because it may be starting too. */
+  /**
+   * Rejects with CONFIG_INVALID when the source has no keys. A server is asked repeatedly, because it may be starting
+   * too.
+   */
   static async open(world: World, config: BrokerConfig, listenerName: string): Promise<TokenKeys> {
     const keys = new TokenKeys(world, config, listenerName)
     const initialMs = config.getForMechanism(

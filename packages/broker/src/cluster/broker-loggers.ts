@@ -1,5 +1,5 @@
-// The loggers of the node as a resource with settings: DescribeConfigs returns their levels, IncrementalAlterConfigs changes them until the
-// process ends. The texts are Apache Kafka's.
+// The loggers of the node as a resource with settings: DescribeConfigs returns their levels, IncrementalAlterConfigs
+// changes them until the process ends. The texts are Apache Kafka's.
 import { type AlterOp, type ConfigEntry, type ConfigNames, ConfigSource } from '@odradek/config'
 import { ErrorCode } from '@odradek/protocol'
 import type { LogLevel } from '@odradek/world'

@@ -19,7 +19,9 @@ export class BrokerPeers implements Peers {
     this.#clientId = clientId
   }
 
-  /** Undefined while the broker is unknown or fenced, and after `close`, because nothing would close a later connection. */
+  /**
+   * Undefined while the broker is unknown or fenced, and after `close`, because nothing would close a later connection.
+   */
   get(nodeId: number): PeerConnection | undefined {
     const { world, config, image, peerSecurity: security } = this.#cluster
     const registration = image.brokers.get(nodeId)

@@ -1,5 +1,5 @@
-// Checks changes of settings before they go to the controller. The broker validates its own settings, because the controller does not know
-// the effective ones. A request may name each resource only once.
+// Checks changes of settings before they go to the controller. The broker validates its own settings, because the
+// controller does not know the effective ones. A request may name each resource only once.
 
 import { OdradekError } from '@odradek/base'
 import type { BrokerConfig } from '@odradek/config'
@@ -40,8 +40,8 @@ export interface ConfigOutcome {
 export interface Outcome extends Resource, ConfigOutcome {}
 
 /**
- * Splits resources into those for the controller (`respond` returns undefined) and those with a response (`respond` returns the error code,
- * NONE for success).
+ * Splits resources into those for the controller (`respond` returns undefined) and those with a response (`respond`
+ * returns the error code, NONE for success).
  */
 export async function screenResources<R extends Resource>(
   resources: readonly R[],
@@ -169,8 +169,8 @@ async function refuseBrokerConfigs(
 }
 
 /**
- * Resolves when the changes apply on this node. A store is read again even if its path is the same, because that is how operators renew
- * certificates.
+ * Resolves when the changes apply on this node. A store is read again even if its path is the same, because that is how
+ * operators renew certificates.
  */
 export async function whenAltered(
   node: ConfiguredNode,

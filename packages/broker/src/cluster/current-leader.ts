@@ -1,4 +1,5 @@
-// KIP-951: a response with the error "not the leader" contains the leader, so that the client need not ask for metadata first.
+// KIP-951: a response with the error "not the leader" contains the leader, so that the client need not ask for metadata
+// first.
 
 import { ErrorCode } from '@odradek/protocol'
 import type { RequestContext } from '../request/handler.ts'

@@ -49,8 +49,8 @@ export function offlineReplicas(broker: Endpoints, partition: PartitionRegistrat
 }
 
 /**
- * All brokers that clients may use, sorted by id. This broker is included while it responds, even when it is fenced: a client that gets an
- * empty list forgets the only broker that it knows (librdkafka then waits for five minutes).
+ * All brokers that clients may use, sorted by id. This broker is included while it responds, even when it is fenced: a
+ * client that gets an empty list forgets the only broker that it knows (librdkafka then waits for five minutes).
  */
 export function aliveBrokers(broker: Endpoints, context: RequestContext): ClientEndpoint[] {
   const found: ClientEndpoint[] = []

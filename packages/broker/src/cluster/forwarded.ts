@@ -1,5 +1,5 @@
-// APIs that the controller decides. A broker forwards the request and responds when the outcome is applied here, so that the client's next
-// request sees it. A controller's listener uses that controller itself.
+// APIs that the controller decides. A broker forwards the request and responds when the outcome is applied here, so
+// that the client's next request sees it. A controller's listener uses that controller itself.
 
 import type { ControllerApi, ControllerRequest, ControllerResponse, ForwardedClient } from '@odradek/metadata'
 import { ErrorCode, type MessageCodec } from '@odradek/protocol'
@@ -20,8 +20,8 @@ export interface ForwardingNode extends MutatingNode, Authorizing {
 }
 
 /**
- * Clients can use new partitions as soon as they are answered, up to this number. A larger creation is answered when it is committed and
- * visible, as in Apache Kafka, while its logs are still being created.
+ * Clients can use new partitions as soon as they are answered, up to this number. A larger creation is answered when it
+ * is committed and visible, as in Apache Kafka, while its logs are still being created.
  */
 export const LOGS_AWAITED_MAX = 100
 

@@ -1,6 +1,6 @@
-// Collects the entries for one API that many callers send to other brokers. A broker handles the requests of a connection one after the
-// other, so each broker gets one request at a time, with all entries that have arrived meanwhile. An entry that finds the connection idle
-// is sent at once.
+// Collects the entries for one API that many callers send to other brokers. A broker handles the requests of a
+// connection one after the other, so each broker gets one request at a time, with all entries that have arrived
+// meanwhile. An entry that finds the connection idle is sent at once.
 
 const ENTRIES_MAX = 1000
 

@@ -1,5 +1,5 @@
-// Creates topics on request: auto.create.topics.enable, and internal topics on their first use. Requests for a topic that is being created
-// wait for the same creation, or are repeated by the client.
+// Creates topics on request: auto.create.topics.enable, and internal topics on their first use. Requests for a topic
+// that is being created wait for the same creation, or are repeated by the client.
 import { REMOTE_LOG_METADATA_TOPIC } from '@odradek/base'
 import { type BrokerConfig, remoteLogMetadataSettings } from '@odradek/config'
 import type { ForwardedClient } from '@odradek/metadata'
@@ -45,7 +45,10 @@ export class TopicCreation {
     this.#log = new RateLimitedLog(options.world, LOGGER)
   }
 
-  /** Resolves when the topics are usable, with an error code for each that is not. `configs` replace the usual overrides. */
+  /**
+   * Resolves when the topics are usable, with an error code for each that is not. `configs` replace the usual
+   * overrides.
+   */
   async create(names: readonly string[], configs?: NewTopic['configs']): Promise<Map<string, number>> {
     this.#start(
       names.filter((name) => !this.#inFlight.has(name)),
@@ -71,8 +74,8 @@ export class TopicCreation {
   }
 
   /**
-   * The leader of a group assigns the partitions that its Metadata request finds, and kafka-go looks for later ones only after the topic
-   * has appeared. So this request waits for the creations that it has begun.
+   * The leader of a group assigns the partitions that its Metadata request finds, and kafka-go looks for later ones
+   * only after the topic has appeared. So this request waits for the creations that it has begun.
    */
   awaitedBy(connectionId: string, names: readonly string[]): Promise<unknown> | undefined {
     if (names.length === 0 || !this.#joining.has(connectionId)) return undefined

@@ -4,7 +4,10 @@ import { DELIVER_AT_HEADER, type DeliverAt, parseDeliverAt, type RecordReader } 
 /** Batches without these bytes have no such header. */
 export const headerBytes = Buffer.from(DELIVER_AT_HEADER)
 
-/** The time that the record waits for; undefined for records without the header. As in Kafka, the last of several headers counts. */
+/**
+ * The time that the record waits for; undefined for records without the header. As in Kafka, the last of several
+ * headers counts.
+ */
 export function readDeliverAt(reader: RecordReader): DeliverAt | undefined {
   if (reader.headerCount === 0) return undefined
   const { position } = reader

@@ -1,8 +1,9 @@
-// The control records of topics that deliver at a time (docs/internals/delivery-at-a-time.md). All clients skip control batches, so the log
-// itself can store the waiting records.
+// The control records of topics that deliver at a time (docs/internals/delivery-at-a-time.md). All clients skip control
+// batches, so the log itself can store the waiting records.
 //
-// HELD contains the records for one time. DELIVERED lists delivered ones, OPEN all that still wait. HELD and DELIVERED belong to the batch
-// after them, and count only if that batch exists: a crash may have left the first of the two alone.
+// HELD contains the records for one time. DELIVERED lists delivered ones, OPEN all that still wait. HELD and DELIVERED
+// belong to the batch after them, and count only if that batch exists: a crash may have left the first of the two
+// alone.
 import { DecodeError } from '@odradek/base'
 import { decodeRecords, ExtensionValue, encodeBatch, type RecordBatch } from '@odradek/protocol'
 
@@ -62,8 +63,8 @@ export function encodeDelivered(position: ControlPosition, nextCrc: number, offs
 }
 
 /**
- * A control record without an effect, to follow a batch whose last offset has no record. kafkajs moves only past offsets
- * at which it finds one, and would fetch such a batch again and again.
+ * A control record without an effect, to follow a batch whose last offset has no record. kafkajs moves only past
+ * offsets at which it finds one, and would fetch such a batch again and again.
  */
 export function encodeFiller(position: ControlPosition): Buffer {
   return encodeDelivered(position, WITHOUT_NEXT, [])

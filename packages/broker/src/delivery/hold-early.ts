@@ -1,5 +1,5 @@
-// Takes early records out of a client's batch and puts them into control records before it. The batch stays, even without records, so that
-// its producer's sequence has no gap and the producer gets an offset.
+// Takes early records out of a client's batch and puts them into control records before it. The batch stays, even
+// without records, so that its producer's sequence has no gap and the producer gets an offset.
 
 import type { RecordBatch, ValidatedRecords } from '@odradek/protocol'
 import {

@@ -1,5 +1,5 @@
-// Delivers the records of one partition at their time, while this broker leads it (docs/internals/delivery-at-a-time.md). The whole state
-// is in the log, where a new leader finds the waiting records.
+// Delivers the records of one partition at their time, while this broker leads it
+// (docs/internals/delivery-at-a-time.md). The whole state is in the log, where a new leader finds the waiting records.
 //
 // Waiting records move to the end of the log long before retention would delete them, and before DeleteRecords
 // does. Each segment begins with a list of them, so that a new leader need not read older segments.
@@ -112,8 +112,8 @@ export class PartitionDelivery {
   }
 
   /**
-   * Moves the waiting records before `offset` to the end of the log. Resolves to NONE when their copies are committed and
-   * on the disk, so that the log may start at `offset`. Records behind an open transaction move after its end.
+   * Moves the waiting records before `offset` to the end of the log. Resolves to NONE when their copies are committed
+   * and on the disk, so that the log may start at `offset`. Records behind an open transaction move after its end.
    */
   async vacate(offset: number, { timeoutMs }: { readonly timeoutMs: number }): Promise<number> {
     const { clock } = this.#world
@@ -311,7 +311,10 @@ export class PartitionDelivery {
     this.#appendAfterMark(offsets, builder?.close())
   }
 
-  /** Reads the groups in their order in the log, and returns them in the order given. Groups of aborted transactions have no records. */
+  /**
+   * Reads the groups in their order in the log, and returns them in the order given. Groups of aborted transactions
+   * have no records.
+   */
   async #read(groups: readonly HeldGroup[]): Promise<ReadGroup[]> {
     const records = await readHeld(this.#partition.log, groups, (batch) => Buffer.from(batch))
     return groups.map((group) => ({ group, records: records.get(group.offset) }))

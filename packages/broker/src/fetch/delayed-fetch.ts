@@ -1,8 +1,11 @@
-// A fetch that waits for enough data. Partitions report new readable bytes to it. It completes once: when there is enough data, when a
-// partition changes, or when its time is over. It does not poll and reads no data itself.
+// A fetch that waits for enough data. Partitions report new readable bytes to it. It completes once: when there is
+// enough data, when a partition changes, or when its time is over. It does not poll and reads no data itself.
 import { type Deadline, type Deadlines, NOT_QUEUED } from '../replica/deadlines.ts'
 
-/** The end of the readable records for followers, for consumers, and for consumers that read only committed transactions. */
+/**
+ * The end of the readable records for followers, for consumers, and for consumers that read only committed
+ * transactions.
+ */
 export type ReadableEnd = 'logEnd' | 'highWatermark' | 'lastStableOffset'
 
 /** A partition that notifies its waiting fetches. */
@@ -26,7 +29,9 @@ export interface FetchWait {
   readonly onDone: () => void
 }
 
-/** It is its own deadline and has no timer, because each object of a wait adds to the full collections (see parking.ts). */
+/**
+ * It is its own deadline and has no timer, because each object of a wait adds to the full collections (see parking.ts).
+ */
 export class DelayedFetch implements Deadline {
   readonly isShared: boolean
   readonly end: ReadableEnd

@@ -1,5 +1,5 @@
-// Incremental fetch sessions (KIP-227), without clock or I/O. A session stores the partitions of a client and the last response for each, so
-// that requests and responses contain only changes.
+// Incremental fetch sessions (KIP-227), without clock or I/O. A session stores the partitions of a client and the last
+// response for each, so that requests and responses contain only changes.
 import { FairShare } from '@odradek/base'
 import { ErrorCode } from '@odradek/protocol'
 import { type FetchPartition, type PartitionName, SessionPartitions } from './session-partitions.ts'
@@ -42,7 +42,9 @@ export interface FetchScope {
 
 /** A session that was used within this time is evicted only for a larger and newer one. */
 const EVICTION_MS = 120_000
-/** The limit of partitions in all sessions together; beyond it no session is created. Apache Kafka has no such limit. */
+/**
+ * The limit of partitions in all sessions together; beyond it no session is created. Apache Kafka has no such limit.
+ */
 const PARTITIONS_MAX = 250_000
 const PARTITION_BYTES = 400
 /** Each fetch of a session answers all its missing partitions. */
@@ -185,7 +187,10 @@ export class FetchSessionCache {
     this.#sessions.set(session.id, session)
   }
 
-  /** Followers come first, because without a session each of their fetches names all partitions and delays every acks=all. */
+  /**
+   * Followers come first, because without a session each of their fetches names all partitions and delays every
+   * acks=all.
+   */
   #evictConsumersFor(owner: string, size: number): void {
     for (const { id, isFollower } of this.#sessions.values()) {
       if (this.#slots.hasRoom(owner, 1) && this.#partitions.hasRoom(owner, size)) return

@@ -20,8 +20,8 @@ export interface ReadSources extends LocalReplicas {
 }
 
 /**
- * The data read from a partition: the response's entry for it, and the values that decide when to respond. One object, because a fetch can
- * have 100,000 partitions.
+ * The data read from a partition: the response's entry for it, and the values that decide when to respond. One object,
+ * because a fetch can have 100,000 partitions.
  */
 export interface PartitionRead extends FetchOutcome {
   readonly entry: FetchPartition
@@ -424,8 +424,9 @@ function readRemote(
 }
 
 /**
- * The bytes that count for the minimum of a fetch. As in Apache Kafka, records that did not fit count up to the maximum of their partition,
- * and a reader of an earlier segment does not wait at all: a consumer that is behind would otherwise wait in each fetch.
+ * The bytes that count for the minimum of a fetch. As in Apache Kafka, records that did not fit count up to the maximum
+ * of their partition, and a reader of an earlier segment does not wait at all: a consumer that is behind would
+ * otherwise wait in each fetch.
  */
 export function availableBytes(reads: readonly PartitionRead[]): number {
   if (!reads.some(({ sizeInBytes }) => sizeInBytes > 0)) return 0
@@ -482,7 +483,9 @@ function failed(entry: FetchPartition, errorCode: number, partition?: Partition)
   return unreadable(entry, errorCode, partition, null)
 }
 
-/** Apache Kafka returns an empty list of aborted transactions for partitions that it does not have, and null for others. */
+/**
+ * Apache Kafka returns an empty list of aborted transactions for partitions that it does not have, and null for others.
+ */
 function missing(entry: FetchPartition, errorCode: number): PartitionRead {
   return unreadable(entry, errorCode, undefined, NONE_ABORTED)
 }
@@ -527,7 +530,10 @@ function missingCode(broker: ReadSources, entry: FetchPartition, usesTopicIds: b
     : ErrorCode.INCONSISTENT_TOPIC_ID
 }
 
-/** True when the topic does not exist in the cluster. It may be created later, so a fetch with other partitions waits as usual. */
+/**
+ * True when the topic does not exist in the cluster. It may be created later, so a fetch with other partitions waits as
+ * usual.
+ */
 export function isUnknownPartition({ errorCode }: PartitionRead): boolean {
   return errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION || errorCode === ErrorCode.UNKNOWN_TOPIC_ID
 }

@@ -1,5 +1,6 @@
-// The partitions of one fetch session. A partition whose reader has seen everything rests: fetches skip it until the replica or the client
-// changes it. A fetch therefore costs as much as its changes, however many partitions its session has. No clock and no I/O.
+// The partitions of one fetch session. A partition whose reader has seen everything rests: fetches skip it until the
+// replica or the client changes it. A fetch therefore costs as much as its changes, however many partitions its session
+// has. No clock and no I/O.
 import { ZERO_UUID } from '@odradek/base'
 import type { MetadataImage } from '@odradek/metadata'
 import type { DelayedFetch, FetchSource, ReadableEnd } from './delayed-fetch.ts'
@@ -122,7 +123,10 @@ export class SessionPartitions {
     if (this.parked?.isDone === false) this.parked.watch(source)
   }
 
-  /** Called at each fetch. Wakes the partitions that changes of the metadata or retention affect, because replicas report neither. */
+  /**
+   * Called at each fetch. Wakes the partitions that changes of the metadata or retention affect, because replicas
+   * report neither.
+   */
   review(fetch: SessionFetch): void {
     const last = this.#lastFetch
     const isSameReader = last?.end === fetch.end && last.replicaId === fetch.replicaId

@@ -3,8 +3,9 @@ import type { ExactMessage, JoinGroupRequest, SyncGroupRequest } from '@odradek/
 import type { RequestContext } from '../request/handler.ts'
 
 /**
- * Call it when the coordinator has seen the request and copied the parts that it keeps, within its own limits. The request gives up its
- * bytes and stops counting as memory for requests, which the requests of the other members need to be read.
+ * Call it when the coordinator has seen the request and copied the parts that it keeps, within its own limits. The
+ * request gives up its bytes and stops counting as memory for requests, which the requests of the other members need to
+ * be read.
  */
 export function park<T>(
   context: RequestContext,
@@ -18,7 +19,10 @@ export function park<T>(
   return whileWanted(context, response)
 }
 
-/** The dispatcher and the coordinator keep the request until its response, and any buffer in it would keep the whole frame. */
+/**
+ * The dispatcher and the coordinator keep the request until its response, and any buffer in it would keep the whole
+ * frame.
+ */
 function dropBytes(request: (JoinGroupRequest | SyncGroupRequest) & Pick<ExactMessage, 'unknownTaggedFields'>): void {
   request.unknownTaggedFields?.splice(0)
   if ('assignments' in request) {
@@ -30,9 +34,9 @@ function dropBytes(request: (JoinGroupRequest | SyncGroupRequest) & Pick<ExactMe
 }
 
 /**
- * As in Kafka, a coordinator keeps a waiting JoinGroup or SyncGroup when its connection closes: the member counts until its session ends.
- * The closed connection must not be kept, because no limit counts it any more. Abandoning the response therefore releases everything that
- * refers to it.
+ * As in Kafka, a coordinator keeps a waiting JoinGroup or SyncGroup when its connection closes: the member counts until
+ * its session ends. The closed connection must not be kept, because no limit counts it any more. Abandoning the
+ * response therefore releases everything that refers to it.
  */
 function whileWanted<T>(context: RequestContext, response: Promise<T>): Promise<T> {
   const waiting: { resolve?: (value: T) => void; reject?: (error: unknown) => void } = {}

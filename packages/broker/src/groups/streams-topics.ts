@@ -1,5 +1,6 @@
-// Creates the internal topics of streams applications. The group coordinator names the missing ones, and the broker creates them while the
-// members continue to send heartbeats. A failure is reported to the members for some time; then the creation is tried again.
+// Creates the internal topics of streams applications. The group coordinator names the missing ones, and the broker
+// creates them while the members continue to send heartbeats. A failure is reported to the members for some time; then
+// the creation is tried again.
 import { errorText, FairShare, shorten } from '@odradek/base'
 import type { NewTopic } from '@odradek/coordinator'
 import type { ForwardedClient } from '@odradek/metadata'

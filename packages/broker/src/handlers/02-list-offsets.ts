@@ -127,7 +127,8 @@ async function listOffset(broker: BrokerContext, options: Wanted): Promise<Parti
     ? partition.checkLeaderEpoch(currentLeaderEpoch)
     : partition.checkLeader(currentLeaderEpoch)
   if (errorCode !== ErrorCode.NONE) return failed(partitionIndex, errorCode)
-  // an earlier leader may have returned higher offsets to consumers than the high watermark that this leader knows so far
+  // an earlier leader may have returned higher offsets to consumers than the high watermark that this leader knows so
+  // far
   const isUncertain = request.replicaId === CONSUMER && partition.isHighWatermarkBehind
   try {
     const search = lookUp(partition, timestamp, readableEnd(partition, request))

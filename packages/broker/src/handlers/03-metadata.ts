@@ -37,7 +37,9 @@ export const metadataHandler = defineHandler<BrokerContext, MetadataRequest, Met
   }
 )
 
-/** A request for all topics omits topics that the client may not describe; a request with names gets an error for them. */
+/**
+ * A request for all topics omits topics that the client may not describe; a request with names gets an error for them.
+ */
 function accessMetadata(
   request: MetadataRequest,
   asked: Asked<BrokerContext>

@@ -1,4 +1,5 @@
-// FindCoordinator: returns the coordinator of a group, a transactional id or a share partition. Its internal topic is created on demand.
+// FindCoordinator: returns the coordinator of a group, a transactional id or a share partition. Its internal topic is
+// created on demand.
 
 import { isUuid } from '@odradek/base'
 import {

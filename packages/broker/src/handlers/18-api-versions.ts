@@ -33,7 +33,8 @@ function handleApiVersions(
 ): Input<ApiVersionsResponse> {
   if (context.apiVersion >= SOFTWARE_VERSION && !isSoftwareValid(request))
     return { errorCode: ErrorCode.INVALID_REQUEST }
-  // From version 5 on a client may name the broker that it expects at this address (KIP-1242). Controllers do not compare it.
+  // From version 5 on a client may name the broker that it expects at this address (KIP-1242). Controllers do not
+  // compare it.
   const { clusterId, nodeId } = request
   if ((clusterId === null) !== (nodeId === -1)) return { errorCode: ErrorCode.INVALID_REQUEST }
   if (clusterId !== null && table.has(ApiKey.METADATA) && (clusterId !== node.clusterId || nodeId !== node.nodeId))
@@ -50,7 +51,10 @@ function handleApiVersions(
   }
 }
 
-/** Undefined unless the client has sent a valid name and version. Long ones are cut, because they become labels of metrics. */
+/**
+ * Undefined unless the client has sent a valid name and version. Long ones are cut, because they become labels of
+ * metrics.
+ */
 export function clientSoftware(request: ApiVersionsRequest): { name: string; version: string } | undefined {
   if (!isSoftwareValid(request)) return undefined
   return {

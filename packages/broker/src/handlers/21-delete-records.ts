@@ -1,6 +1,7 @@
-// DeleteRecords: moves the log start offset forward. Records below it are unreadable at once; their segments are deleted later. The response
-// follows when the new start is on disk (Apache Kafka writes it once a minute, and a kill -9 restores the records) and all live replicas
-// have applied it. Records that wait for their `deliverAt` move to the end of the log first: nobody could read them yet.
+// DeleteRecords: moves the log start offset forward. Records below it are unreadable at once; their segments are
+// deleted later. The response follows when the new start is on disk (Apache Kafka writes it once a minute, and a kill
+// -9 restores the records) and all live replicas have applied it. Records that wait for their `deliverAt` move to the
+// end of the log first: nobody could read them yet.
 
 import { holdsBrokerState } from '@odradek/base'
 import {

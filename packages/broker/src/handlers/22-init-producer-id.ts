@@ -1,4 +1,5 @@
-// InitProducerId: an idempotent producer gets its id from this broker's blocks, a transactional one from its coordinator.
+// InitProducerId: an idempotent producer gets its id from this broker's blocks, a transactional one from its
+// coordinator.
 
 import { ErrorCode, InitProducerIdRequest, InitProducerIdResponse, type Input } from '@odradek/protocol'
 import { CLUSTER_NAME } from '@odradek/security'

@@ -1,5 +1,5 @@
-// AddPartitionsToTxn: sent by producers up to version 3, and by brokers from version 4 on, for several transactions at once and also only
-// to verify them (KIP-890). A partition that does not exist fails its whole transaction.
+// AddPartitionsToTxn: sent by producers up to version 3, and by brokers from version 4 on, for several transactions at
+// once and also only to verify them (KIP-890). A partition that does not exist fails its whole transaction.
 
 import { AddPartitionsToTxnRequest, AddPartitionsToTxnResponse, ErrorCode, type Input } from '@odradek/protocol'
 import {

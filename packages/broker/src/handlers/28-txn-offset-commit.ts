@@ -1,5 +1,6 @@
-// TxnOffsetCommit: offsets that become valid for the group when the producer's transaction is committed. The transaction must contain the
-// group's partition: from version 5 on this broker adds it; before that AddOffsetsToTxn adds it, and this broker checks it.
+// TxnOffsetCommit: offsets that become valid for the group when the producer's transaction is committed. The
+// transaction must contain the group's partition: from version 5 on this broker adds it; before that AddOffsetsToTxn
+// adds it, and this broker checks it.
 
 import { ErrorCode, type Input, TxnOffsetCommitRequest, TxnOffsetCommitResponse } from '@odradek/protocol'
 import {

@@ -1,5 +1,5 @@
-// AlterReplicaLogDirs: moves a log to another directory of this broker. The response follows when the copy has started; DescribeLogDirs shows
-// the copy until the log has moved.
+// AlterReplicaLogDirs: moves a log to another directory of this broker. The response follows when the copy has started;
+// DescribeLogDirs shows the copy until the log has moved.
 
 import { OdradekError } from '@odradek/base'
 import { AlterReplicaLogDirsRequest, AlterReplicaLogDirsResponse, ErrorCode, type Input } from '@odradek/protocol'

@@ -1,4 +1,5 @@
-// SaslAuthenticate: one message of the mechanism. A failed client gets its response after a delay, and the connection is closed.
+// SaslAuthenticate: one message of the mechanism. A failed client gets its response after a delay, and the connection
+// is closed.
 
 import { ErrorCode, SaslAuthenticateRequest, SaslAuthenticateResponse } from '@odradek/protocol'
 import { sleep } from '@odradek/world'

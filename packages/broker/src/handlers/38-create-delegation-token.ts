@@ -1,4 +1,5 @@
-// CreateDelegationToken: a client can create a token for itself, and for another user if it has CREATE_TOKENS on that user.
+// CreateDelegationToken: a client can create a token for itself, and for another user if it has CREATE_TOKENS on that
+// user.
 import { type Signed, tokenOwner } from '@odradek/metadata'
 import {
   AclOperation,

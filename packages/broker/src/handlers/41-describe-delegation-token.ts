@@ -1,5 +1,5 @@
-// DescribeDelegationToken also returns the secrets: to owners, requesters and renewers, and to clients that may describe the token or
-// its owner's tokens.
+// DescribeDelegationToken also returns the secrets: to owners, requesters and renewers, and to clients that may
+// describe the token or its owner's tokens.
 import { type DelegationToken, tokenSecret } from '@odradek/metadata'
 import {
   AclOperation,

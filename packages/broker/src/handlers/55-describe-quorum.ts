@@ -1,5 +1,5 @@
-// DescribeQuorum. Only the leader of the quorum knows the positions of its members: a broker asks the leader, and a controller that does
-// not lead returns an error.
+// DescribeQuorum. Only the leader of the quorum knows the positions of its members: a broker asks the leader, and a
+// controller that does not lead returns an error.
 
 import { DescribeQuorumRequest, DescribeQuorumResponse } from '@odradek/protocol'
 import { DESCRIBE, needsCluster } from '../access/access.ts'

@@ -1,5 +1,5 @@
-// Envelope (KIP-590): a broker forwards a client's request with the client's identity. The inner request is handled as if
-// the client had sent it here, and its response is returned as bytes.
+// Envelope (KIP-590): a broker forwards a client's request with the client's identity. The inner request is handled as
+// if the client had sent it here, and its response is returned as bytes.
 
 import { DecodeError } from '@odradek/base'
 import { isNotController } from '@odradek/metadata'

@@ -1,5 +1,5 @@
-// StreamsGroupHeartbeat (KIP-1071), where the cluster has streams.version 1 or later. It also creates the internal topics of the
-// application.
+// StreamsGroupHeartbeat (KIP-1071), where the cluster has streams.version 1 or later. It also creates the internal
+// topics of the application.
 import { resolveGroupConfig } from '@odradek/config'
 import type { StreamsHeartbeat } from '@odradek/coordinator'
 import { CONFIG_RESOURCE_GROUP, topicNameProblem } from '@odradek/metadata'
@@ -77,7 +77,10 @@ function topologyTopics({ topology }: Request): string[] {
   )
 }
 
-/** An application reads and writes its own topics only: names that no topic can have, or that the brokers use themselves, are refused. */
+/**
+ * An application reads and writes its own topics only: names that no topic can have, or that the brokers use
+ * themselves, are refused.
+ */
 function topicProblem(request: Request): string | undefined {
   for (const name of topologyTopics(request)) {
     if (isInternalTopic(name)) return `A topology cannot use ${name}, which belongs to the brokers.`

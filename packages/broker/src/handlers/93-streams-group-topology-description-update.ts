@@ -1,5 +1,5 @@
-// StreamsGroupTopologyDescriptionUpdate (KIP-1331). Descriptions are stored by a plugin of Java. As Apache Kafka without one, this broker
-// never asks for a description and refuses those that arrive.
+// StreamsGroupTopologyDescriptionUpdate (KIP-1331). Descriptions are stored by a plugin of Java. As Apache Kafka
+// without one, this broker never asks for a description and refuses those that arrive.
 import {
   ErrorCode,
   StreamsGroupTopologyDescriptionUpdateRequest as Request,

@@ -1,7 +1,7 @@
-// The metrics that a console reads from a broker. Kafka's protocol has no request for them, so they are read-only entries of
-// DescribeConfigs, with JSON as their value, that appear only when they are asked for by name. Apache Kafka ignores such names, which tells
-// the console to measure by itself. The client needs DescribeConfigs on the cluster, and Describe on each topic and group that is counted
-// or named.
+// The metrics that a console reads from a broker. Kafka's protocol has no request for them, so they are read-only
+// entries of DescribeConfigs, with JSON as their value, that appear only when they are asked for by name. Apache Kafka
+// ignores such names, which tells the console to measure by itself. The client needs DescribeConfigs on the cluster,
+// and Describe on each topic and group that is counted or named.
 
 import { VERSION } from '@odradek/base'
 import type { ConfigEntry } from '@odradek/config'
@@ -61,7 +61,10 @@ export function describeClusterMetrics(
   })
 }
 
-/** The tiered partitions of a topic that this broker leads; without a topic, all its replicas that are held up or have lost records. */
+/**
+ * The tiered partitions of a topic that this broker leads; without a topic, all its replicas that are held up or have
+ * lost records.
+ */
 function tieredPartitions({ world, remote }: HistorySources, topic: string | undefined, gate: Gate | undefined) {
   const latestSinceMs = world.clock.now() - HELD_UP_MS_MIN
   return (remote?.status() ?? [])

@@ -1,5 +1,6 @@
-// Throughput, latency and lag of this broker over the last day, for the charts of a console. Once a minute it reads counters and offsets
-// that are in memory anyway; it sends no requests and writes no files, so the history begins with each start.
+// Throughput, latency and lag of this broker over the last day, for the charts of a console. Once a minute it reads
+// counters and offsets that are in memory anyway; it sends no requests and writes no files, so the history begins with
+// each start.
 
 import { DaySeries, MINUTE_MS, type MinuteMetrics } from '@odradek/base'
 import { ClusterMetric } from '@odradek/protocol'
@@ -51,7 +52,10 @@ export class History {
     this.#timer?.cancel()
   }
 
-  /** `name` is a topic for `records` and a group for `lag`. The last value belongs to the running minute, which begins at `endMs`. */
+  /**
+   * `name` is a topic for `records` and a group for `lag`. The last value belongs to the running minute, which begins
+   * at `endMs`.
+   */
   read(kind: HistoryKind, name?: string): { readonly endMs: number; readonly values: readonly number[] } {
     const series = this.#series[kind]
     const past = series.read(name)
@@ -61,7 +65,9 @@ export class History {
     return { endMs: minute * MINUTE_MS, values: [...past, running] }
   }
 
-  /** The records a second of each topic with traffic: in the last whole minute, or in the running one if that has more. */
+  /**
+   * The records a second of each topic with traffic: in the last whole minute, or in the running one if that has more.
+   */
   rates(): Map<string, number> {
     const rates = this.#series.records.newest()
     for (const [name, rate] of this.#measure('records').parts ?? [])

@@ -1,5 +1,5 @@
-// The lag of the groups whose offsets this broker stores, by the high watermarks of its own replicas. A lag with a part that this broker
-// cannot know is NaN, because a lower lag would look like progress.
+// The lag of the groups whose offsets this broker stores, by the high watermarks of its own replicas. A lag with a part
+// that this broker cannot know is NaN, because a lower lag would look like progress.
 
 import type { MinuteMetrics } from '@odradek/base'
 import type { GroupCoordinator } from '@odradek/coordinator'

@@ -1,5 +1,5 @@
-// The counts of a console's overview and of its list of topics, for which a client would have to read the metadata of every partition.
-// Topics that the client may not describe are left out, as in Metadata.
+// The counts of a console's overview and of its list of topics, for which a client would have to read the metadata of
+// every partition. Topics that the client may not describe are left out, as in Metadata.
 import type { MetadataImage, TopicImage } from '@odradek/metadata'
 import { DESCRIBE, TOPIC } from '../access/access.ts'
 import type { Gate } from '../access/gate.ts'

@@ -1,6 +1,6 @@
-// The broker from the controller's point of view: it registers, keeps its session alive with heartbeats, asks to be unfenced when it is
-// ready, and asks for a controlled shutdown when it stops (KIP-631). The controller may be another process and temporarily unavailable:
-// calls wait for it, and retries back off.
+// The broker from the controller's point of view: it registers, keeps its session alive with heartbeats, asks to be
+// unfenced when it is ready, and asks for a controlled shutdown when it stops (KIP-631). The controller may be another
+// process and temporarily unavailable: calls wait for it, and retries back off.
 import { OdradekError, randomUuid, type Uuid } from '@odradek/base'
 import type { BrokerConfig } from '@odradek/config'
 import {
@@ -43,7 +43,10 @@ export interface BrokerLifecycleOptions {
 const LOGGER = 'kafka.server.BrokerLifecycleManager'
 /** The delay between attempts while the controller refuses, or lags behind this broker. */
 const RETRY = { initialMs: 10, maxMs: 500 }
-/** The longest controlled shutdown. The systemd unit and the chart allow more, so that the logs are still closed cleanly. */
+/**
+ * The longest controlled shutdown. The systemd unit and the chart allow more, so that the logs are still closed
+ * cleanly.
+ */
 const SHUTDOWN_MS_MAX = 90_000
 
 export class BrokerLifecycle {
@@ -84,8 +87,8 @@ export class BrokerLifecycle {
   }
 
   /**
-   * When another process has registered with this id, clients and followers go there. This broker must stop, because it would continue to
-   * accept records as a leader.
+   * When another process has registered with this id, clients and followers go there. This broker must stop, because it
+   * would continue to accept records as a leader.
    */
   onImage(image: MetadataImage): void {
     const registered = image.brokers.get(this.#nodeId)
@@ -139,7 +142,8 @@ export class BrokerLifecycle {
     if (this.#isStopping) return
     this.#state = 'RECOVERY'
     this.#registered.resolve()
-    // Heartbeats begin before the logs are recovered, which may take long: without a session another broker could register with this id.
+    // Heartbeats begin before the logs are recovered, which may take long: without a session another broker could
+    // register with this id.
     this.#schedule(config.get('broker.heartbeat.interval.ms'))
   }
 
@@ -148,7 +152,8 @@ export class BrokerLifecycle {
     for (let failures = 0; !this.#isStopping; failures++) {
       this.#state = 'UNFENCING'
       this.#timer?.cancel()
-      // A heartbeat of the recovery asks for fencing, and would take the leaderships away again if it arrived after this one.
+      // A heartbeat of the recovery asks for fencing, and would take the leaderships away again if it arrived after
+      // this one.
       await this.#lastBeat
       const { errorCode } = await this.#beat({ wantFence: false, wantShutDown: false })
       if (errorCode === ErrorCode.NONE && !this.#isFenced) break
@@ -165,9 +170,9 @@ export class BrokerLifecycle {
   }
 
   /**
-   * Moves the leadership of this broker's partitions away. Resolves when the controller agrees, or when it takes too long.
-   * Without `patienceMs` the broker waits as long as the controller responds. After a silence of a whole session the broker is fenced
-   * anyway, if there is a controller at all.
+   * Moves the leadership of this broker's partitions away. Resolves when the controller agrees, or when it takes too
+   * long. Without `patienceMs` the broker waits as long as the controller responds. After a silence of a whole session
+   * the broker is fenced anyway, if there is a controller at all.
    */
   async controlledShutdown(patienceMs?: number): Promise<void> {
     this.#timer?.cancel()
@@ -312,7 +317,10 @@ export class BrokerLifecycle {
     if (isAlive) this.#schedule(this.#isFenced ? RETRY.maxMs : config.get('broker.heartbeat.interval.ms'))
   }
 
-  /** The controller ignores the failure of a directory that is not registered. The same incarnation keeps its epoch and leaderships. */
+  /**
+   * The controller ignores the failure of a directory that is not registered. The same incarnation keeps its epoch and
+   * leaderships.
+   */
   async #completeRegistration(): Promise<void> {
     if (!this.#lacksDirectories || this.#requested === undefined) return
     const { metadata, config } = this.#options

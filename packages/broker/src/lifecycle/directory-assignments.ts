@@ -1,5 +1,6 @@
-// Reports the log directory of each replica to the controller when its metadata differs (KIP-858). Assignments of one turn share a
-// request; refused ones are sent again later. Under a metadata.version without directories they wait for an upgrade.
+// Reports the log directory of each replica to the controller when its metadata differs (KIP-858). Assignments of one
+// turn share a request; refused ones are sent again later. Under a metadata.version without directories they wait for
+// an upgrade.
 import type { Uuid } from '@odradek/base'
 import { DIRECTORY_LOST, type MetadataNode } from '@odradek/metadata'
 import { AssignReplicasToDirsRequest, ErrorCode, errorByCode } from '@odradek/protocol'

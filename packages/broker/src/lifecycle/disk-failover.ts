@@ -1,10 +1,10 @@
-// Tells the cluster about log directories that are full or hang, and about damaged logs. Such a replica is withdrawn: assigned to the reserved
-// directory LOST (KIP-858), so that the controller takes it out of the ISR and elects another leader. Unlike the report of an offline
-// directory this can be taken back, and it is made for each partition, so that a replica without a substitute stays readable. Apache
-// Kafka's controller does the same with these requests.
+// Tells the cluster about log directories that are full or hang, and about damaged logs. Such a replica is withdrawn:
+// assigned to the reserved directory LOST (KIP-858), so that the controller takes it out of the ISR and elects another
+// leader. Unlike the report of an offline directory this can be taken back, and it is made for each partition, so that
+// a replica without a substitute stays readable. Apache Kafka's controller does the same with these requests.
 //
-// Each review compares the metadata with the state of the directories, so a lost request or a crash needs no further care. Reviews run
-// only while something differs.
+// Each review compares the metadata with the state of the directories, so a lost request or a crash needs no further
+// care. Reviews run only while something differs.
 import type { Uuid } from '@odradek/base'
 import type { BrokerConfig } from '@odradek/config'
 import {
@@ -103,7 +103,10 @@ function hasUnwritten({ ackOffset, logEndOffset, status }: Partition['log']): bo
 }
 
 const REVIEW_MS = 500
-/** Followers withdraw first. If all replicas were full and withdrew at once, they would return and withdraw again without end. */
+/**
+ * Followers withdraw first. If all replicas were full and withdrew at once, they would return and withdraw again
+ * without end.
+ */
 const LEADER_DELAY_MS = 2 * REVIEW_MS
 
 /** Damaged replicas take turns, so that each sees whether the ISR can still spare it. */
@@ -144,7 +147,8 @@ export class DiskFailover {
     const cordoned = logs.directories().filter(({ path }) => isCordoned(config, path))
     const unwritable = logs.liveDirectories.filter(({ isWritable, path }) => !isWritable && !isCordoned(config, path))
     const ids = [...cordoned, ...(hasOthers ? unwritable : [])].flatMap(({ directoryId }) => directoryId ?? [])
-    // LOST tells Odradek's controller that no operator has asked for this, so that the broker still counts when too few others are left.
+    // LOST tells Odradek's controller that no operator has asked for this, so that the broker still counts when too few
+    // others are left.
     if (hasOthers && unwritable.length > 0) ids.push(DIRECTORY_LOST)
     return { wantFence: hasOthers && this.#needsFence(), cordonedLogDirs: ids }
   }

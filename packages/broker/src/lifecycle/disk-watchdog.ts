@@ -1,5 +1,5 @@
-// Detects log directories whose disk neither completes nor fails its writes. Producers wait meanwhile, and no other broker can lead while
-// this one reports that it is healthy. Checked with each heartbeat, and while one is late.
+// Detects log directories whose disk neither completes nor fails its writes. Producers wait meanwhile, and no other
+// broker can lead while this one reports that it is healthy. Checked with each heartbeat, and while one is late.
 import type { BrokerConfig } from '@odradek/config'
 import { storageDirectories } from '@odradek/metadata'
 import type { LogDirectory } from '@odradek/storage'
@@ -21,8 +21,9 @@ export interface DiskWatchdogOptions {
 }
 
 /**
- * Undefined when small writes of a busy node may run in the event loop, where they cost least. A broker whose only log directory hangs has
- * nothing left to serve, and its missing heartbeats move the leaders sooner than the watchdog would.
+ * Undefined when small writes of a busy node may run in the event loop, where they cost least. A broker whose only log
+ * directory hangs has nothing left to serve, and its missing heartbeats move the leaders sooner than the watchdog
+ * would.
  */
 export function directoriesToIsolate(config: BrokerConfig): string[] | undefined {
   const hasOthers = config.logDirs.length > 1 && config.get('odradek.disk.stall.ms') > 0

@@ -1,5 +1,6 @@
-// The settings of this node in the metadata. They apply as soon as they are known, because logs are loaded with them, and can change while
-// the node runs. Code that reads `BrokerConfig` each time needs nothing else; other code subscribes to changes.
+// The settings of this node in the metadata. They apply as soon as they are known, because logs are loaded with them,
+// and can change while the node runs. Code that reads `BrokerConfig` each time needs nothing else; other code
+// subscribes to changes.
 import { type BrokerConfig, usableDynamicConfigs } from '@odradek/config'
 import {
   CONFIG_RESOURCE_BROKER,

@@ -1,6 +1,7 @@
-// Tells the controller, before this broker is unfenced, that replicas have lost committed records although their directory is there. Such
-// a replica is assigned to a directory that no broker has, and then to its own again. To the controller that is a replaced disk: the
-// replica is not eligible, and leads only after the logs of all others were compared with it.
+// Tells the controller, before this broker is unfenced, that replicas have lost committed records although their
+// directory is there. Such a replica is assigned to a directory that no broker has, and then to its own again. To the
+// controller that is a replaced disk: the replica is not eligible, and leads only after the logs of all others were
+// compared with it.
 import { OdradekError, type Uuid } from '@odradek/base'
 import type { MetadataNode } from '@odradek/metadata'
 import { AssignReplicasToDirsRequest, ErrorCode, errorByCode } from '@odradek/protocol'

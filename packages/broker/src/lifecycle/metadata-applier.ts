@@ -1,6 +1,6 @@
-// Applies the metadata to this broker: opens and closes logs, starts leader epochs, changes settings, moves groups. Images are applied one
-// after the other; requests are answered from `image`. Its logs may still be opening: until then their partitions answer
-// NOT_LEADER_OR_FOLLOWER, and clients try again.
+// Applies the metadata to this broker: opens and closes logs, starts leader epochs, changes settings, moves groups.
+// Images are applied one after the other; requests are answered from `image`. Its logs may still be opening: until then
+// their partitions answer NOT_LEADER_OR_FOLLOWER, and clients try again.
 //
 // Partitions whose log cannot be opened answer KAFKA_STORAGE_ERROR; the rest of the broker continues.
 import { OdradekError, type Uuid } from '@odradek/base'
@@ -69,8 +69,8 @@ export class MetadataApplier {
   }
 
   /**
-   * Resolves when all images so far are applied. An image with more new partitions than `logsAwaitedMax` is awaited only until requests
-   * are answered from it.
+   * Resolves when all images so far are applied. An image with more new partitions than `logsAwaitedMax` is awaited
+   * only until requests are answered from it.
    */
   async whenApplied(logsAwaitedMax = Number.POSITIVE_INFINITY): Promise<void> {
     const last = this.#last

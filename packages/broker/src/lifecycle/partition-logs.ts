@@ -1,5 +1,6 @@
-// The logs of this broker's replicas: opened or created in the directory that the metadata names, deleted with their topics, and set aside
-// when no topic of the cluster owns them. Nothing is set aside before it is certain that the metadata belongs to these logs.
+// The logs of this broker's replicas: opened or created in the directory that the metadata names, deleted with their
+// topics, and set aside when no topic of the cluster owns them. Nothing is set aside before it is certain that the
+// metadata belongs to these logs.
 import { OdradekError, type Uuid } from '@odradek/base'
 import {
   type BrokerConfig,
@@ -58,7 +59,9 @@ export interface ReplicaChange {
   readonly index: number
   readonly registration: PartitionRegistration
   readonly config: TopicConfig
-  /** True if the replica may have existed before: its log is not created again while it may be in an offline directory. */
+  /**
+   * True if the replica may have existed before: its log is not created again while it may be in an offline directory.
+   */
   readonly mayExist: boolean
 }
 
@@ -79,7 +82,9 @@ function assignedDirectory(registration: PartitionRegistration, brokerId: number
   return isUnknown ? undefined : assigned
 }
 
-/** The responses that `LogManager.load` needs: the settings of existing topics, and which log of a partition is in use. */
+/**
+ * The responses that `LogManager.load` needs: the settings of existing topics, and which log of a partition is in use.
+ */
 export function logOwnersFrom(
   config: BrokerConfig,
   image: MetadataImage
@@ -103,9 +108,15 @@ export function logOwnersFrom(
 
 export class PartitionLogs {
   readonly #options: PartitionLogsOptions
-  /** Partitions whose log could not be created, for example on a full disk. They have no records here, whatever the metadata says. */
+  /**
+   * Partitions whose log could not be created, for example on a full disk. They have no records here, whatever the
+   * metadata says.
+   */
   readonly #uncreated = new Set<string>()
-  /** Tiered logs that were created in place of missing ones, until they have their marker file (remote/resume-leader.ts). */
+  /**
+   * Tiered logs that were created in place of missing ones, until they have their marker file
+   * (remote/resume-leader.ts).
+   */
   readonly #unmarked = new Set<string>()
   /** The tiered logs of removed replicas, by name, while their copies are checked. */
   readonly #leaving = new Map<string, AbortController>()
@@ -128,7 +139,10 @@ export class PartitionLogs {
     return log
   }
 
-  /** Called for every change of a local replica, because a withdrawal may be applied long after its directory has recovered. */
+  /**
+   * Called for every change of a local replica, because a withdrawal may be applied long after its directory has
+   * recovered.
+   */
   checkDirectory({ image, registration }: Pick<ReplicaChange, 'image' | 'registration'>, log: PartitionLog): void {
     const { nodeId, onMisplaced } = this.#options
     // A withdrawal and its end can arrive in one delta, after which Apache Kafka's controller has elected nobody.
@@ -177,8 +191,8 @@ export class PartitionLogs {
   }
 
   /**
-   * A power loss before the first flush can leave records without partition.metadata. They may be those of a deleted topic of this name,
-   * with the same leader epochs, so a replica on which no election relies copies the log again.
+   * A power loss before the first flush can leave records without partition.metadata. They may be those of a deleted
+   * topic of this name, with the same leader epochs, so a replica on which no election relies copies the log again.
    */
   async #adopt(log: PartitionLog, { topic, registration }: ReplicaChange): Promise<void> {
     const { nodeId, world } = this.#options
@@ -199,7 +213,8 @@ export class PartitionLogs {
       throw new OdradekError('STORAGE_NO_DIRECTORY', 'the log may be in a directory of log.dirs that is offline')
     const assigned = assignedDirectory(registration, nodeId)
     if (assigned === undefined || logs.liveDirectories.some(({ directoryId }) => directoryId === assigned)) return
-    // Until the new log is assigned to its directory the controller cannot elect it, so it waits for a leader to copy from.
+    // Until the new log is assigned to its directory the controller cannot elect it, so it waits for a leader to copy
+    // from.
     if (registration.leader !== NO_LEADER && registration.leader !== nodeId) return
     const mayHaveRecords = (id: number): boolean => {
       const [broker, directory] = [image.brokers.get(id), replicaDirectory(registration, id) ?? DIRECTORY_LOST]
@@ -217,7 +232,10 @@ export class PartitionLogs {
     )
   }
 
-  /** A replica that was added while this broker was stopped belongs to no offline directory, and no election relies on its records. */
+  /**
+   * A replica that was added while this broker was stopped belongs to no offline directory, and no election relies on
+   * its records.
+   */
   #mayBeOffline(registration: PartitionRegistration): boolean {
     const { logs, nodeId } = this.#options
     if (!logs.directories().some(({ isOffline }) => isOffline)) return false
@@ -264,8 +282,8 @@ export class PartitionLogs {
   }
 
   /**
-   * Sets logs aside that no topic of the cluster owns. `image` must contain all topics: a broker calls this when it has caught up with the
-   * controller.
+   * Sets logs aside that no topic of the cluster owns. `image` must contain all topics: a broker calls this when it has
+   * caught up with the controller.
    */
   async setStraysAside(image: MetadataImage): Promise<void> {
     const { logs, nodeId } = this.#options
@@ -283,7 +301,9 @@ export class PartitionLogs {
     for (const log of strays) await this.#setAside(log)
   }
 
-  /** Metadata without any topic does not belong to these logs: its directory was lost, or the settings name another one. */
+  /**
+   * Metadata without any topic does not belong to these logs: its directory was lost, or the settings name another one.
+   */
   async #checkThatMetadataIsTheirs(image: MetadataImage, strays: readonly PartitionLog[]): Promise<void> {
     const { config } = this.#options
     if (imageGeneration(image) > 0) return

@@ -1,4 +1,5 @@
-// The metadata of a node: its view of the cluster as a controller, the work of the active controller, and the loading of records.
+// The metadata of a node: its view of the cluster as a controller, the work of the active controller, and the loading
+// of records.
 import type { BrokerConfig } from '@odradek/config'
 import type { MetadataImage, MetadataNode } from '@odradek/metadata'
 import type { FileStat, World } from '@odradek/world'
@@ -19,7 +20,10 @@ const FENCED = 10
 const CONTROLLED_SHUTDOWN = 20
 const ACTIVE = 30
 
-/** The active controller writes a record every `metadata.max.idle.interval.ms`, so only a node that is cut off has an old one. */
+/**
+ * The active controller writes a record every `metadata.max.idle.interval.ms`, so only a node that is cut off has an
+ * old one.
+ */
 export const imageLagMs = ({ provenance }: MetadataImage, nowMs: number): number =>
   Math.max(0, nowMs - provenance.timestampMs)
 

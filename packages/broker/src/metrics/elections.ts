@@ -1,4 +1,5 @@
-// Counts partitions that got a leader which was not in sync. Only the active controller counts, so that the sum over all nodes is right.
+// Counts partitions that got a leader which was not in sync. Only the active controller counts, so that the sum over
+// all nodes is right.
 import { type MetadataDelta, type MetadataImage, RECOVERING } from '@odradek/metadata'
 
 export class Elections {

@@ -1,4 +1,5 @@
-// The groups that this node coordinates: Kafka's own gauges, and offsets, lag and members with the names of kafka_exporter.
+// The groups that this node coordinates: Kafka's own gauges, and offsets, lag and members with the names of
+// kafka_exporter.
 import type { GroupCoordinator } from '@odradek/coordinator'
 import { ErrorCode, ListGroupsRequest } from '@odradek/protocol'
 import { coordinatorFamilies } from './coordinator-metrics.ts'

@@ -1,5 +1,6 @@
-// Percentiles of durations of the last one to two minutes: exponential buckets with eight steps for each doubling, so that a value is exact
-// within 6 %. Recording touches two numbers and allocates nothing; there is one writer, the event loop.
+// Percentiles of durations of the last one to two minutes: exponential buckets with eight steps for each doubling, so
+// that a value is exact within 6 %. Recording touches two numbers and allocates nothing; there is one writer, the event
+// loop.
 
 /** The number of steps for each doubling. */
 const STEP_BITS = 3
@@ -42,7 +43,10 @@ export class Histogram {
     return total
   }
 
-  /** One value in ms for each of `quantiles`, which must ascend; 0 without recent values. `zeros` are values that were not recorded. */
+  /**
+   * One value in ms for each of `quantiles`, which must ascend; 0 without recent values. `zeros` are values that were
+   * not recorded.
+   */
   quantiles(quantiles: readonly number[], nowMs: number, zeros = 0): number[] {
     const total = this.recentCount(nowMs) + zeros
     const values: number[] = []

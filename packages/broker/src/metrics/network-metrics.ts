@@ -1,5 +1,5 @@
-// The listeners of a node: connections, traffic, authentications and the software of clients. One thread serves all of them, so each has
-// only the network processor 0.
+// The listeners of a node: connections, traffic, authentications and the software of clients. One thread serves all of
+// them, so each has only the network processor 0.
 import type { MemoryBudget, SocketServer } from '@odradek/transport'
 import type { Authentication } from '../authentication/authentication.ts'
 import { type Family, gauge, type Sample } from './prometheus-text.ts'

@@ -1,6 +1,6 @@
-// The metrics of /metrics, with the names that the JMX exporter gives with Strimzi's rules for Kafka (rates are given as counts), so that
-// dashboards for Apache Kafka work. Consumer lag has the names of kafka_exporter. Only a node with a metrics listener loads this module;
-// its parts keep plain counters, and everything else is computed at a scrape.
+// The metrics of /metrics, with the names that the JMX exporter gives with Strimzi's rules for Kafka (rates are given
+// as counts), so that dashboards for Apache Kafka work. Consumer lag has the names of kafka_exporter. Only a node with
+// a metrics listener loads this module; its parts keep plain counters, and everything else is computed at a scrape.
 
 import type { HostPort } from '@odradek/config'
 import type { GroupCoordinator } from '@odradek/coordinator'

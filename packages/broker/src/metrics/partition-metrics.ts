@@ -1,5 +1,5 @@
-// Metrics with a line for each partition: the logs of this node, its replicas, and the topic metrics of kafka_exporter. Only leaders
-// report values of a whole partition, so that the sums over a cluster are right.
+// Metrics with a line for each partition: the logs of this node, its replicas, and the topic metrics of kafka_exporter.
+// Only leaders report values of a whole partition, so that the sums over a cluster are right.
 import { METADATA_TOPIC } from '@odradek/base'
 import type { MetadataImage, MetadataNode } from '@odradek/metadata'
 import type { Partition } from '../replica/partition.ts'

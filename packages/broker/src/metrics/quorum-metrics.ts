@@ -1,4 +1,5 @@
-// The metrics of this node as a member of the metadata quorum. Rates and the times of commits cover the time since the previous scrape.
+// The metrics of this node as a member of the metadata quorum. Rates and the times of commits cover the time since the
+// previous scrape.
 import type { MetadataNode } from '@odradek/metadata'
 import type { ConnectionObserver } from '@odradek/transport'
 import { counter, type Family, gauge } from './prometheus-text.ts'

@@ -1,5 +1,5 @@
-// The high watermarks that a coordinator needs for the lag of its groups in partitions that other brokers lead. Each scrape asks the
-// leaders once, and does without those that do not respond in time.
+// The high watermarks that a coordinator needs for the lag of its groups in partitions that other brokers lead. Each
+// scrape asks the leaders once, and does without those that do not respond in time.
 import type { GroupCoordinator } from '@odradek/coordinator'
 import type { MetadataImage } from '@odradek/metadata'
 import { ErrorCode, ListOffsetsRequest, ListOffsetsResponse } from '@odradek/protocol'

@@ -1,5 +1,5 @@
-// The number of requests by API and version, their duration, and the errors in their responses. Without a metrics listener nothing is
-// measured.
+// The number of requests by API and version, their duration, and the errors in their responses. Without a metrics
+// listener nothing is measured.
 import { ApiKey, apiKeys, type ErrorCodeCounter, errorCodeCounter, type FetchRequest } from '@odradek/protocol'
 import type { World } from '@odradek/world'
 import type { RequestContext } from '../request/handler.ts'
@@ -65,8 +65,8 @@ export class RequestMetrics {
   }
 
   /**
-   * A turn reads all sockets that had data at its beginning, so each of its requests has waited since the first one started. The wait
-   * before the turn is unknown, because a socket does not tell when its bytes arrived.
+   * A turn reads all sockets that had data at its beginning, so each of its requests has waited since the first one
+   * started. The wait before the turn is unknown, because a socket does not tell when its bytes arrived.
    */
   waitInTurnMs(nowMs: number, timers: Pick<World['timers'], 'defer'>): number {
     if (this.#turnStartMs < 0) {

@@ -32,7 +32,9 @@ export interface BrokerContext extends NodeContext {
   /** Receives the metrics of clients for /metrics; undefined when /metrics is off. */
   readonly telemetry: ClientTelemetry | undefined
   readonly streamsTopics: StreamsTopics
-  /** The node that clients see as the controller. As in every KRaft cluster it is any broker, which forwards requests. */
+  /**
+   * The node that clients see as the controller. As in every KRaft cluster it is any broker, which forwards requests.
+   */
   controllerId(): number
   /** Bytes of responses that clients have not read yet, including those that are being read from files. */
   readonly responseMemory: MemoryBudget

@@ -67,7 +67,9 @@ export interface BrokerServerOptions extends NodeOptions {
   readonly remoteStorage?: RemoteStorage
   /** Without it, topics with schema validation accept no records. */
   readonly createBatchChecker?: (server: BrokerServer) => BatchChecker
-  /** Interrupts a start, which then rejects with START_INTERRUPTED. A node that has started is stopped by `shutdown`. */
+  /**
+   * Interrupts a start, which then rejects with START_INTERRUPTED. A node that has started is stopped by `shutdown`.
+   */
   readonly interrupted?: Promise<unknown>
   /** For one of the brokers of a node with several cores. */
   readonly supervision?: {
@@ -379,8 +381,8 @@ export class BrokerServer implements BrokerContext {
   // ---- stop
 
   /**
-   * Stops the node, and may be called twice. `patienceMs` limits the wait for a controller that moves the partitions led
-   * here. It is short when the whole cluster stops, because the last brokers find no controller.
+   * Stops the node, and may be called twice. `patienceMs` limits the wait for a controller that moves the partitions
+   * led here. It is short when the whole cluster stops, because the last brokers find no controller.
    */
   shutdown({ patienceMs }: { readonly patienceMs?: number } = {}): Promise<void> {
     this.#shutdown ??= this.#stop(patienceMs)

@@ -1,8 +1,9 @@
 // Turns a frame into a request, calls its handler and encodes the response: header, version, body, authorization.
 //
-// A request that cannot be understood (unknown API, API not served here, unsupported version, invalid bytes) closes its connection, as in
-// Kafka. Only ApiVersions of an unknown version gets a response, in version 0 (KIP-511). A failed handler is answered with
-// UNKNOWN_SERVER_ERROR when the response has a field for it. An AssertionError is not caught here: it stops the node.
+// A request that cannot be understood (unknown API, API not served here, unsupported version, invalid bytes) closes its
+// connection, as in Kafka. Only ApiVersions of an unknown version gets a response, in version 0 (KIP-511). A failed
+// handler is answered with UNKNOWN_SERVER_ERROR when the response has a field for it. An AssertionError is not caught
+// here: it stops the node.
 // In Apache Kafka: RequestChannel and KafkaApis.
 
 import { AssertionError, assert, DecodeError } from '@odradek/base'
@@ -155,7 +156,8 @@ export class Dispatcher<B extends NodeContext> implements FrameHandler {
     const known = this.#parkings.get(connection)
     if (known !== undefined) return known
     const parking: Parking = new Parking((frame) => {
-      // The connection gets a promise, so that its next request does not start inside of the change that has ended the wait.
+      // The connection gets a promise, so that its next request does not start inside of the change that has ended the
+      // wait.
       const response = new Promise<FrameResult>((resolve) => resolve(this.#resume(frame, connection, parking)))
       if (parking.onResponse === undefined) connection.respond(response)
       else parking.onResponse(response)
@@ -192,8 +194,8 @@ export class Dispatcher<B extends NodeContext> implements FrameHandler {
   }
 
   /**
-   * Old clients send the messages of the SASL mechanism without a request around them. A refused client notices it by the end of the
-   * connection.
+   * Old clients send the messages of the SASL mechanism without a request around them. A refused client notices it by
+   * the end of the connection.
    */
   async #takeToken(frame: Buffer, connection: ServerConnection, session: SaslSession): Promise<FrameResult> {
     const { errorCode, errorMessage, authBytes, cause, isComplete } = await session.authenticate(frame)

@@ -1,4 +1,5 @@
-// Listeners are bound before the parts exist that handle their requests. Until then they read nothing, but a connection can close.
+// Listeners are bound before the parts exist that handle their requests. Until then they read nothing, but a connection
+// can close.
 import { assert } from '@odradek/base'
 import type { FrameHandler, FrameResult, ReleaseFrame, ServerConnection, TimeRecorder } from '@odradek/transport'
 

@@ -1,4 +1,5 @@
-// The APIs of each kind of listener. An API that is not in the table is not advertised, and a request for it closes the connection.
+// The APIs of each kind of listener. An API that is not in the table is not advertised, and a request for it closes the
+// connection.
 
 import { produceHandler } from '../handlers/00-produce.ts'
 import { fetchHandler } from '../handlers/01-fetch.ts'

@@ -1,4 +1,5 @@
-// The limits of a node for connections and memory: Kafka's settings, and limits of Odradek where Kafka has none by default.
+// The limits of a node for connections and memory: Kafka's settings, and limits of Odradek where Kafka has none by
+// default.
 
 import { DESCRIPTOR_SHARES, isLoopback, REQUESTS, RESPONSES } from '@odradek/base'
 import type { BrokerConfig } from '@odradek/config'
@@ -51,7 +52,9 @@ function listenerLimitsFrom(config: BrokerConfig, listenerName: string): Listene
   }
 }
 
-/** Bytes that requests may take until they are answered: queued.max.request.bytes, or 32 MiB where the memory allows it. */
+/**
+ * Bytes that requests may take until they are answered: queued.max.request.bytes, or 32 MiB where the memory allows it.
+ */
 export function requestMemoryFrom(config: BrokerConfig, memoryBytes = MEMORY_BYTES): number {
   const bytes = config.get('queued.max.request.bytes')
   return bytes > 0 ? bytes : Math.min(REQUESTS.bytesMax, Math.floor(memoryBytes * REQUESTS.machineShare))

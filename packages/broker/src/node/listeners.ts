@@ -1,4 +1,5 @@
-// The sockets of a node: one server for each listener, broker and controller ones, with shared quotas and memory bounds.
+// The sockets of a node: one server for each listener, broker and controller ones, with shared quotas and memory
+// bounds.
 import { isLocalOnly, isLoopback, isWildcard, OdradekError, RESPONSES, SerialQueue } from '@odradek/base'
 import type { BrokerConfig, Endpoint, HostPort } from '@odradek/config'
 import { isSingleNode } from '@odradek/metadata'

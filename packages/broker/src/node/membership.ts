@@ -1,5 +1,5 @@
-// A broker as a member of its cluster: its registration, the replicas that the metadata gives it, and its disks. Only a node with the
-// broker role has one.
+// A broker as a member of its cluster: its registration, the replicas that the metadata gives it, and its disks. Only a
+// node with the broker role has one.
 import { hasRemoteStorage } from '@odradek/config'
 import { checkTieredTopics, type MetadataImage } from '@odradek/metadata'
 import type { RemoteStorage } from '@odradek/remote'

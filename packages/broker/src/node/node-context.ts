@@ -1,5 +1,5 @@
-// The parts of a node that the handlers of both kinds of listeners use; handlers of a controller use nothing else. Each role has its own
-// context. No state is module-level, so that several nodes can run in one process.
+// The parts of a node that the handlers of both kinds of listeners use; handlers of a controller use nothing else. Each
+// role has its own context. No state is module-level, so that several nodes can run in one process.
 import type { BrokerConfig } from '@odradek/config'
 import type { MetadataImage, MetadataNode, SupportedRange } from '@odradek/metadata'
 import type { World } from '@odradek/world'

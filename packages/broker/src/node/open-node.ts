@@ -1,5 +1,6 @@
-// The first stage of a start, which is the same for both roles: listeners, logs and metadata. Afterwards the node answers on its
-// controller listeners. The listeners are bound first, so that a port in use is reported before anything slow.
+// The first stage of a start, which is the same for both roles: listeners, logs and metadata. Afterwards the node
+// answers on its controller listeners. The listeners are bound first, so that a port in use is reported before anything
+// slow.
 
 import { METADATA_TOPIC_ID } from '@odradek/base'
 import { type BrokerConfig, resolveTopicConfig } from '@odradek/config'

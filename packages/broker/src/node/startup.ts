@@ -36,7 +36,9 @@ export class Startup {
     }
   }
 
-  /** Gives up the start, because the node cannot join the configured cluster or must stop. No effect after the start. */
+  /**
+   * Gives up the start, because the node cannot join the configured cluster or must stop. No effect after the start.
+   */
   refuse(error: unknown): void {
     this.#refused.reject(error)
   }

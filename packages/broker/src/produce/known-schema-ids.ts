@@ -1,7 +1,8 @@
-// The schema ids that a registry has accepted for one part of a topic's records, and the fast check of a batch against them.
+// The schema ids that a registry has accepted for one part of a topic's records, and the fast check of a batch against
+// them.
 //
-// An id is kept as its bytes in Confluent's wire format: a magic byte, the id or GUID, and Protobuf's message indexes if the subject
-// depends on them. It stands at the start of the key or value, or in a header, which wins.
+// An id is kept as its bytes in Confluent's wire format: a magic byte, the id or GUID, and Protobuf's message indexes
+// if the subject depends on them. It stands at the start of the key or value, or in a header, which wins.
 import type { RecordPart } from '@odradek/config'
 import { RecordReader } from '@odradek/protocol'
 
@@ -56,7 +57,10 @@ export class KnownSchemaIds {
     }
   }
 
-  /** The oldest acceptance among the ids of valid, uncompressed records: -Infinity with an unknown id, Infinity without any. */
+  /**
+   * The oldest acceptance among the ids of valid, uncompressed records: -Infinity with an unknown id, Infinity without
+   * any.
+   */
   oldestAcceptanceMs(records: Buffer): number {
     const reader = new RecordReader(records, 0, records.length)
     let oldestMs = Infinity

@@ -1,7 +1,7 @@
-// Validates the batches of a Produce request before its appends. gzip and zstd go to a codec thread: the event loop serves
-// other clients meanwhile, and the request's connection waits, which keeps the order of its batches. So it does for the
-// schema validation of a topic, and between the slices in which the event loop validates the remaining compressed
-// batches: a few kilobytes of each may stand for 32 MB.
+// Validates the batches of a Produce request before its appends. gzip and zstd go to a codec thread: the event loop
+// serves other clients meanwhile, and the request's connection waits, which keeps the order of its batches. So it does
+// for the schema validation of a topic, and between the slices in which the event loop validates the remaining
+// compressed batches: a few kilobytes of each may stand for 32 MB.
 import {
   BatchLayout,
   ErrorCode,
@@ -105,7 +105,8 @@ function validateCostly(
       if (results.has(costly[next].data)) continue
       const validated = validateNow(broker, costly[next], progress)
       pause = betweenSlices()
-      // An invalid batch is validated again at its append, whose error names the right offsets, unless that would take long.
+      // An invalid batch is validated again at its append, whose error names the right offsets, unless that would take
+      // long.
       if (validated !== undefined && (validated.errorCode === ErrorCode.NONE || first > 0 || pause !== undefined))
         results.set(costly[next].data, { partition: costly[next].partition, validated })
     }

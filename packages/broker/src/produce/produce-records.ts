@@ -1,5 +1,5 @@
-// The checks of every Produce request before its records reach a log: one batch of magic 2 for each partition (KIP-98), and zstd only in
-// versions whose clients support it (KIP-110).
+// The checks of every Produce request before its records reach a log: one batch of magic 2 for each partition (KIP-98),
+// and zstd only in versions whose clients support it (KIP-110).
 import { BatchLayout, batchSizeAt, ErrorCode, RecordDecodeError, type RecordError } from '@odradek/protocol'
 
 const ZSTD_ID = 4

@@ -1,5 +1,5 @@
-// Producer ids for idempotent producers, from blocks that the controller assigns. The next block is requested before the current one is
-// used up; requests in between wait for it.
+// Producer ids for idempotent producers, from blocks that the controller assigns. The next block is requested before
+// the current one is used up; requests in between wait for it.
 import { assert } from '@odradek/base'
 
 export interface ProducerIdBlock {

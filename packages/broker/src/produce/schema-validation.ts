@@ -1,8 +1,9 @@
 // Checks the batches of topics with schema validation before their append.
 //
-// A batch whose schema ids are all known passes at once. Any other goes to the `BatchChecker`, because the broker parses no schema. The
-// request's connection waits meanwhile, which keeps the order of its batches. A batch without a verdict is refused with an error that
-// producers retry. The batch is validated here and not by its log, so that it is decompressed only once.
+// A batch whose schema ids are all known passes at once. Any other goes to the `BatchChecker`, because the broker
+// parses no schema. The request's connection waits meanwhile, which keeps the order of its batches. A batch without a
+// verdict is refused with an error that producers retry. The batch is validated here and not by its log, so that it is
+// decompressed only once.
 import { FairShare, Lru, shorten } from '@odradek/base'
 import type { SchemaRule } from '@odradek/config'
 import {
@@ -57,7 +58,9 @@ const KNOWN_IDS_MAX = 100_000
 /** With the quarter that is left to other owners, this is as many as the checker takes. */
 const WAITING_MAX = 8000
 const DEFERRED_MAX = 100_000
-/** Longer than batches are in flight. The refused one may have gone to another leader, and a log forgets idle producers. */
+/**
+ * Longer than batches are in flight. The refused one may have gone to another leader, and a log forgets idle producers.
+ */
 const DEFERRED_MS = 5 * 60_000
 const REASON_LENGTH_MAX = 500
 
@@ -125,7 +128,10 @@ export class SchemaValidation {
     }))
   }
 
-  /** The reason not to append a batch now. `checked` is missing when the leader or the settings changed while the request waited. */
+  /**
+   * The reason not to append a batch now. `checked` is missing when the leader or the settings changed while the
+   * request waited.
+   */
   refusal(partition: Partition, records: Buffer, checked: CheckedBatch | undefined): RecordsRefusal | undefined {
     if (checked !== undefined && checked.validated.errorCode !== ErrorCode.NONE) return checked.refusal
     const refusal = checked === undefined ? retryLater('the partition has just changed') : checked.refusal
@@ -139,7 +145,8 @@ export class SchemaValidation {
     const nowMs = this.#world.clock.monotonicMs()
     const deferred = this.#deferred.get(key)
     const lowest = deferred !== undefined && nowMs - deferred.atMs < DEFERRED_MS ? deferred.sequence : Infinity
-    // A log accepts any sequence from a producer that it does not know, so a later batch would overtake one that is sent again.
+    // A log accepts any sequence from a producer that it does not know, so a later batch would overtake one that is
+    // sent again.
     const isNew = (producers.entry(batch.producerId)?.batches.length ?? 0) === 0
     if (isNew && batch.baseSequence > lowest) return retryLater('an earlier batch of the producer has to come first')
     this.#deferred.delete(key)

@@ -1,5 +1,5 @@
-// Quotas of users, client ids and pairs of both (KIP-13, KIP-55, KIP-124, KIP-599). The most specific quota applies, and all clients that
-// it names share it. Clients without a quota are not counted.
+// Quotas of users, client ids and pairs of both (KIP-13, KIP-55, KIP-124, KIP-599). The most specific quota applies,
+// and all clients that it names share it. Clients without a quota are not counted.
 // In Apache Kafka: ClientQuotaManager.
 import { shorten } from '@odradek/base'
 import type { BrokerConfig } from '@odradek/config'
@@ -34,7 +34,10 @@ const RATE_BYTES = 400
 
 export class ClientQuotas {
   readonly #config: BrokerConfig
-  /** Limits by kind and entity: names are in quotes, `*` is the default, and a missing part does not matter for the quota. */
+  /**
+   * Limits by kind and entity: names are in quotes, `*` is the default, and a missing part does not matter for the
+   * quota.
+   */
   #limits = new Map<string, Map<string, number>>()
   #addresses = new Map<string, number>()
   readonly #rates = new FairCache<string, Rate>(() => RATES_BYTES_MAX)
@@ -99,7 +102,10 @@ export class ClientQuotas {
     return Math.ceil((quota.limit * Math.max(1, windows - 1) * windowMs) / 1000)
   }
 
-  /** The pause before a consumer may get these bytes, which are not counted. An unused quota admits any amount, so that large batches pass. */
+  /**
+   * The pause before a consumer may get these bytes, which are not counted. An unused quota admits any amount, so that
+   * large batches pass.
+   */
   fetchDelayMs(identity: Identity, clientId: string, { amount, nowMs }: Used): number {
     const quota = this.findQuota('consumer_byte_rate', identity, clientId)
     const rate = quota && this.#rates.get(`consumer_byte_rate ${quota.key}`)
@@ -111,7 +117,10 @@ export class ClientQuotas {
     return delayMs
   }
 
-  /** For partitions that a client creates or deletes: the time until the next ones are allowed; undefined without a quota. */
+  /**
+   * For partitions that a client creates or deletes: the time until the next ones are allowed; undefined without a
+   * quota.
+   */
   mutations(
     identity: Identity,
     clientId: string,

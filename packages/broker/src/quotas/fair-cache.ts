@@ -1,5 +1,5 @@
-// A map with a limit in bytes whose keys clients choose. Above the limit the owner with the most bytes loses its least recently stored
-// entries, so that a client that invents keys displaces only its own.
+// A map with a limit in bytes whose keys clients choose. Above the limit the owner with the most bytes loses its least
+// recently stored entries, so that a client that invents keys displaces only its own.
 
 interface Holding<K> {
   readonly owner: string

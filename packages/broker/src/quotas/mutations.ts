@@ -1,5 +1,5 @@
-// controller_mutation_rate (KIP-599): the number of partitions that a client may create or delete per second. Clients that know the error
-// are refused when they exceed it; older ones are served and must pause afterwards.
+// controller_mutation_rate (KIP-599): the number of partitions that a client may create or delete per second. Clients
+// that know the error are refused when they exceed it; older ones are served and must pause afterwards.
 
 import type { BrokerConfig } from '@odradek/config'
 import type { MetadataImage } from '@odradek/metadata'

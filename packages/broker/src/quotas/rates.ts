@@ -1,5 +1,5 @@
-// Rates as Kafka's quotas measure them: over the last `windows` of `windowMs`, so that a client may use at once the amount that it left
-// unused during that time.
+// Rates as Kafka's quotas measure them: over the last `windows` of `windowMs`, so that a client may use at once the
+// amount that it left unused during that time.
 
 /** A throttle time is an int32. */
 const DELAY_MAX_MS = 0x7fffffff
@@ -61,7 +61,10 @@ export class Rate {
   }
 }
 
-/** The token bucket for controller mutations (KIP-599). A request is accepted while any tokens are left, and may overdraw the bucket. */
+/**
+ * The token bucket for controller mutations (KIP-599). A request is accepted while any tokens are left, and may
+ * overdraw the bucket.
+ */
 export class MutationTokens {
   readonly #shape: RateWindows
   #tokens: number

@@ -1,5 +1,6 @@
-// Applies quotas to a response. Its bytes and the time of its request are counted. A client that exceeds its quota is told how long to
-// wait, and its connection is not read meanwhile (KIP-219). Produced bytes are counted earlier, when their request begins.
+// Applies quotas to a response. Its bytes and the time of its request are counted. A client that exceeds its quota is
+// told how long to wait, and its connection is not read meanwhile (KIP-219). Produced bytes are counted earlier, when
+// their request begins.
 import { type ApiInfo, ApiKey, type FetchResponse, type Input } from '@odradek/protocol'
 import { NO_RESPONSE, type RequestContext } from '../request/handler.ts'
 import type { ClientQuotas } from './client-quotas.ts'
@@ -18,8 +19,8 @@ export interface Served {
 const PERCENT_PER_MS = 0.1
 
 /**
- * Counts a Produce request and pauses its connection at once. Such requests overlap, so a pause that began with the response would let all
- * requests pass that the client has sent ahead.
+ * Counts a Produce request and pauses its connection at once. Such requests overlap, so a pause that began with the
+ * response would let all requests pass that the client has sent ahead.
  */
 export function countProduced(
   quotas: ClientQuotas,

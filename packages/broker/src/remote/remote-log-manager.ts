@@ -1,5 +1,5 @@
-// Tiered storage on one broker (KIP-405). It follows the roles of the partitions and owns the parts that they share. Only a broker with a
-// remote store loads this module.
+// Tiered storage on one broker (KIP-405). It follows the roles of the partitions and owns the parts that they share.
+// Only a broker with a remote store loads this module.
 import { errorText, REMOTE_LOG_METADATA_TOPIC } from '@odradek/base'
 import type { BrokerConfig } from '@odradek/config'
 import { isTiered } from '@odradek/metadata'
@@ -88,7 +88,10 @@ export class RemoteLogManager {
     return { ...this.#storeCheck.status(), failure: this.storeFailure }
   }
 
-  /** Only an empty log waits (resume-leader.ts). The first leader of a partition has no predecessor, and no copy precedes the metadata topic. */
+  /**
+   * Only an empty log waits (resume-leader.ts). The first leader of a partition has no predecessor, and no copy
+   * precedes the metadata topic.
+   */
   mayLead(partition: TieredReplica): boolean {
     const { log, leaderEpoch } = partition
     if (log.config.tier === undefined || log.logStartOffset < log.logEndOffset) return true

@@ -1,4 +1,5 @@
-// The metrics of tiered storage, under the names of Apache Kafka. Sizes and lags are those of the partitions that this broker leads.
+// The metrics of tiered storage, under the names of Apache Kafka. Sizes and lags are those of the partitions that this
+// broker leads.
 import type { OffsetSpan } from '@odradek/base'
 import { counter, type Family, gauge } from '../metrics/prometheus-text.ts'
 

@@ -1,5 +1,5 @@
-// Work that is repeated every remote.log.manager.task.interval.ms and never overlaps itself. A failure is retried sooner, with a growing
-// delay, and is logged once it has lasted.
+// Work that is repeated every remote.log.manager.task.interval.ms and never overlaps itself. A failure is retried
+// sooner, with a growing delay, and is logged once it has lasted.
 
 import { errorText } from '@odradek/base'
 import { exactBackoffMs, type TimerHandle } from '@odradek/world'

@@ -1,5 +1,5 @@
-// One replica of a tiered partition. Every replica follows the metadata, to serve remote records and to learn which local segments it may
-// delete. The leader also copies and expires. The tasks of a role end with its leader epoch.
+// One replica of a tiered partition. Every replica follows the metadata, to serve remote records and to learn which
+// local segments it may delete. The leader also copies and expires. The tasks of a role end with its leader epoch.
 import type { OffsetSpan } from '@odradek/base'
 import type { RemoteSegment, TopicIdPartition } from '@odradek/remote'
 import { recoverLocalEpochs } from '@odradek/storage'
@@ -248,8 +248,8 @@ export class TieredPartition implements SegmentSource {
   }
 
   /**
-   * The leader epochs begin after the start offset when their file was lost, and the store then has them. Otherwise the checkpoint of
-   * the start offset is older than they are.
+   * The leader epochs begin after the start offset when their file was lost, and the store then has them. Otherwise the
+   * checkpoint of the start offset is older than they are.
    */
   async #recoverRemoteEpochs(): Promise<void> {
     const { log } = this.#partition

@@ -1,4 +1,5 @@
-// The deadlines of many waits in a binary heap, with one timer. Most waits end long before their deadline, so the timer rarely fires.
+// The deadlines of many waits in a binary heap, with one timer. Most waits end long before their deadline, so the timer
+// rarely fires.
 // In Apache Kafka: the timing wheel of a purgatory.
 import type { TimerHandle, World } from '@odradek/world'
 

@@ -1,5 +1,5 @@
-// The reasons why a follower cannot copy a partition, each with its remedy. Most failures pass within moments, while brokers learn of a new
-// leader, so a failure is logged only when it has lasted.
+// The reasons why a follower cannot copy a partition, each with its remedy. Most failures pass within moments, while
+// brokers learn of a new leader, so a failure is logged only when it has lasted.
 import { errorText } from '@odradek/base'
 import { ErrorCode, errorByCode } from '@odradek/protocol'
 

@@ -1,5 +1,5 @@
-// Asks the controller to change the in-sync replicas (AlterPartition). Changes that arrive during a request are sent together in the next
-// one. Only one request is in progress, so that the controller gets the changes in order.
+// Asks the controller to change the in-sync replicas (AlterPartition). Changes that arrive during a request are sent
+// together in the next one. Only one request is in progress, so that the controller gets the changes in order.
 // In Apache Kafka: AlterPartitionManager, for ISR expansion and ISR shrink.
 import type { Uuid } from '@odradek/base'
 import type { MetadataNode } from '@odradek/metadata'

@@ -143,8 +143,8 @@ export class LeaderState {
   }
 
   /**
-   * The offset that all required replicas have reached; `ownEndOffset` is the leader's own end. A replica that has caught up and is about
-   * to join counts too: otherwise the high watermark would always stay ahead of it.
+   * The offset that all required replicas have reached; `ownEndOffset` is the leader's own end. A replica that has
+   * caught up and is about to join counts too: otherwise the high watermark would always stay ahead of it.
    */
   committedEnd(ownEndOffset: number, rules: CommitRules): number {
     let end = ownEndOffset

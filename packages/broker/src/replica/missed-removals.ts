@@ -1,9 +1,11 @@
-// Decides whether a follower may have missed a tombstone or a transaction marker that compaction has removed from its leader's log. Such a
-// follower would keep a deleted key, an aborted record or an open transaction forever, so it copies the partition again from the start.
+// Decides whether a follower may have missed a tombstone or a transaction marker that compaction has removed from its
+// leader's log. Such a follower would keep a deleted key, an aborted record or an open transaction forever, so it
+// copies the partition again from the start.
 //
-// Only the fetched batches are needed, so this works with an Apache leader too. A removal leaves a gap in the offsets, and happens no
-// sooner than delete.retention.ms after the record was written. A gap is therefore harmless while the follower's end is recent. A copy from
-// the start has an old end for a long time: it relies on its leader, which holds removals back while a replica is out of sync.
+// Only the fetched batches are needed, so this works with an Apache leader too. A removal leaves a gap in the offsets,
+// and happens no sooner than delete.retention.ms after the record was written. A gap is therefore harmless while the
+// follower's end is recent. A copy from the start has an old end for a long time: it relies on its leader, which holds
+// removals back while a replica is out of sync.
 import { nextBatch } from '@odradek/protocol'
 import type { PartitionLog } from '@odradek/storage'
 
@@ -21,7 +23,9 @@ export class MissedRemovals {
   readonly #log: PartitionLog
   /** The last time at which the log had all committed records. */
   #caughtUpMs = Number.NEGATIVE_INFINITY
-  /** The running copy into an empty log. Another leader may have cleaned other ranges, so the copy counts for one epoch. */
+  /**
+   * The running copy into an empty log. Another leader may have cleaned other ranges, so the copy counts for one epoch.
+   */
   #copy: { readonly leaderEpoch: number; readonly sinceMs: number } | undefined
 
   constructor(log: PartitionLog) {
@@ -49,7 +53,10 @@ export class MissedRemovals {
     this.#caughtUpMs = Number.NEGATIVE_INFINITY
   }
 
-  /** The age of the log's end, which survives a restart. The time of the file limits timestamps that a producer has set in the future. */
+  /**
+   * The age of the log's end, which survives a restart. The time of the file limits timestamps that a producer has set
+   * in the future.
+   */
   #lastRecordMs(): number {
     const last = this.#log.state.segments.findLast(({ size }) => size > 0)
     return last === undefined ? Number.NEGATIVE_INFINITY : Math.min(last.maxTimestamp, last.lastModifiedMs)

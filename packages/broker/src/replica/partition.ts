@@ -320,8 +320,8 @@ export class Partition implements RestingSource {
   // ---- the leader's side of replication
 
   /**
-   * The error for the fetch of a replica, in addition to `checkLeader`: the replica does not belong to this partition (a follower may
-   * learn of a reassignment before the leader), or its broker has restarted.
+   * The error for the fetch of a replica, in addition to `checkLeader`: the replica does not belong to this partition
+   * (a follower may learn of a reassignment before the leader), or its broker has restarted.
    */
   checkFollower(replicaId: number, brokerEpoch: number): number {
     if (this.#leader?.replicaProgress(replicaId) === undefined) return ErrorCode.UNKNOWN_LEADER_EPOCH
@@ -347,7 +347,9 @@ export class Partition implements RestingSource {
     this.#completeDeletions()
   }
 
-  /** The follower's fetches have skipped this partition, because it had all records. It was in sync at the last of them. */
+  /**
+   * The follower's fetches have skipped this partition, because it had all records. It was in sync at the last of them.
+   */
   onRested(replicaId: number, fetchedMs: number): void {
     this.#leader?.onIdleFetch(replicaId, fetchedMs)
   }
@@ -655,7 +657,9 @@ export class Partition implements RestingSource {
     for (const fetch of [...this.fetchWaiters]) fetch.finish()
   }
 
-  /** Makes fetch sessions read this partition again. Their fetches join `fetchWaiters`, so call it before waking those. */
+  /**
+   * Makes fetch sessions read this partition again. Their fetches join `fetchWaiters`, so call it before waking those.
+   */
   #wakeResting(): void {
     if (this.restingReaders.size === 0) return
     for (const [entry, session] of this.restingReaders) session.wake(entry)
@@ -710,7 +714,9 @@ export class Partition implements RestingSource {
     return { nowMs: host.nowMs(), lagMaxMs: host.lagMaxMs(), isEligible: (id, epoch) => this.#mayCatchUp(id, epoch) }
   }
 
-  /** A replica that its broker has withdrawn cannot write, so the high watermark does not wait for it outside the ISR. */
+  /**
+   * A replica that its broker has withdrawn cannot write, so the high watermark does not wait for it outside the ISR.
+   */
   #mayCatchUp(replicaId: number, brokerEpoch: number): boolean {
     const { directories, replicas } = this.#state
     return (

@@ -1,5 +1,5 @@
-// The log lines about single replicas. One event can affect thousands of partitions, so only the first lines of a kind are written, and one
-// more line counts the others.
+// The log lines about single replicas. One event can affect thousands of partitions, so only the first lines of a kind
+// are written, and one more line counts the others.
 import type { LogLevel, TimerHandle, World } from '@odradek/world'
 
 const KINDS = {

@@ -79,8 +79,8 @@ interface FollowedPartition {
 
 const LOGGER = 'kafka.server.ReplicaFetcherThread'
 /**
- * The delay after the first error; it doubles up to replica.fetch.backoff.ms. A new leader often knows its role a moment later than its
- * followers.
+ * The delay after the first error; it doubles up to replica.fetch.backoff.ms. A new leader often knows its role a
+ * moment later than its followers.
  */
 const RETRY_MS_MIN = 50
 /** The longest time until the leader learns of a log start that retention has moved. */
@@ -89,7 +89,10 @@ const LOG_START_MS = 10_000
 /** The requests of a restore wait behind the running fetch, and so does the restored partition. */
 const RESTORING_WAIT_MS = 10
 const LATEST = -1
-/** Not the earliest local offset: a log that started there would, as a leader, have the records in a remote store deleted. */
+/**
+ * Not the earliest local offset: a log that started there would, as a leader, have the records in a remote store
+ * deleted.
+ */
 const EARLIEST = -2
 /** The first Fetch version with the broker epoch of the follower (KIP-903). */
 const FETCH_VERSION_MIN = 15
@@ -101,7 +104,9 @@ export class ReplicaFetcher {
   readonly #copied = new Map<string, FollowedPartition>()
   /** The partitions of the last request, including those that only its session names. */
   readonly #wanted = new Map<string, SessionPartition>()
-  /** The keys whose entry in `#wanted` may be out of date. Only these are looked at, so idle partitions cost nothing. */
+  /**
+   * The keys whose entry in `#wanted` may be out of date. Only these are looked at, so idle partitions cost nothing.
+   */
   #outdated = new Set<string>()
   /** The keys whose entry in `#wanted` was renewed since the last request. */
   readonly #renewed = new Set<string>()
@@ -588,8 +593,9 @@ export class ReplicaFetcher {
 }
 
 /**
- * The leader has no epochs below its log start, so it cannot tell whether a log that ends there has diverged. Such records are deleted, but
- * their producers and open transactions would stay. The fetches of an in-sync replica were checked before the log start moved.
+ * The leader has no epochs below its log start, so it cannot tell whether a log that ends there has diverged. Such
+ * records are deleted, but their producers and open transactions would stay. The fetches of an in-sync replica were
+ * checked before the log start moved.
  */
 function mayHaveDivergedBelow({ log, isr }: Partition, leaderStartOffset: number, nodeId: number): boolean {
   return log.logEndOffset === leaderStartOffset && log.logStartOffset < leaderStartOffset && !isr.includes(nodeId)

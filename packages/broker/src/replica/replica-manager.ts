@@ -1,5 +1,5 @@
-// The partitions that have a replica on this broker, by topic name and by topic id, and the waits of producers and consumers on them.
-// Partitions come and go with the metadata (metadata-applier.ts); requests only look them up.
+// The partitions that have a replica on this broker, by topic name and by topic id, and the waits of producers and
+// consumers on them. Partitions come and go with the metadata (metadata-applier.ts); requests only look them up.
 
 import type { Uuid } from '@odradek/base'
 import { ErrorCode } from '@odradek/protocol'
@@ -147,7 +147,9 @@ export class ReplicaManager {
     return this.#offline.get(`${topic}-${partition}`) ?? ErrorCode.NOT_LEADER_OR_FOLLOWER
   }
 
-  /** Runs `onDone` when `missingBytes` became readable in the partitions or at `atMs`, unless it is abandoned before. */
+  /**
+   * Runs `onDone` when `missingBytes` became readable in the partitions or at `atMs`, unless it is abandoned before.
+   */
   parkFetch(wait: FetchWait): DelayedFetch {
     return new DelayedFetch(this.#fetches, wait)
   }
@@ -158,9 +160,9 @@ export class ReplicaManager {
   }
 
   /**
-   * Calls `onDone` when all offsets are acknowledged or have failed, or after `timeoutMs`; without a timeout only the log ends the wait.
-   * `onResult` gets an error code for each. Requests answered before their records are written still count as memory, so that a stalled
-   * disk stops producers whatever timeout they use.
+   * Calls `onDone` when all offsets are acknowledged or have failed, or after `timeoutMs`; without a timeout only the
+   * log ends the wait. `onResult` gets an error code for each. Requests answered before their records are written still
+   * count as memory, so that a stalled disk stops producers whatever timeout they use.
    */
   awaitAcks(waits: readonly AckWait[], timeoutMs: number | undefined, onDone: () => void): void {
     let missing = waits.length
@@ -193,7 +195,10 @@ export class ReplicaManager {
     })
   }
 
-  /** Resolves to NONE when all live replicas have deleted the records before `offset`, otherwise to the error that ended the wait. */
+  /**
+   * Resolves to NONE when all live replicas have deleted the records before `offset`, otherwise to the error that ended
+   * the wait.
+   */
   awaitDeletion(partition: Partition, offset: number, timeoutMs: number): Promise<number> {
     return new Promise((resolve) => {
       let isSettled = false

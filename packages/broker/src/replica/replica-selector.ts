@@ -1,5 +1,5 @@
-// Selects the replica that a consumer should read from (KIP-392): an in-sync one in its own rack that has the requested offset. The leader
-// is used when there is none, or when it is in that rack itself.
+// Selects the replica that a consumer should read from (KIP-392): an in-sync one in its own rack that has the requested
+// offset. The leader is used when there is none, or when it is in that rack itself.
 import type { BrokerConfig } from '@odradek/config'
 import type { MetadataImage } from '@odradek/metadata'
 import type { Partition } from './partition.ts'

@@ -1,5 +1,6 @@
-// The rate at which throttled replicas of a reassignment are copied. Bytes are counted after they were sent; once they exceed the allowance
-// of one window, copying pauses. Replicas that are in sync never pause, but their bytes count. The quota owns no timer.
+// The rate at which throttled replicas of a reassignment are copied. Bytes are counted after they were sent; once they
+// exceed the allowance of one window, copying pauses. Replicas that are in sync never pause, but their bytes count. The
+// quota owns no timer.
 
 export interface ReplicationQuotaOptions {
   /** Monotonic. */
@@ -76,7 +77,9 @@ export class ReplicationQuota {
   }
 }
 
-/** Whether `leader.` or `follower.replication.throttled.replicas` names the replica: `*`, or `partition:broker` each. */
+/**
+ * Whether `leader.` or `follower.replication.throttled.replicas` names the replica: `*`, or `partition:broker` each.
+ */
 export function isThrottled(replicas: readonly string[], partition: number, brokerId: number): boolean {
   return replicas.some((entry) => entry.trim() === '*' || entry.trim() === `${partition}:${brokerId}`)
 }

@@ -1,5 +1,5 @@
-// Replication between this broker and the others: the services that partitions use, changes of in-sync replicas that are sent to the
-// controller, and the fetchers that copy partitions led by other brokers.
+// Replication between this broker and the others: the services that partitions use, changes of in-sync replicas that
+// are sent to the controller, and the fetchers that copy partitions led by other brokers.
 import type { BrokerConfig } from '@odradek/config'
 import { LOG_END_PENDING, type LogEnd, type MetadataNode, NO_LEADER } from '@odradek/metadata'
 import { ErrorCode } from '@odradek/protocol'
@@ -153,7 +153,10 @@ export class Replication implements PartitionHost {
     return this.#options.metadata.image.brokers.get(replicaId)?.fenced === false
   }
 
-  /** A broker that has restarted since its last fetch may have lost records (KIP-903); -1 stands for a broker without an epoch. */
+  /**
+   * A broker that has restarted since its last fetch may have lost records (KIP-903); -1 stands for a broker without an
+   * epoch.
+   */
   isEligible(replicaId: number, brokerEpoch: number): boolean {
     const broker = this.#options.metadata.image.brokers.get(replicaId)
     if (broker === undefined || broker.fenced || broker.inControlledShutdown) return false
@@ -161,8 +164,8 @@ export class Replication implements PartitionHost {
   }
 
   /**
-   * Brokers send their epoch with a fetch, which a client does not know: a client that pretends to be a replica would commit records that
-   * the replica does not have. Before metadata.version 3.5 they do not send it.
+   * Brokers send their epoch with a fetch, which a client does not know: a client that pretends to be a replica would
+   * commit records that the replica does not have. Before metadata.version 3.5 they do not send it.
    */
   isStale(replicaId: number, brokerEpoch: number): boolean {
     const { brokers, metadataVersion } = this.#options.metadata.image

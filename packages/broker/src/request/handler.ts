@@ -1,5 +1,5 @@
-// The type of a request handler. Each API has one file in handlers/, named by its key; ApiVersions advertises the table of all handlers. A
-// handler returns plain data and never uses a socket.
+// The type of a request handler. Each API has one file in handlers/, named by its key; ApiVersions advertises the table
+// of all handlers. A handler returns plain data and never uses a socket.
 
 import { assert } from '@odradek/base'
 import type { Input, MessageCodec } from '@odradek/protocol'
@@ -25,11 +25,14 @@ export type Handle<B, Q, R> = (
 export interface HandlerOptions<B, Q, R> {
   /** The permissions that the request needs, checked when the node has an authorizer. */
   readonly access: Access<B, Q, Input<R>>
-  /** The response when the handler failed unexpectedly. Default: the top-level error code where the response has one, else the connection closes. */
+  /**
+   * The response when the handler failed unexpectedly. Default: the top-level error code where the response has one,
+   * else the connection closes.
+   */
   readonly failure?: (request: Q, errorCode: number, context: RequestContext) => Input<R> | undefined
   /**
-   * True when the next request of the same API on the connection may start as soon as this one has released its bytes, without waiting for
-   * its response.
+   * True when the next request of the same API on the connection may start as soon as this one has released its bytes,
+   * without waiting for its response.
    */
   readonly mayOverlap?: boolean
   /** True when the handler may return PARKED. Such a request does not overlap, and `access` refuses no part of it. */

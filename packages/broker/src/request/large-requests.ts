@@ -1,10 +1,13 @@
-// Admits large requests. Each step of one has a turn of the event loop, and owners take turns. Waiting requests are only
-// bytes, which the memory for requests counts; a connection has one of them at a time.
+// Admits large requests. Each step of one has a turn of the event loop, and owners take turns. Waiting requests are
+// only bytes, which the memory for requests counts; a connection has one of them at a time.
 import { LARGE_REQUESTS, LOOP, Semaphore, SerialQueue } from '@odradek/base'
 import { ApiKey } from '@odradek/protocol'
 import type { Pause, World } from '@odradek/world'
 
-/** These requests wait for others, or others for them, so they never wait for a request in progress and do not count as one. */
+/**
+ * These requests wait for others, or others for them, so they never wait for a request in progress and do not count as
+ * one.
+ */
 const WAITING_APIS: readonly number[] = [
   ApiKey.PRODUCE,
   ApiKey.FETCH,

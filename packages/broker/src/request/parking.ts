@@ -1,7 +1,8 @@
-// The place where the request of one connection waits. Only its bytes are kept, and it is dispatched again when the wait ends.
+// The place where the request of one connection waits. Only its bytes are kept, and it is dispatched again when the
+// wait ends.
 //
-// Whatever waits for more than a few ms moves to V8's old generation. With promises, the decoded requests and the responses of a thousand
-// waiting consumers caused a full collection every second, which delayed all clients.
+// Whatever waits for more than a few ms moves to V8's old generation. With promises, the decoded requests and the
+// responses of a thousand waiting consumers caused a full collection every second, which delayed all clients.
 // In Apache Kafka: the purgatory of DelayedFetch.
 import { assert } from '@odradek/base'
 import type { MetadataImage } from '@odradek/metadata'
@@ -72,7 +73,9 @@ export class Parking {
     return PARKED
   }
 
-  /** Gives the response to the caller of `run` instead of the connection, also when the request is parked in between. */
+  /**
+   * Gives the response to the caller of `run` instead of the connection, also when the request is parked in between.
+   */
   untilResponse(run: () => FrameResult | Promise<FrameResult>): FrameResult | Promise<FrameResult> {
     const later = new Promise<FrameResult>((resolve) => {
       this.onResponse = resolve

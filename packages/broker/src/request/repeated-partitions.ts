@@ -1,4 +1,5 @@
-// Requests that name a partition more than once. As in Apache Kafka the last entry applies, and the partition is answered once.
+// Requests that name a partition more than once. As in Apache Kafka the last entry applies, and the partition is
+// answered once.
 
 /** Access to the topics and partitions of one type of request. */
 export interface Named<T, P> {
@@ -9,7 +10,8 @@ export interface Named<T, P> {
 }
 
 /**
- * The topics with each partition once: its last entry, at the position of its first. Requests without repetitions are returned unchanged.
+ * The topics with each partition once: its last entry, at the position of its first. Requests without repetitions are
+ * returned unchanged.
  */
 export function lastOfEach<T, P>(topics: readonly T[], named: Named<T, P>): readonly T[] {
   if (topics.length > 1 && new Set(topics.map(named.topicName)).size < topics.length) return merged(topics, named)
@@ -18,7 +20,9 @@ export function lastOfEach<T, P>(topics: readonly T[], named: Named<T, P>): read
   return topics
 }
 
-/** As `lastOfEach`, but the entries of one topic stay apart. A fetch is served in the order of its partitions (KIP-74). */
+/**
+ * As `lastOfEach`, but the entries of one topic stay apart. A fetch is served in the order of its partitions (KIP-74).
+ */
 export function lastOfEachInOrder<T, P>(topics: readonly T[], named: Named<T, P>): readonly T[] {
   const distinct = lastOfEach(topics, named)
   if (distinct === topics) return topics

@@ -1,5 +1,6 @@
-// One request while it is handled. `RequestFacts` says who sent what, and never changes; the methods of `RequestContext` are what a
-// handler can do to the connection besides returning a response. Both are one object, because this is the hot path.
+// One request while it is handled. `RequestFacts` says who sent what, and never changes; the methods of
+// `RequestContext` are what a handler can do to the connection besides returning a response. Both are one object,
+// because this is the hot path.
 import { ApiKey } from '@odradek/protocol'
 import { anonymous, type Identity } from '@odradek/security'
 import type { ReleaseFrame, ServerConnection } from '@odradek/transport'
@@ -78,9 +79,9 @@ export class RequestContext implements RequestFacts {
   /** Exists for a handler with `mayPark`. */
   readonly parking: Parking | undefined
   /**
-   * Called by a handler once nothing refers to the request's bytes (`records` and other buffers are views of them): the buffer may then be
-   * reused, and the next request starts if both have `mayOverlap`. A handler may await before it calls this. A later call with `stored`
-   * takes the request out of the memory for requests.
+   * Called by a handler once nothing refers to the request's bytes (`records` and other buffers are views of them): the
+   * buffer may then be reused, and the next request starts if both have `mayOverlap`. A handler may await before it
+   * calls this. A later call with `stored` takes the request out of the memory for requests.
    */
   readonly releaseRequest: ReleaseFrame
   readonly #connection: Connection
@@ -169,7 +170,9 @@ export class RequestContext implements RequestFacts {
 
   // ---- waiting
 
-  /** For a handler that waits with a promise: `callback` runs when the connection closes first. Undefined ends the wait. */
+  /**
+   * For a handler that waits with a promise: `callback` runs when the connection closes first. Undefined ends the wait.
+   */
   whenAbandoned(callback: (() => void) | undefined): void {
     this.#onAbandoned = callback
   }
@@ -199,7 +202,10 @@ export class RequestContext implements RequestFacts {
 
   // ---- quotas and metrics
 
-  /** A handler that goes on working after it has returned a promise, also on other threads, calls this before it returns. */
+  /**
+   * A handler that goes on working after it has returned a promise, also on other threads, calls this before it
+   * returns.
+   */
   expectLaterWork(): void {
     this.#laterWorkMs ??= 0
   }

@@ -1,5 +1,6 @@
-// The sizes of requests. Decoding and most handlers run in one piece, so the number of its elements bounds the time for which
-// it holds the event loop. A client may always name the partitions that it can see, and brokers and super users have no such limit.
+// The sizes of requests. Decoding and most handlers run in one piece, so the number of its elements bounds the time for
+// which it holds the event loop. A client may always name the partitions that it can see, and brokers and super users
+// have no such limit.
 
 import { DecodeError } from '@odradek/base'
 import type { BrokerConfig } from '@odradek/config'
@@ -52,9 +53,9 @@ export const SLICED_LISTS: ReadonlyMap<number, string> = new Map([
 const GROUP_IDS_SHARE = 1 / 8
 
 /**
- * How many times the usual elements a client may send that may describe the cluster. It names all groups or transactions at once, and those
- * requests are handled in slices. Requests that name partitions need no more, because their limit grows with the cluster;
- * Fetch keeps the size that earlier releases took.
+ * How many times the usual elements a client may send that may describe the cluster. It names all groups or
+ * transactions at once, and those requests are handled in slices. Requests that name partitions need no more, because
+ * their limit grows with the cluster; Fetch keeps the size that earlier releases took.
  */
 export function administratorFactor(apiKey: number): number {
   if (BULK_APIS.includes(apiKey)) return 2
@@ -148,8 +149,8 @@ export function countPartitions(image: MetadataImage, isCounted: (topic: TopicIm
 }
 
 /**
- * For requests in which a short name gets a long response. Returns the names; throws a DecodeError, which closes the connection, when one
- * of them occurs more than a few times.
+ * For requests in which a short name gets a long response. Returns the names; throws a DecodeError, which closes the
+ * connection, when one of them occurs more than a few times.
  */
 export function limitRepeats<Name>(names: readonly Name[]): readonly Name[] {
   if (names.length <= REPEATS_MAX) return names

@@ -1,5 +1,5 @@
-// Handles and encodes a large request in slices, so that other connections are served in between. Only requests that name independent
-// resources are handled in slices; every response is encoded in slices of its longest list.
+// Handles and encodes a large request in slices, so that other connections are served in between. Only requests that
+// name independent resources are handled in slices; every response is encoded in slices of its longest list.
 
 import {
   ApiKey,
@@ -62,7 +62,8 @@ export async function encodeInSlices(
   const encode = (slice: unknown[]) => Buffer.concat(encodeResponseFrame(codec, header, { ...response, [key]: slice }))
   const isCompact = codec.isFlexible(header.apiVersion)
   const [empty, single] = [encode([]), encode(items.slice(0, 1))]
-  // The first byte after the size that differs is the last one of the list's length. The list may also be absent from this version, or be a tagged field.
+  // The first byte after the size that differs is the last one of the list's length. The list may also be absent from
+  // this version, or be a tagged field.
   const itemsStart = empty.findIndex((byte, index) => index >= 4 && byte !== single[index]) + 1
   if (empty[itemsStart - 1] !== Number(isCompact)) return encodeResponseFrame(codec, header, response)
   const head = empty.subarray(0, itemsStart - encodeLength(0, isCompact).length)

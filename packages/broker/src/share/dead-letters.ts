@@ -1,6 +1,7 @@
-// Dead letters of share groups (KIP-1191): records that a group archives without an acknowledgement are written to its dead letter topic,
-// with headers for their origin and the reason. Without such a topic nothing is read or written. A write is repeated while the topic has
-// no leader or too few replicas. After a minute, and after any other failure, an error is logged and the record is archived anyway.
+// Dead letters of share groups (KIP-1191): records that a group archives without an acknowledgement are written to its
+// dead letter topic, with headers for their origin and the reason. Without such a topic nothing is read or written. A
+// write is repeated while the topic has no leader or too few replicas. After a minute, and after any other failure, an
+// error is logged and the record is archived anyway.
 
 import { errorText } from '@odradek/base'
 import { resolveGroupConfig, resolveTopicConfig } from '@odradek/config'
@@ -175,7 +176,10 @@ export class DeadLetters {
   }
 }
 
-/** Splits the records into batches that the topic accepts, which also limits the memory. A larger record loses its content. */
+/**
+ * Splits the records into batches that the topic accepts, which also limits the memory. A larger record loses its
+ * content.
+ */
 async function* buildDeadLetters(
   groupId: string,
   from: Partition,

@@ -1,5 +1,5 @@
-// Removes a worker from its share group when the connection of its heartbeats has closed, and it has missed two of them.
-// The jobs that it has set aside are its own while it is a member, so they would wait for the end of its session.
+// Removes a worker from its share group when the connection of its heartbeats has closed, and it has missed two of
+// them. The jobs that it has set aside are its own while it is a member, so they would wait for the end of its session.
 // A worker that is alive after all joins again. This is in memory only: under a new coordinator the session decides.
 import type { TimerHandle, World } from '@odradek/world'
 

@@ -1,5 +1,5 @@
-// Large batches from which workers take a few records at a time. Kafka sends the whole batch with each of those fetches.
-// Here it is read, checked and decompressed once, and each response has only the acquired records.
+// Large batches from which workers take a few records at a time. Kafka sends the whole batch with each of those
+// fetches. Here it is read, checked and decompressed once, and each response has only the acquired records.
 import {
   iterateBatches,
   openRecords,

@@ -1,5 +1,5 @@
-// One ShareFetch. It reads the partitions of the session in turn, acquires records for this member, and waits when none are available. The
-// next fetch begins with another partition.
+// One ShareFetch. It reads the partitions of the session in turn, acquires records for this member, and waits when none
+// are available. The next fetch begins with another partition.
 //
 // A worker (docs/reference/workers.md) gets its part of a backlog, and only records that it can run.
 
@@ -47,7 +47,9 @@ export interface SharedRead extends SharedTopicPartition {
 }
 
 const NO_RECORDS: readonly Buffer[] = []
-/** The smallest read from a partition, so that records which are larger than the earlier ones seldom shorten a response. */
+/**
+ * The smallest read from a partition, so that records which are larger than the earlier ones seldom shorten a response.
+ */
 const READ_BYTES_MIN = 1 << 20
 /** A worker asks often for few records, so its reads begin small. */
 const WORKER_READ_BYTES_MIN = 4096
@@ -282,7 +284,8 @@ export class ShareFetch {
     const aborted = findAborted(batches, read.abortedTransactions ?? [])
     let acquiredRecords: AcquiredRange[]
     const isWorker = this.#isWorker
-    // No member gets the offsets of delayed records: after a response with only gaps, Java fetches no more in that poll.
+    // No member gets the offsets of delayed records: after a response with only gaps, Java fetches no more in that
+    // poll.
     if (isWorker || mayHaveDelayedRecords(partition.partition.log.config)) {
       const runs = splitIntoRuns(batches, aborted, { findsGaps: !isWorker })
       acquiredRecords = partition.acquireRuns(runs, acquisition, { isWorker })

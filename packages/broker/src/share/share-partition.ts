@@ -1,5 +1,5 @@
-// One partition for one share group, at the partition's leader. It loads and saves the state of the group, and takes records back from
-// members that keep them too long. SharedRecords decides which member gets which records.
+// One partition for one share group, at the partition's leader. It loads and saves the state of the group, and takes
+// records back from members that keep them too long. SharedRecords decides which member gets which records.
 import type { ShareStateStore, StateBatch } from '@odradek/coordinator'
 import { ErrorCode } from '@odradek/protocol'
 import type { TimeRecorder } from '@odradek/transport'
@@ -32,7 +32,9 @@ export interface SharePartitionOptions {
   readonly workerStartMs?: number | undefined
   /** Gets the time for loading the state. */
   readonly loadTimes?: TimeRecorder | undefined
-  /** Another leader or another epoch of the group owns the state, or it cannot be loaded: the next fetch starts again. */
+  /**
+   * Another leader or another epoch of the group owns the state, or it cannot be loaded: the next fetch starts again.
+   */
   readonly onLost: (partition: SharePartition) => void
 }
 
@@ -260,8 +262,8 @@ export class SharePartition implements FetchSource {
   }
 
   /**
-   * Writes the dead letters before the records are archived: if the leader fails in between, there is a duplicate letter but never a
-   * missing one.
+   * Writes the dead letters before the records are archived: if the leader fails in between, there is a duplicate
+   * letter but never a missing one.
    */
   async #save(records: SharedRecords, { batches, deadLetters }: Change): Promise<number> {
     if (deadLetters.length > 0) {

@@ -1,5 +1,5 @@
-// All share partitions and share sessions of this broker. The partitions of a group are kept while it has a session here: without one an
-// administrator may reset or delete its offsets, of which this broker does not hear.
+// All share partitions and share sessions of this broker. The partitions of a group are kept while it has a session
+// here: without one an administrator may reset or delete its offsets, of which this broker does not hear.
 import { topicIdPartitionKey } from '@odradek/base'
 
 import type { ShareStateStore } from '@odradek/coordinator'

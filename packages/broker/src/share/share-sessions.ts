@@ -1,5 +1,5 @@
-// Share sessions: the partitions that a member of a share group reads, so that requests contain only changes. A session belongs to one
-// connection and ends with it.
+// Share sessions: the partitions that a member of a share group reads, so that requests contain only changes. A session
+// belongs to one connection and ends with it.
 import { FairShare, type Uuid } from '@odradek/base'
 import { ErrorCode } from '@odradek/protocol'
 
@@ -46,7 +46,10 @@ export class ShareSessions {
     return this.#sessions.values().reduce((sum, { partitions }) => sum + partitions.size, 0)
   }
 
-  /** Creates a session that replaces the member's previous one. Returns SHARE_SESSION_LIMIT_REACHED when there are too many. */
+  /**
+   * Creates a session that replaces the member's previous one. Returns SHARE_SESSION_LIMIT_REACHED when there are too
+   * many.
+   */
   create(
     groupId: string,
     memberId: string,
@@ -62,7 +65,9 @@ export class ShareSessions {
     return session
   }
 
-  /** Counts the memory of the session's current partitions. False when there is no room for them: the session must end. */
+  /**
+   * Counts the memory of the session's current partitions. False when there is no room for them: the session must end.
+   */
   resize(session: ShareSession): boolean {
     const change =
       SESSION_BYTES + 4 * session.groupId.length + PARTITION_BYTES * session.partitions.size - session.bytes

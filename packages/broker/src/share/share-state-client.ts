@@ -1,5 +1,5 @@
-// Reads and writes the state of share partitions for this broker: sends requests to the local coordinator or to another broker, and repeats
-// them while that coordinator moves or loads.
+// Reads and writes the state of share partitions for this broker: sends requests to the local coordinator or to another
+// broker, and repeats them while that coordinator moves or loads.
 
 import type {
   ShareCoordinator,
@@ -177,7 +177,10 @@ type StateResult = Pick<
   readonly deliveryCompleteCount?: number
 }
 
-/** Builds the state from another broker's response. Fields that only the coordinator needs are not in it and get placeholders. */
+/**
+ * Builds the state from another broker's response. Fields that only the coordinator needs are not in it and get
+ * placeholders.
+ */
 function withState(
   key: SharePartitionKey,
   { errorCode, errorMessage }: PartitionResult,

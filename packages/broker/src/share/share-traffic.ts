@@ -1,4 +1,5 @@
-// The traffic of share groups. As in Apache Kafka, a request counts once for each of its topics, also in the total of all topics.
+// The traffic of share groups. As in Apache Kafka, a request counts once for each of its topics, also in the total of
+// all topics.
 import type { Uuid } from '@odradek/base'
 import { ErrorCode } from '@odradek/protocol'
 import type { Traffic } from '../metrics/traffic.ts'

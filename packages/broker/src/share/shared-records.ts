@@ -1,8 +1,9 @@
-// The state of the records of one partition for one share group: acquired or not, the member, the number of deliveries, and the end of the
-// lock. It uses no clock, log or promises.
+// The state of the records of one partition for one share group: acquired or not, the member, the number of deliveries,
+// and the end of the lock. It uses no clock, log or promises.
 //
-// Spans cover the offsets from `startOffset` to `endOffset` without gaps. A state change begins (`begin…`), is written by the caller, and
-// is settled once; until then the records can be neither delivered nor acknowledged. Records before the start are finished.
+// Spans cover the offsets from `startOffset` to `endOffset` without gaps. A state change begins (`begin…`), is written
+// by the caller, and is settled once; until then the records can be neither delivered nor acknowledged. Records before
+// the start are finished.
 import { assert } from '@odradek/base'
 import type { StateBatch } from '@odradek/coordinator'
 import { ErrorCode } from '@odradek/protocol'
@@ -16,7 +17,10 @@ interface Span {
   readonly lastOffset: number
   readonly state: number
   readonly deliveryCount: number
-  /** The number of records in the first delivery. Redeliveries use ever smaller parts of it, to isolate a record that crashes consumers. */
+  /**
+   * The number of records in the first delivery. Redeliveries use ever smaller parts of it, to isolate a record that
+   * crashes consumers.
+   */
   readonly batchSize: number
   /** The member that holds the lock, if the records are acquired. */
   readonly memberId: string
@@ -264,8 +268,8 @@ export class SharedRecords {
   }
 
   /**
-   * Acquires released records. Suspicious ones are delivered in ever smaller parts, and finally alone, so that in the end only one is
-   * lost.
+   * Acquires released records. Suspicious ones are delivered in ever smaller parts, and finally alone, so that in the
+   * end only one is lost.
    */
   #acquireAgain(
     { memberId, maxRecords, isStrict, lockEndMs, spareDeliveries = 0 }: Acquisition,
@@ -346,7 +350,10 @@ export class SharedRecords {
 
   // ---- acknowledgement
 
-  /** Acknowledges all records or none. Returns an error code, or the change to write; renewed locks need none, unless `isStored`. */
+  /**
+   * Acknowledges all records or none. Returns an error code, or the change to write; renewed locks need none, unless
+   * `isStored`.
+   */
   beginAcknowledge(
     memberId: string,
     acknowledgements: readonly Acknowledgement[],
@@ -411,7 +418,10 @@ export class SharedRecords {
     )
   }
 
-  /** Begins to archive the records that an earlier leader left in ARCHIVING. The state does not say why: the delivery count does. */
+  /**
+   * Begins to archive the records that an earlier leader left in ARCHIVING. The state does not say why: the delivery
+   * count does.
+   */
   beginArchive({ deliveriesMax }: Pick<Limits, 'deliveriesMax'>): Change {
     const parts = this.#spans
       .filter(({ state }) => state === RecordState.ARCHIVING)
@@ -453,7 +463,9 @@ export class SharedRecords {
     this.#advance()
   }
 
-  /** Releases records whose lock has expired. Those without further deliveries are archived when the change is settled. */
+  /**
+   * Releases records whose lock has expired. Those without further deliveries are archived when the change is settled.
+   */
   expire(nowMs: number, { deliveriesMax }: Pick<Limits, 'deliveriesMax'>): Change {
     const batches: StateBatch[] = []
     const deadLetters: DeadLetter[] = []
@@ -571,7 +583,10 @@ function suspiciousFrom({ deliveriesMax }: Pick<Limits, 'deliveriesMax'>): numbe
   return Math.max(SUSPICIOUS_DELIVERIES_MIN, Math.ceil(deliveriesMax / 2))
 }
 
-/** The span as it was before its acquisition. That needs no write, because an acquisition is stored only before a dead letter. */
+/**
+ * The span as it was before its acquisition. That needs no write, because an acquisition is stored only before a dead
+ * letter.
+ */
 function undelivered(span: Span): Span {
   return { ...span, ...NOBODY, state: RecordState.AVAILABLE, deliveryCount: span.deliveryCount - 1 }
 }

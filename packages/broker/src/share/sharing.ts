@@ -1,5 +1,5 @@
-// This broker's part in share groups: it coordinates the state in its partitions of `__share_group_state`, and delivers records of the
-// partitions that it leads.
+// This broker's part in share groups: it coordinates the state in its partitions of `__share_group_state`, and delivers
+// records of the partitions that it leads.
 
 import { ShareCoordinator } from '@odradek/coordinator'
 import { ErrorCode, ListOffsetsRequest, ListOffsetsResponse } from '@odradek/protocol'

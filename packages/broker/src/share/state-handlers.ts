@@ -1,5 +1,5 @@
-// The requests of brokers to the share coordinator of another broker. A request has partitions of one group, each with a response of its
-// own.
+// The requests of brokers to the share coordinator of another broker. A request has partitions of one group, each with
+// a response of its own.
 import type { SharePartitionKey } from '@odradek/coordinator'
 
 interface Partition {

@@ -1,5 +1,6 @@
-// Metrics that clients push (KIP-714), for /metrics and a collector. The resources of type CLIENT_METRICS (kafka-client-metrics) define the metrics that
-// clients push. The last values of each client are kept until it has been silent for three of its intervals; their memory is limited.
+// Metrics that clients push (KIP-714), for /metrics and a collector. The resources of type CLIENT_METRICS
+// (kafka-client-metrics) define the metrics that clients push. The last values of each client are kept until it has
+// been silent for three of its intervals; their memory is limited.
 import { shorten, type Uuid } from '@odradek/base'
 import type { BrokerConfig } from '@odradek/config'
 import { compileRe2 } from '@odradek/coordinator'
@@ -203,7 +204,10 @@ function subscriptionId(text: string): number {
   return hash | 1
 }
 
-/** Points with long texts or many labels are dropped. The key has the names that Prometheus sees, so that no series occurs twice. */
+/**
+ * Points with long texts or many labels are dropped. The key has the names that Prometheus sees, so that no series
+ * occurs twice.
+ */
 function put(client: Client, { name, value, isSum, isDelta, labels }: MetricPoint): void {
   const given = Object.entries(labels)
   if (!Number.isFinite(value) || given.length > LABELS_MAX) return

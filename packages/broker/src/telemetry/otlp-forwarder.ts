@@ -1,5 +1,6 @@
-// Sends the metrics of clients to a collector by OTLP/HTTP. MetricsData has the fields of an export request, and several of them in a row
-// are one message. One request is under way at a time; a collector that stays away costs metrics, and never delays a client.
+// Sends the metrics of clients to a collector by OTLP/HTTP. MetricsData has the fields of an export request, and
+// several of them in a row are one message. One request is under way at a time; a collector that stays away costs
+// metrics, and never delays a client.
 import { exactBackoffMs, type TimerHandle, type World } from '@odradek/world'
 
 const LOGGER = 'kafka.server.ClientMetricsManager'

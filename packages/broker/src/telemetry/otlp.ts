@@ -1,5 +1,6 @@
-// Reads metrics in the form of OpenTelemetry (opentelemetry.proto.metrics.v1.MetricsData), as clients push them (KIP-714): gauges and sums,
-// the only types that Kafka's clients send. Other fields are skipped. The bytes come from clients: each length is checked.
+// Reads metrics in the form of OpenTelemetry (opentelemetry.proto.metrics.v1.MetricsData), as clients push them
+// (KIP-714): gauges and sums, the only types that Kafka's clients send. Other fields are skipped. The bytes come from
+// clients: each length is checked.
 import { DecodeError } from '@odradek/base'
 import { DecodeLimitError } from '@odradek/protocol'
 
@@ -28,7 +29,9 @@ interface Field {
 
 const NONE = Buffer.alloc(0)
 
-/** A point has about twenty fields. The limit bounds the time of one push, whose bytes may be compressed a thousandfold. */
+/**
+ * A point has about twenty fields. The limit bounds the time of one push, whose bytes may be compressed a thousandfold.
+ */
 const FIELDS_MAX = 50_000
 
 /** The fields that may still be read in one pass over the metrics. */

@@ -1,5 +1,5 @@
-// Sends the markers of a decided transaction to the leaders of its partitions, here or on other brokers, until each partition has one.
-// Deleted partitions need none.
+// Sends the markers of a decided transaction to the leaders of its partitions, here or on other brokers, until each
+// partition has one. Deleted partitions need none.
 
 import type { MarkerWriter, TransactionMarker, TransactionPartitions } from '@odradek/coordinator'
 import { ErrorCode, type Input, WriteTxnMarkersRequest, WriteTxnMarkersResponse } from '@odradek/protocol'
@@ -97,7 +97,10 @@ export class MarkerSender implements MarkerWriter {
   }
 }
 
-/** False when the marker must be sent again; a producer with a newer epoch has no open transaction of the old one in the partition. */
+/**
+ * False when the marker must be sent again; a producer with a newer epoch has no open transaction of the old one in the
+ * partition.
+ */
 function isWritten(errorCode: number): boolean {
   return errorCode === ErrorCode.NONE || errorCode === ErrorCode.INVALID_PRODUCER_EPOCH
 }

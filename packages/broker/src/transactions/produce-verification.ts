@@ -1,4 +1,5 @@
-// Checks the transactional batches of one Produce request: which may be appended, and which the coordinator has to verify.
+// Checks the transactional batches of one Produce request: which may be appended, and which the coordinator has to
+// verify.
 
 import { BatchLayout, ErrorCode, errorByCode, type ProduceRequest } from '@odradek/protocol'
 import type { VerificationState } from '@odradek/storage'
@@ -53,7 +54,8 @@ export class VerifiedBatches {
     const batch = this.#batches.get(data)
     if (batch !== undefined) return batch.refusal ?? refusalFor(this.#verification.checkGuard(batch.guard))
     if (!isTransactional(data.records)) return undefined
-    // The transaction was open in this partition when the request came, or the partition had another leader. A repetition is verified.
+    // The transaction was open in this partition when the request came, or the partition had another leader. A
+    // repetition is verified.
     const producer = { ...readProducer(data.records as Buffer), adds: this.#supportsEpochBump }
     return this.#verification.isNeeded(partition, producer) ? refusalFor(ErrorCode.CONCURRENT_TRANSACTIONS) : undefined
   }
@@ -75,8 +77,8 @@ export class VerifiedBatches {
 }
 
 /**
- * Undefined when the coordinator need not be asked, because the producer's transaction is open in all partitions. `batches` contains those
- * for local partitions.
+ * Undefined when the coordinator need not be asked, because the producer's transaction is open in all partitions.
+ * `batches` contains those for local partitions.
  */
 export function verifyBatches(
   broker: Verifying,
@@ -131,7 +133,10 @@ async function ask(
   return verified
 }
 
-/** Converts errors to those that producers know. For temporary errors it chooses one that every client retries without new metadata. */
+/**
+ * Converts errors to those that producers know. For temporary errors it chooses one that every client retries without
+ * new metadata.
+ */
 function refusalFor(errorCode: number, apiVersion = ABORTABLE_VERSION): Refusal | undefined {
   switch (errorCode) {
     case ErrorCode.NONE:

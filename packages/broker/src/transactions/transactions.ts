@@ -1,5 +1,5 @@
-// This broker's part in transactions: it coordinates those in its partitions of `__transaction_state`, and ensures that the partitions
-// that it leads only accept records of a known transaction.
+// This broker's part in transactions: it coordinates those in its partitions of `__transaction_state`, and ensures that
+// the partitions that it leads only accept records of a known transaction.
 
 import type { GroupCoordinator } from '@odradek/coordinator'
 import { TransactionCoordinator } from '@odradek/coordinator'

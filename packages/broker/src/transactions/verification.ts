@@ -1,9 +1,10 @@
-// KIP-890: before the first batch of a transaction is appended to a partition, the transaction coordinator confirms that the partition
-// belongs to the transaction, or adds it for producers that leave this to the broker. Otherwise a late Produce could open a transaction
-// that nothing ends.
+// KIP-890: before the first batch of a transaction is appended to a partition, the transaction coordinator confirms
+// that the partition belongs to the transaction, or adds it for producers that leave this to the broker. Otherwise a
+// late Produce could open a transaction that nothing ends.
 //
-// The coordinator's response is valid until a marker ends the transaction in the partition; a guard exists for that time. The marker of the
-// transaction before may come during the verification, because a producer goes on as soon as the end of a transaction is decided.
+// The coordinator's response is valid until a marker ends the transaction in the partition; a guard exists for that
+// time. The marker of the transaction before may come during the verification, because a producer goes on as soon as
+// the end of a transaction is decided.
 import type { TransactionCoordinator, TransactionPartitions, TransactionWrite } from '@odradek/coordinator'
 import { AddPartitionsToTxnRequest, AddPartitionsToTxnResponse, ErrorCode, type Input } from '@odradek/protocol'
 import type { TimeRecorder } from '@odradek/transport'
@@ -26,7 +27,10 @@ export interface Guard extends GuardedProducer {
 export interface GuardedProducer {
   readonly producerId: number
   readonly producerEpoch: number
-  /** The broker adds partitions for the producer. From that version on, the end of a transaction raises the producer's epoch. */
+  /**
+   * The broker adds partitions for the producer. From that version on, the end of a transaction raises the producer's
+   * epoch.
+   */
   readonly adds: boolean
 }
 
@@ -90,7 +94,9 @@ export class TransactionVerification {
     return partition.leaderEpoch === leaderEpoch ? ErrorCode.NONE : ErrorCode.COORDINATOR_NOT_AVAILABLE
   }
 
-  /** The lowest sequence of the producer's requests that wait for a verification: the log accepts no later batch first. */
+  /**
+   * The lowest sequence of the producer's requests that wait for a verification: the log accepts no later batch first.
+   */
   lowestSequence({ partition, producerId, producerEpoch, sequence }: Guard): number {
     let lowest = sequence
     for (const other of this.#guards.get(partition)?.get(producerId) ?? [])

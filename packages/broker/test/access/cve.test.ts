@@ -1,6 +1,7 @@
-// Vulnerabilities of Apache Kafka and its libraries that must not exist here. Tests for others are beside their subject: CVE-2017-12610, CVE-2021-38153
-// and CVE-2024-56128 in packages/security/test/sasl, CVE-2024-27309 in packages/security/test,
-// CVE-2026-35554 in packages/client/test/producer, those of the REST interface of Connect in packages/connect/test/rest and packages/cli/test/connect.
+// Vulnerabilities of Apache Kafka and its libraries that must not exist here. Tests for others are beside their
+// subject: CVE-2017-12610, CVE-2021-38153 and CVE-2024-56128 in packages/security/test/sasl, CVE-2024-27309 in
+// packages/security/test, CVE-2026-35554 in packages/client/test/producer, those of the REST interface of Connect in
+// packages/connect/test/rest and packages/cli/test/connect.
 import assert from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'
 import {

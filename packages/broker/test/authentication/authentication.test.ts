@@ -1,4 +1,5 @@
-// SASL on a listener, with the connection of the project's own client: accepted and refused logins, and the end of sessions.
+// SASL on a listener, with the connection of the project's own client: accepted and refused logins, and the end of
+// sessions.
 import assert from 'node:assert/strict'
 import { generateKeyPairSync, pbkdf2Sync, sign } from 'node:crypto'
 import { after, before, describe, test } from 'node:test'

@@ -1,4 +1,5 @@
-// Delegation tokens (KIP-48), with the controller in the same process and in another one, which needs the identity of the client.
+// Delegation tokens (KIP-48), with the controller in the same process and in another one, which needs the identity of
+// the client.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import {

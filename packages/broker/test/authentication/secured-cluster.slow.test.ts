@@ -1,4 +1,5 @@
-// Nodes that authenticate to each other: brokers with a password over plain TCP, controllers with a password over TLS, with an authorizer.
+// Nodes that authenticate to each other: brokers with a password over plain TCP, controllers with a password over TLS,
+// with an authorizer.
 import assert from 'node:assert/strict'
 import { generateKeyPairSync, randomBytes } from 'node:crypto'
 import { once } from 'node:events'

@@ -1,4 +1,5 @@
-// Listeners with TLS, with certificates created here: trusted and untrusted clients, their principals, and the renewal of a certificate.
+// Listeners with TLS, with certificates created here: trusted and untrusted clients, their principals, and the renewal
+// of a certificate.
 import assert from 'node:assert/strict'
 import { generateKeyPairSync, randomBytes, X509Certificate } from 'node:crypto'
 import { after, before, describe, test } from 'node:test'

@@ -32,7 +32,10 @@ test('the keys outlast failed reloads, which go on, and refused tokens cause one
   assert.deepEqual([state.requests, keys.keys.length, world.pendingTimers], [6, 1, 0])
 })
 
-/** Keys that have been read once. Each later request waits until the test responds with a key of an id, or with a failure. */
+/**
+ * Keys that have been read once. Each later request waits until the test responds with a key of an id, or with a
+ * failure.
+ */
 async function openHeld() {
   const { world, config } = new SecuredNode('SASL_PLAINTEXT', settings)
   const responders: ((response: object) => void)[] = []

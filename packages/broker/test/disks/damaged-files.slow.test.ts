@@ -1,4 +1,5 @@
-// Each file of a log directory, damaged while the node is down: the node starts with the undamaged files, or gives advice and changes nothing.
+// Each file of a log directory, damaged while the node is down: the node starts with the undamaged files, or gives
+// advice and changes nothing.
 import assert from 'node:assert/strict'
 import { before, describe, test } from 'node:test'
 import { OdradekError } from '@odradek/base'
@@ -163,7 +164,8 @@ describe('a file is damaged while the node is down', () => {
       const files = states[stop]
       for (const [path, bytes] of files) {
         if (path.endsWith('/.lock')) continue
-        // a segment in the middle is trusted after a clean stop, as in Kafka: missing records are a gap, damage is an error for its readers
+        // a segment in the middle is trusted after a clean stop, as in Kafka: missing records are a gap, damage is an
+        // error for its readers
         const isTrusted = stop === 'clean' && path.includes('/large-0/') && path.endsWith('.log')
         for (const how of Object.keys(damages)) {
           if ((isTrusted && how !== 'zeros' && how !== 'random') || damages[how](bytes)?.equals(bytes)) continue

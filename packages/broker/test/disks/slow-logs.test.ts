@@ -1,4 +1,5 @@
-// Topics whose logs are created slowly: the creation is answered when it is committed, and missing logs cause retriable errors.
+// Topics whose logs are created slowly: the creation is answered when it is committed, and missing logs cause retriable
+// errors.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ErrorCode, MetadataRequest, MetadataResponse, ProduceRequest, ProduceResponse } from '@odradek/protocol'

@@ -1,5 +1,6 @@
-// A reader of committed records makes two reads: the records, then the aborted transactions. A segment that is deleted between the two
-// takes the entries of its aborted transactions with it, so the records that were already read would count as committed.
+// A reader of committed records makes two reads: the records, then the aborted transactions. A segment that is deleted
+// between the two takes the entries of its aborted transactions with it, so the records that were already read would
+// count as committed.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ErrorCode, encodeBatch, encodeEndTransactionMarker, iterateBatches, type RecordInput } from '@odradek/protocol'
@@ -33,7 +34,9 @@ async function appendTransactions(
   await committed(partition, partition.log.logEndOffset)
 }
 
-/** The first segment is deleted while the next lookup of aborted transactions waits, as it does for a `.txnindex` file. */
+/**
+ * The first segment is deleted while the next lookup of aborted transactions waits, as it does for a `.txnindex` file.
+ */
 function deleteDuringLookup({ log }: Partition): void {
   const lookUp = log.abortedTransactions.bind(log)
   log.abortedTransactions = async (from, to) => {

@@ -1,4 +1,5 @@
-// A consumer that is behind does not wait for more records, and gets right answers while the files of its partition change.
+// A consumer that is behind does not wait for more records, and gets right answers while the files of its partition
+// change.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Kafka } from '@odradek/client'
@@ -82,7 +83,10 @@ test('a fetch below fetch.min.bytes does not read its files again and again whil
   assert.ok(reads <= 2, `${reads} reads`)
 })
 
-/** The broker is restarted with an aborted transaction in its first segment. The read of a file with `suffix` waits for its rename. */
+/**
+ * The broker is restarted with an aborted transaction in its first segment. The read of a file with `suffix` waits for
+ * its rename.
+ */
 async function stoppedAt(suffix: string) {
   const disk = createMemoryDisk()
   const overrides = {

@@ -57,7 +57,10 @@ async function fetchAll(maxBytes: number, partitionMaxBytes: number): Promise<st
   return responses[0].partitions.map(({ records }) => valuesOf(records))
 }
 
-/** The rule of KIP-74: partitions take whole batches in order while they fit, and only the first batch of the response may exceed a limit. */
+/**
+ * The rule of KIP-74: partitions take whole batches in order while they fit, and only the first batch of the response
+ * may exceed a limit.
+ */
 function expected(maxBytes: number, partitionMaxBytes: number): string[][] {
   let total = 0
   return Array.from({ length: PARTITIONS }, (_, partition) => {

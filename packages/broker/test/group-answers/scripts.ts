@@ -417,7 +417,9 @@ for (const kind of KINDS) {
   laterOverrides[`group.${kind}.max.size`] = '2'
 }
 
-/** The first part runs before `__consumer_offsets` is compacted and the broker starts again, the second one afterwards. */
+/**
+ * The first part runs before `__consumer_offsets` is compacted and the broker starts again, the second one afterwards.
+ */
 export const restartScripts: Record<string, [Script, Script]> = {
   'a consumer whose subscription is newer than its partitions': [
     async (group) => {

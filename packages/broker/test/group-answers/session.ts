@@ -1,5 +1,5 @@
-// The requests of one group to a broker of any kind. Each response becomes a line of a transcript, without the ids, times and
-// wording that each broker has of its own.
+// The requests of one group to a broker of any kind. Each response becomes a line of a transcript, without the ids,
+// times and wording that each broker has of its own.
 
 import assert from 'node:assert/strict'
 import { setTimeout as delay } from 'node:timers/promises'
@@ -203,7 +203,10 @@ export class GroupSession {
     )
   }
 
-  /** Commits a record of the topic `b` and an offset of `a` in one transaction, to which the broker has to add the partitions. */
+  /**
+   * Commits a record of the topic `b` and an offset of `a` in one transaction, to which the broker has to add the
+   * partitions.
+   */
   async transact(): Promise<void> {
     const { client, groupId } = this
     const producer = { transactionalId: groupId, producerId: -1, producerEpoch: -1 }
@@ -512,7 +515,8 @@ export class GroupSession {
   }
 
   async list(): Promise<string> {
-    // JoinGroup responds before a new group is committed, and only committed groups are listed. This request waits for earlier writes.
+    // JoinGroup responds before a new group is committed, and only committed groups are listed. This request waits for
+    // earlier writes.
     const stable = { groups: [{ groupId: this.groupId, topics: [] }], requireStable: true }
     await this.client.call(kafka.OffsetFetchRequest, kafka.OffsetFetchResponse, 9, stable)
     const { errorCode, groups } = await this.client.call(kafka.ListGroupsRequest, kafka.ListGroupsResponse, 5, {})

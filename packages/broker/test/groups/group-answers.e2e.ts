@@ -1,5 +1,5 @@
-// Groups of all types get the responses that Apache Kafka gave, also after a compaction and a restart with other settings.
-// `node test/interop/record-group-answers.ts` records them again.
+// Groups of all types get the responses that Apache Kafka gave, also after a compaction and a restart with other
+// settings. `node test/interop/record-group-answers.ts` records them again.
 
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'

@@ -1,4 +1,5 @@
-// Requests that wait in the group coordinator for other members: together they may be larger than the memory for requests.
+// Requests that wait in the group coordinator for other members: together they may be larger than the memory for
+// requests.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { setFlagsFromString } from 'node:v8'
@@ -128,7 +129,8 @@ test('members whose JoinGroup requests exceed the memory for requests rebalance,
   }
   const { memberId } = await join(leader, Buffer.of(0), { groupInstanceId: '0' })
   const before = await bytesHeld()
-  // The smaller frames have buffers of a pool, which are reused; the larger ones stay in memory while anything refers to them.
+  // The smaller frames have buffers of a pool, which are reused; the larger ones stay in memory while anything refers
+  // to them.
   const metadataOf = (index: number): Buffer => Buffer.alloc((index % 2 === 0 ? 3 : 6) * MIB, index)
   const followers = await Promise.all(
     Array.from({ length: 14 }, () => RawClient.connect(broker.port, { answerTimeoutMs: 60_000 }))

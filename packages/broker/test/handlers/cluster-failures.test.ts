@@ -1,4 +1,5 @@
-// Handlers with a controller and coordinators that the test plays: fenced brokers, partial permissions, dry runs and slow metadata.
+// Handlers with a controller and coordinators that the test plays: fenced brokers, partial permissions, dry runs and
+// slow metadata.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

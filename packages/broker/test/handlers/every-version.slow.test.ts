@@ -1,5 +1,6 @@
-// Every API in every supported version, on a broker with its own controller and on one that forwards requests. Each response can be decoded
-// completely and has the expected error codes, for a valid request and for one with names that do not exist.
+// Every API in every supported version, on a broker with its own controller and on one that forwards requests. Each
+// response can be decoded completely and has the expected error codes, for a valid request and for one with names that
+// do not exist.
 import assert from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'
 import {

@@ -1,4 +1,5 @@
-// Whole numbers beyond 2^53 in requests, from clients that take nanoseconds for milliseconds or commit offsets of their own.
+// Whole numbers beyond 2^53 in requests, from clients that take nanoseconds for milliseconds or commit offsets of their
+// own.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import {

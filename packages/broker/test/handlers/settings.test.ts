@@ -1,4 +1,5 @@
-// Settings without a test elsewhere: directories for new logs, supported features, internal topics, and the time to register.
+// Settings without a test elsewhere: directories for new logs, supported features, internal topics, and the time to
+// register.
 
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'

@@ -1,6 +1,6 @@
-// No request blocks the event loop for more than 20 ms, not even the largest and the worst possible ones. Measured in CPU time of the
-// broker's main thread between two turns of its loop, so that other processes do not count; the best of several rounds counts, because the
-// garbage collector comes and goes, and a slow machine gets more time.
+// No request blocks the event loop for more than 20 ms, not even the largest and the worst possible ones. Measured in
+// CPU time of the broker's main thread between two turns of its loop, so that other processes do not count; the best of
+// several rounds counts, because the garbage collector comes and goes, and a slow machine gets more time.
 import assert from 'node:assert/strict'
 import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'
@@ -45,7 +45,8 @@ const call = <Q, R>(request: MessageCodec<Q>, response: MessageCodec<R>, version
 
 before(async () => {
   const program = join(import.meta.dirname, '../support/loop-broker.ts')
-  // On a busy machine the main thread would spin, in CPU time, until the helper threads of each young collection get a core.
+  // On a busy machine the main thread would spin, in CPU time, until the helper threads of each young collection get a
+  // core.
   child = fork(program, { execArgv: [...process.execArgv, '--no-parallel-scavenge'] })
   port = (await ask()).port
   client = await RawClient.connect(port, { answerTimeoutMs: 60_000 })
@@ -70,7 +71,10 @@ after(() => {
   child.disconnect()
 })
 
-/** The longest turn of the event loop in the best round, in ms scaled to the reference machine. The first round within the limit decides. */
+/**
+ * The longest turn of the event loop in the best round, in ms scaled to the reference machine. The first round within
+ * the limit decides.
+ */
 async function holdMs(run: () => Promise<unknown>): Promise<number> {
   let best = Number.POSITIVE_INFINITY
   let { calibrationMs: beforeMs } = await ask('calibrate')

@@ -1,5 +1,5 @@
-// Damaged and invented requests on a whole broker: it answers or closes the connection, logs no internal error, leaks no memory, and serves
-// the next valid client. Runs FUZZ_SECONDS (15) from seed FUZZ_SEED (1).
+// Damaged and invented requests on a whole broker: it answers or closes the connection, logs no internal error, leaks
+// no memory, and serves the next valid client. Runs FUZZ_SECONDS (15) from seed FUZZ_SEED (1).
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { createPrng } from '@odradek/base'

@@ -1,8 +1,8 @@
-// The largest, deepest and most frequent requests of every API of broker and controller, from a user without rights and from one with few, against a node with a
-// heap of 256 MB. The node lives, logs no error, gives its memory back, and a bystander never waits long. Runs FUZZ_SECONDS (15) in the
-// order of FUZZ_SEED (1), or until all inputs are sent; FUZZ_ONLY is a regular expression for their names, and FUZZ_SKIP the number
-// of inputs that an earlier run has sent. FUZZ_SNAPSHOT is a file for the node's heap at the end. A node without
-// an authorizer gets a quarter of the time.
+// The largest, deepest and most frequent requests of every API of broker and controller, from a user without rights and
+// from one with few, against a node with a heap of 256 MB. The node lives, logs no error, gives its memory back, and a
+// bystander never waits long. Runs FUZZ_SECONDS (15) in the order of FUZZ_SEED (1), or until all inputs are sent;
+// FUZZ_ONLY is a regular expression for their names, and FUZZ_SKIP the number of inputs that an earlier run has sent.
+// FUZZ_SNAPSHOT is a file for the node's heap at the end. A node without an authorizer gets a quarter of the time.
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import { createPrng } from '@odradek/base'

@@ -1,4 +1,5 @@
-// The largest requests of an API, generated from its schema: each array, string and bytes field of a valid request is blown up in turn.
+// The largest requests of an API, generated from its schema: each array, string and bytes field of a valid request is
+// blown up in turn.
 import { encodeRequestFrame, type FieldPlan, type MessageCodec, planMessage, type StructPlan } from '@odradek/protocol'
 import { administratorFactor } from '../../src/request/request-limits.ts'
 import type { RequestBody } from '../support/requests.ts'

@@ -1,5 +1,6 @@
-// A node with passwords, ACLs, /metrics and a bystander that produces and consumes. The bystander shares the node's thread, so that its
-// waits are measured in the node's CPU time, whatever else the machine does. Each message of the parent is answered with a `Report`.
+// A node with passwords, ACLs, /metrics and a bystander that produces and consumes. The bystander shares the node's
+// thread, so that its waits are measured in the node's CPU time, whatever else the machine does. Each message of the
+// parent is answered with a `Report`.
 import { generateKeyPairSync, randomBytes } from 'node:crypto'
 import { setTimeout } from 'node:timers/promises'
 import { writeHeapSnapshot } from 'node:v8'

@@ -1,4 +1,5 @@
-// Inputs that no schema describes: regular expressions, pushed metrics, SASL messages, and state that grows with each request.
+// Inputs that no schema describes: regular expressions, pushed metrics, SASL messages, and state that grows with each
+// request.
 import { zstdCompressSync } from 'node:zlib'
 import * as protocol from '@odradek/protocol'
 import { encode, type HostileInput } from './inputs.ts'

@@ -1,4 +1,5 @@
-// Starts the node of node.ts with a heap of 256 MB, sends inputs to it, and reads what an administrator and Prometheus read.
+// Starts the node of node.ts with a heap of 256 MB, sends inputs to it, and reads what an administrator and Prometheus
+// read.
 import assert from 'node:assert/strict'
 import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'
@@ -13,7 +14,10 @@ import type { NodeKind, Report } from './node.ts'
 import type { RawInput } from './raw-inputs.ts'
 import type { SpecialInput } from './special-inputs.ts'
 
-/** The users `few` and `operator` may read, write and describe resources with these beginnings. `operator` may also describe the cluster. */
+/**
+ * The users `few` and `operator` may read, write and describe resources with these beginnings. `operator` may also
+ * describe the cluster.
+ */
 const PREFIXES = {
   [ResourceType.TOPIC]: ['topic'],
   [ResourceType.GROUP]: ['g', 'modern', 'sharing', 'streaming', 'transactional'],

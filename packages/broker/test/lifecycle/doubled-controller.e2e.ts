@@ -1,5 +1,5 @@
-// The leader refuses the second of two controllers with one id after several fetch timeouts: these are real, and long enough that a busy
-// machine causes no election meanwhile.
+// The leader refuses the second of two controllers with one id after several fetch timeouts: these are real, and long
+// enough that a busy machine causes no election meanwhile.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { TestCluster } from '../support/test-cluster.ts'

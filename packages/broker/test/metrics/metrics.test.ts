@@ -68,8 +68,8 @@ function request(port: number, path: string, method = 'GET'): Promise<Reply> {
 }
 
 /**
- * The metrics that Strimzi's dashboards query, except those of containers and volumes. `labels` are those that the queries and variables
- * select or group by, with the values of this test's broker.
+ * The metrics that Strimzi's dashboards query, except those of containers and volumes. `labels` are those that the
+ * queries and variables select or group by, with the values of this test's broker.
  */
 const ASKED_BY_DASHBOARDS: readonly {
   readonly labels: Readonly<Record<string, string>>
@@ -152,7 +152,9 @@ const ASKED_BY_DASHBOARDS: readonly {
     names: ['kafka_server_socket_server_metrics_connection_count']
   }
 ]
-/** The queries select on these labels too. Prometheus adds them, and would keep those of a node only under other names. */
+/**
+ * The queries select on these labels too. Prometheus adds them, and would keep those of a node only under other names.
+ */
 const SCRAPER_LABELS = /[{,](namespace|strimzi_io_cluster|strimzi_io_name|kubernetes_pod_name|container)=/
 
 describe('/metrics', () => {

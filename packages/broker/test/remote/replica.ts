@@ -1,7 +1,7 @@
-// One replica of a tiered partition without a broker: a real log, a simulated store, and the metadata topic in an array.
-// A log is written as a text, with one offset for each letter. `|` rolls, and `^` begins a leader epoch. `x` and `y` are records of two
-// transactional producers, `X` and `Y` abort them, and `!` commits `x`. `_` is an offset that compaction has removed.
-// A digit is one batch with so many records.
+// One replica of a tiered partition without a broker: a real log, a simulated store, and the metadata topic in an
+// array. A log is written as a text, with one offset for each letter. `|` rolls, and `^` begins a leader epoch. `x` and
+// `y` are records of two transactional producers, `X` and `Y` abort them, and `!` commits `x`. `_` is an offset that
+// compaction has removed. A digit is one batch with so many records.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -41,7 +41,10 @@ export const away = (): Promise<never> => Promise.reject(new Error('away'))
 export const offsetsIn = ({ buffers }: { buffers: readonly Buffer[] }): number[] =>
   iterateBatches(Buffer.concat(buffers)).map(({ baseOffset }) => baseOffset)
 
-/** Runs `step` before the next call of a method, or before the one after `skipped` calls. A step that fails takes its place. */
+/**
+ * Runs `step` before the next call of a method, or before the one after `skipped` calls. A step that fails takes its
+ * place.
+ */
 export function before<T extends object>(owner: T, name: keyof T, step: () => unknown, skipped = 0): void {
   const method = owner[name] as (...all: unknown[]) => unknown
   owner[name] = (async (...all: unknown[]) => {

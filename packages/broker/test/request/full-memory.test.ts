@@ -1,5 +1,5 @@
-// Producers fill the memory for requests, and consumers that for responses. The fetches of followers and the requests to the
-// controller of the same process must still be served.
+// Producers fill the memory for requests, and consumers that for responses. The fetches of followers and the requests
+// to the controller of the same process must still be served.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import {

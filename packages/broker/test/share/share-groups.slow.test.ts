@@ -1,4 +1,5 @@
-// Share groups at the leader of a partition: the progress that it keeps, the records that it reads, and its dead letters.
+// Share groups at the leader of a partition: the progress that it keeps, the records that it reads, and its dead
+// letters.
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
 import * as kafka from '@odradek/protocol'

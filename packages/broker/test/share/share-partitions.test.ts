@@ -1,4 +1,5 @@
-// Share fetches and acknowledgements at a real log, with a state store and dead letters that the test holds up or fails.
+// Share fetches and acknowledgements at a real log, with a state store and dead letters that the test holds up or
+// fails.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

@@ -139,7 +139,8 @@ test('new records stop at the limit of a partition, in whole batches unless the 
   assert.equal(strict.nextOffset, 13)
 })
 
-// Every record has at most one member, is finished only after it was acknowledged, rejected or archived, and is never skipped.
+// Every record has at most one member, is finished only after it was acknowledged, rejected or archived, and is never
+// skipped.
 test('no order of deliveries, acknowledgements, failures and restarts loses a record', () => {
   for (let seed = 0; seed < 300; seed++) {
     const prng = createPrng(seed)

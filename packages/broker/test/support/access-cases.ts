@@ -1,4 +1,5 @@
-// The permissions that each API needs, as in Apache Kafka 4.3: one table for the tests in this process and for those against Apache Kafka.
+// The permissions that each API needs, as in Apache Kafka 4.3: one table for the tests in this process and for those
+// against Apache Kafka.
 import { AclOperation, ResourceType } from '@odradek/protocol'
 import type { RequestBody } from './requests.ts'
 
@@ -9,7 +10,9 @@ export interface Need {
 }
 
 export interface AccessCase {
-  /** Alternative sets of permissions, each of which is enough. Tests of refusals remove a permission from the first set. */
+  /**
+   * Alternative sets of permissions, each of which is enough. Tests of refusals remove a permission from the first set.
+   */
   readonly ways: readonly (readonly Need[])[]
   /** Default: the newest. */
   readonly version?: number

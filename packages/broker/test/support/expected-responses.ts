@@ -1,5 +1,6 @@
-// The expected answers to the requests of requests.ts: every error code of the response, in its order, and the fields that matter in the good one.
-// test/interop/answers.e2e.ts compares the same and more with Apache Kafka; this one needs no Java.
+// The expected answers to the requests of requests.ts: every error code of the response, in its order, and the fields
+// that matter in the good one. test/interop/answers.e2e.ts compares the same and more with Apache Kafka; this one needs
+// no Java.
 import { ZERO_UUID } from '@odradek/base'
 
 export interface ResponseFixture {

@@ -1,5 +1,5 @@
-// A broker in a separate process that measures the longest turn of its event loop, in CPU time of its main thread, so that other processes
-// do not count. Talks by IPC: `take` is answered by the longest turn since the last one, in ms.
+// A broker in a separate process that measures the longest turn of its event loop, in CPU time of its main thread, so
+// that other processes do not count. Talks by IPC: `take` is answered by the longest turn since the last one, in ms.
 import { startBroker } from './test-broker.ts'
 
 const cpuMs = (): number => {

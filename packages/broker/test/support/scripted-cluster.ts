@@ -1,4 +1,5 @@
-// Broker 1 in virtual time, for parts that ask other brokers. Each topic has one partition, and a script answers for its leader.
+// Broker 1 in virtual time, for parts that ask other brokers. Each topic has one partition, and a script answers for
+// its leader.
 import { SHARE_STATE_TOPIC, TRANSACTION_STATE_TOPIC } from '@odradek/base'
 import { CONFIG_RESOURCE_GROUP, CONFIG_RESOURCE_TOPIC } from '@odradek/metadata'
 import type { ClusterView } from '../../src/cluster/cluster-view.ts'

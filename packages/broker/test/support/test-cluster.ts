@@ -37,7 +37,10 @@ export class TestCluster implements AsyncDisposable {
     this.#overrides = overrides
   }
 
-  /** `roles` are the roles of the nodes 1, 2, 3 and so on; `scram` are the users with which they are formatted; all share `machineDisk`. */
+  /**
+   * `roles` are the roles of the nodes 1, 2, 3 and so on; `scram` are the users with which they are formatted; all
+   * share `machineDisk`.
+   */
   static async start(
     roles: readonly Role[],
     overrides: Readonly<Record<string, string>> = {},

@@ -1,5 +1,5 @@
-// connect-internal-topics create: creates the topics of a cluster of Kafka Connect before its workers start, for workers that may not create
-// topics. Works like Kafka's tool.
+// connect-internal-topics create: creates the topics of a cluster of Kafka Connect before its workers start, for
+// workers that may not create topics. Works like Kafka's tool.
 import type { Admin, NewTopic } from '@odradek/client'
 import type { Settings } from '@odradek/connect'
 import { parseCommandLine, programUsageError, UsageError } from '../tool/command-line.ts'

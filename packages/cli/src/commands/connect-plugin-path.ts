@@ -1,4 +1,5 @@
-// connect-plugin-path: lists the connectors in packages and folders, with the output of Kafka's tool as far as npm packages allow.
+// connect-plugin-path: lists the connectors in packages and folders, with the output of Kafka's tool as far as npm
+// packages allow.
 import { readdirSync, readFileSync, statSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { parseProperties } from '@odradek/config'
@@ -139,7 +140,9 @@ async function list(items: readonly string[], io: ToolIo): Promise<void> {
   io.out(`\nTotal plugins:      \t${total}\nLoadable plugins:   \t${loadable}\nCompatible plugins: \t${loadable}\n`)
 }
 
-/** Does nothing but report: a package declares its connectors in package.json, so there are no manifests to synchronize. */
+/**
+ * Does nothing but report: a package declares its connectors in package.json, so there are no manifests to synchronize.
+ */
 function sync(items: readonly string[], isDryRun: boolean, io: ToolIo): void {
   if (isDryRun) io.out('Dry run started: No changes will be committed.\n')
   io.out('Scanning for plugins...\n')

@@ -1,4 +1,5 @@
-// connect-standalone worker.properties [connector.properties…]: one worker of Kafka Connect, with unchanged properties files.
+// connect-standalone worker.properties [connector.properties…]: one worker of Kafka Connect, with unchanged properties
+// files.
 import { fileText } from '@odradek/base'
 import { Kafka } from '@odradek/client'
 import {

@@ -1,4 +1,5 @@
-// kafka-broker-api-versions: the requests that each broker knows. Flags, output and exit codes are those of Kafka's tool.
+// kafka-broker-api-versions: the requests that each broker knows. Flags, output and exit codes are those of Kafka's
+// tool.
 
 import { javaStringHash } from '@odradek/base'
 import type { Admin, Node } from '@odradek/client'

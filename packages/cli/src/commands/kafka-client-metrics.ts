@@ -1,4 +1,5 @@
-// kafka-client-metrics: which metrics clients push, and how often. Flags, output and exit codes are those of Kafka's tool.
+// kafka-client-metrics: which metrics clients push, and how often. Flags, output and exit codes are those of Kafka's
+// tool.
 import type { Admin, AlterConfigs } from '@odradek/client'
 import { nameOrder } from '../java.ts'
 import { adminConfigOption, helpAndVersion, type OptionSpec, type Options } from '../tool/options.ts'

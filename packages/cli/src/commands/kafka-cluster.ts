@@ -1,4 +1,5 @@
-// kafka-cluster: prints the id and the endpoints of a cluster, and removes registrations of brokers. Works like Kafka's tool.
+// kafka-cluster: prints the id and the endpoints of a cluster, and removes registrations of brokers. Works like Kafka's
+// tool.
 import { OdradekError } from '@odradek/base'
 import type { Admin } from '@odradek/client'
 import { printApiVersions } from '../tool/api-versions.ts'

@@ -1,4 +1,5 @@
-// kafka-configs: describes and alters settings, quotas and SCRAM credentials. Flags, output and exit codes are those of Kafka's tool.
+// kafka-configs: describes and alters settings, quotas and SCRAM credentials. Flags, output and exit codes are those of
+// Kafka's tool.
 import { OdradekError } from '@odradek/base'
 import type { Admin, ConfigEntry, ConfigResourceTypeName } from '@odradek/client'
 import { nameOrder, stringOrder } from '../java.ts'

@@ -1,4 +1,5 @@
-// kafka-console-producer: sends lines of standard input as records. Flags, output and exit codes are those of Kafka's tool.
+// kafka-console-producer: sends lines of standard input as records. Flags, output and exit codes are those of Kafka's
+// tool.
 import type { Producer, ProducerRecord } from '@odradek/client'
 import { createLineReader } from '../console/line-reader.ts'
 import { readLines } from '../console/lines.ts'

@@ -1,4 +1,5 @@
-// kafka-console-share-consumer: prints records as a member of a share group. Flags, output and exit codes are those of Kafka's tool.
+// kafka-console-share-consumer: prints records as a member of a share group. Flags, output and exit codes are those of
+// Kafka's tool.
 import type { Acknowledgement } from '@odradek/client'
 import { createFormatter, oneGroup } from '../console/consumer-options.ts'
 import { printAndClose } from '../console/print-records.ts'

@@ -1,4 +1,5 @@
-// kafka-consumer-groups: lists, describes, deletes and resets consumer groups. Flags, output and exit codes are those of Kafka's tool.
+// kafka-consumer-groups: lists, describes, deletes and resets consumer groups. Flags, output and exit codes are those
+// of Kafka's tool.
 import { OdradekError } from '@odradek/base'
 import type { ConsumerGroupDescription, ListGroupsOptions, TopicPartition } from '@odradek/client'
 import type { GroupsContext } from '../groups/groups-context.ts'

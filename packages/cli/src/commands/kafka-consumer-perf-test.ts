@@ -1,4 +1,5 @@
-// kafka-consumer-perf-test: measures the speed of reading records. Flags, output and exit codes are those of Kafka's tool.
+// kafka-consumer-perf-test: measures the speed of reading records. Flags, output and exit codes are those of Kafka's
+// tool.
 import type { Consumer, RebalanceListener } from '@odradek/client'
 import { wholeName } from '../console/print-records.ts'
 import { dateFormat } from '../perf/date-format.ts'

@@ -1,4 +1,5 @@
-// kafka-dump-log: prints the content of files in a log directory, in the format of Kafka's tool. Reads files and needs no broker.
+// kafka-dump-log: prints the content of files in a log directory, in the format of Kafka's tool. Reads files and needs
+// no broker.
 import { basename, extname, resolve } from 'node:path'
 import { OutputBuffer } from '../console/output-buffer.ts'
 import { classDecoder, decoders } from '../dump-log/decoders.ts'
@@ -110,7 +111,10 @@ async function dumpFile(name: string, { dump, index, output, findings, io }: Dum
   }
 }
 
-/** Files of logs are named by the offset that they begin with; a copy under another name cannot be dumped, as with Kafka's tool. */
+/**
+ * Files of logs are named by the offset that they begin with; a copy under another name cannot be dumped, as with
+ * Kafka's tool.
+ */
 function parseBaseOffset(stem: string): number {
   if (!/^\d+$/.test(stem)) throw new ToolError(`For input string: "${stem}"`, 'java.lang.NumberFormatException')
   return Number(stem)

@@ -1,4 +1,5 @@
-// kafka-e2e-latency: measures the time from send to poll of a record. Flags, output and exit codes are those of Kafka's tool.
+// kafka-e2e-latency: measures the time from send to poll of a record. Flags, output and exit codes are those of Kafka's
+// tool.
 import type { Consumer, ConsumerRecords, Header, Producer } from '@odradek/client'
 import { makeConsumer, makeProducer, readSettings, type Settings } from '../tool/clients.ts'
 import { type Options, UsageError } from '../tool/options.ts'

@@ -1,4 +1,5 @@
-// kafka-get-offsets: prints offsets of partitions by position or time. Flags, output and exit codes are those of Kafka's tool.
+// kafka-get-offsets: prints offsets of partitions by position or time. Flags, output and exit codes are those of
+// Kafka's tool.
 import type { Admin, OffsetSpec, TopicPartition } from '@odradek/client'
 import { helpAndVersion, helpTable, type OptionSpec, Options, UsageError } from '../tool/options.ts'
 import {
@@ -141,7 +142,10 @@ function partitionFilter(options: Options): PartitionFilter {
   return (name, partition) => ids.has(partition) && matchesTopic(name)
 }
 
-/** `topic`, `topic:3`, `topic:0-3` (without 3), `topic:3-`, `topic:-3`; the topic is an expression, or nothing for every topic. */
+/**
+ * `topic`, `topic:3`, `topic:0-3` (without 3), `topic:3-`, `topic:-3`; the topic is an expression, or nothing for every
+ * topic.
+ */
 function patternFilter(pattern: string): PartitionFilter {
   const match = /^([^:,]*)(?::(?:(\d*)|(?:(\d*)-(\d*))))?$/.exec(pattern)
   if (match === null) throw new ToolError(`Invalid rule specification: ${pattern}`)

@@ -1,5 +1,5 @@
-// kafka-log-dirs: prints the partitions in the log directories of brokers, with their sizes. Flags, output and exit codes are those of
-// Kafka's tool.
+// kafka-log-dirs: prints the partitions in the log directories of brokers, with their sizes. Flags, output and exit
+// codes are those of Kafka's tool.
 import type { Admin, LogDirDescription } from '@odradek/client'
 import { executionException, mapOrder, nameOrder, parseBrokerId, partitionOrder, wrapped } from '../java.ts'
 import { helpAndVersion, type OptionSpec, type Options } from '../tool/options.ts'

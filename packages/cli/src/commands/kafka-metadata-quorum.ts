@@ -1,4 +1,5 @@
-// kafka-metadata-quorum: describes the metadata quorum of a cluster, and adds and removes controllers. Works like Kafka's tool.
+// kafka-metadata-quorum: describes the metadata quorum of a cluster, and adds and removes controllers. Works like
+// Kafka's tool.
 import { existsSync, readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { formatAddress, OdradekError, ZERO_UUID } from '@odradek/base'

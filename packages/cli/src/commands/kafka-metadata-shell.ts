@@ -49,7 +49,10 @@ export async function main(argv: readonly string[], io: ToolIo = processIo): Pro
   }
 }
 
-/** Returns the error as a string. An argument that begins with a minus and a digit is not an option, as in Kafka's parser. */
+/**
+ * Returns the error as a string. An argument that begins with a minus and a digit is not an option, as in Kafka's
+ * parser.
+ */
 function parse(argv: readonly string[]): CommandLine | string {
   const words: string[] = []
   let snapshot: string | undefined

@@ -1,4 +1,5 @@
-// kafka-producer-perf-test: measures the speed of sending records. Flags, output and exit codes are those of Kafka's tool.
+// kafka-producer-perf-test: measures the speed of sending records. Flags, output and exit codes are those of Kafka's
+// tool.
 import type { Producer } from '@odradek/client'
 import { SplittableRandom } from '@odradek/java'
 import {

@@ -1,4 +1,5 @@
-// kafka-replica-verification: compares the replicas of partitions. Flags, output and exit codes are those of Kafka's tool.
+// kafka-replica-verification: compares the replicas of partitions. Flags, output and exit codes are those of Kafka's
+// tool.
 import type { Admin, OffsetSpec, TopicDescription } from '@odradek/client'
 import { dateFormat } from '../perf/date-format.ts'
 import { ReplicaReader } from '../replicas/replica-reader.ts'

@@ -1,5 +1,6 @@
-// kafka-run-class CLASS ARGUMENT…: the command behind a main class of Kafka. Scripts use it for tools that once had no script:
-// `kafka-run-class.sh kafka.tools.GetOffsetShell`. Java packages have changed between releases, the names of classes have not.
+// kafka-run-class CLASS ARGUMENT…: the command behind a main class of Kafka. Scripts use it for tools that once had no
+// script: `kafka-run-class.sh kafka.tools.GetOffsetShell`. Java packages have changed between releases, the names of
+// classes have not.
 import { processIo, type ToolIo } from '../tool/tool.ts'
 
 interface Command {

@@ -1,4 +1,5 @@
-// kafka-share-consumer-perf-test: measures the speed of share consumers. Flags, output and exit codes are those of Kafka's tool.
+// kafka-share-consumer-perf-test: measures the speed of share consumers. Flags, output and exit codes are those of
+// Kafka's tool.
 import type { ShareConsumer } from '@odradek/client'
 import { dateFormat } from '../perf/date-format.ts'
 import { printMetrics } from '../perf/print-metrics.ts'

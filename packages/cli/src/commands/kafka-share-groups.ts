@@ -1,4 +1,5 @@
-// kafka-share-groups: lists, describes, deletes and resets share groups. Flags, output and exit codes are those of Kafka's tool.
+// kafka-share-groups: lists, describes, deletes and resets share groups. Flags, output and exit codes are those of
+// Kafka's tool.
 import { OdradekError } from '@odradek/base'
 import type { ShareGroupDescription, ShareGroupOffset, ShareMemberDescription, TopicPartition } from '@odradek/client'
 import { requireEmptyGroups } from '../groups/deletable.ts'

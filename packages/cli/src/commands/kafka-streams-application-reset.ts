@@ -1,5 +1,5 @@
-// kafka-streams-application-reset: resets the offsets of a Kafka Streams application and deletes its internal topics. Flags, output and
-// exit codes are those of Kafka's tool.
+// kafka-streams-application-reset: resets the offsets of a Kafka Streams application and deletes its internal topics.
+// Flags, output and exit codes are those of Kafka's tool.
 import { OdradekError } from '@odradek/base'
 import type { Admin, MemberDescription, TopicPartition } from '@odradek/client'
 import { partitionKey } from '@odradek/client/admin'

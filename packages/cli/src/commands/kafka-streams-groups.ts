@@ -1,4 +1,5 @@
-// kafka-streams-groups: lists, describes, deletes and resets groups of Kafka Streams. Flags, output and exit codes are those of Kafka's tool.
+// kafka-streams-groups: lists, describes, deletes and resets groups of Kafka Streams. Flags, output and exit codes are
+// those of Kafka's tool.
 import { OdradekError } from '@odradek/base'
 import type { StreamsGroupDescription, TopicPartition } from '@odradek/client'
 import { partitionKey } from '@odradek/client/admin'

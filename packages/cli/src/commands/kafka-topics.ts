@@ -1,4 +1,5 @@
-// kafka-topics: lists, describes, creates, alters and deletes topics. Flags, output and exit codes are those of Kafka's tool.
+// kafka-topics: lists, describes, creates, alters and deletes topics. Flags, output and exit codes are those of Kafka's
+// tool.
 import type {
   Admin,
   ConfigEntry,

@@ -1,5 +1,5 @@
-// Transactions that no coordinator will end: they are open in a partition for longer than allowed, and the coordinator does not know the
-// producer or has no open transaction in that partition.
+// Transactions that no coordinator will end: they are open in a partition for longer than allowed, and the coordinator
+// does not know the producer or has no open transaction in that partition.
 
 import type { Admin, ProducerState, TopicPartition, TransactionDescription } from '@odradek/client'
 import { mapOrder, nameOrder, partitionOrder } from '../java.ts'

@@ -1,4 +1,5 @@
-// kafka-transactions: describes transactions and aborts hanging ones. Flags, output and exit codes are those of Kafka's tool.
+// kafka-transactions: describes transactions and aborts hanging ones. Flags, output and exit codes are those of Kafka's
+// tool.
 
 import { OdradekError } from '@odradek/base'
 import type { AbortTransactionSpec, Admin, ProducerState, TopicPartition } from '@odradek/client'

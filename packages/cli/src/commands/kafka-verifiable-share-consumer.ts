@@ -1,5 +1,5 @@
-// kafka-verifiable-share-consumer: reads as a member of a share group and prints events as lines of JSON, for Kafka's tests. Works like
-// Kafka's tool.
+// kafka-verifiable-share-consumer: reads as a member of a share group and prints events as lines of JSON, for Kafka's
+// tests. Works like Kafka's tool.
 import type { AcknowledgedOffsets, ConsumerRecord, KafkaError, ShareConsumer } from '@odradek/client'
 import { AckPattern, parseAckPattern } from '../tool/ack-pattern.ts'
 import { makeShareConsumer, readSettings } from '../tool/clients.ts'

@@ -7,8 +7,8 @@ import type { Formatter } from './printable-record.ts'
 import { findSchemaType } from './schema-classes.ts'
 
 /**
- * A group may be named in several places, but they must agree. `configOption` is the name of the config file's option, for the error
- * message.
+ * A group may be named in several places, but they must agree. `configOption` is the name of the config file's option,
+ * for the error message.
  */
 export function oneGroup(
   options: Options,

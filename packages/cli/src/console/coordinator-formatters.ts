@@ -1,5 +1,5 @@
-// The formatters of the topics in which coordinators keep their state (__consumer_offsets, __transaction_state): one JSON object for each
-// record, without an end of line, like Kafka's formatters. Records of other types are skipped.
+// The formatters of the topics in which coordinators keep their state (__consumer_offsets, __transaction_state): one
+// JSON object for each record, without an end of line, like Kafka's formatters. Records of other types are skipped.
 import { exactCodec, messageToJson } from '@odradek/protocol'
 import { exactNumbers } from '../tool/json-lines.ts'
 import { ToolError } from '../tool/tool.ts'

@@ -104,7 +104,10 @@ function inColumns(columns: readonly Column[], separator: string, lineEnd: strin
   }
 }
 
-/** The deserializer in the property, with the properties that have its name as a prefix; without one, the bytes are unchanged. */
+/**
+ * The deserializer in the property, with the properties that have its name as a prefix; without one, the bytes are
+ * unchanged.
+ */
 function deserializer(config: FormatterConfig, property: string, io: ToolIo): TextDeserializer {
   const name = config[property]
   if (name === undefined) return (bytes) => bytes

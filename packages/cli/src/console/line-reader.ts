@@ -1,4 +1,5 @@
-// Records from lines of text, as Kafka's LineMessageReader reads them: a value; or headers, key and value with separators between.
+// Records from lines of text, as Kafka's LineMessageReader reads them: a value; or headers, key and value with
+// separators between.
 
 import type { Header, ProducerRecord } from '@odradek/client'
 import { Pattern } from '@odradek/java'

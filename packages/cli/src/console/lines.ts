@@ -1,4 +1,5 @@
-// Lines of a stream of UTF-8, ended by \n, \r or \r\n, as they come: the stream is read no faster than the lines are used.
+// Lines of a stream of UTF-8, ended by \n, \r or \r\n, as they come: the stream is read no faster than the lines are
+// used.
 import { StringDecoder } from 'node:string_decoder'
 import { ToolError } from '../tool/tool.ts'
 

@@ -1,5 +1,5 @@
-// The loop of a console consumer: it polls, prints and counts records, and stops cleanly after enough records, after a timeout, after an
-// interrupt, or when its output was closed.
+// The loop of a console consumer: it polls, prints and counts records, and stops cleanly after enough records, after a
+// timeout, after an interrupt, or when its output was closed.
 
 import type { Consumer, ConsumerRecord } from '@odradek/client'
 import { Pattern } from '@odradek/java'
@@ -123,7 +123,10 @@ class Printer {
     return maxMessages !== -1 && this.count >= maxMessages
   }
 
-  /** Returns false when the command should stop. A record counts as consumed, for committed offsets, when the next one is requested. */
+  /**
+   * Returns false when the command should stop. A record counts as consumed, for committed offsets, when the next one
+   * is requested.
+   */
   async print(records: Iterable<ConsumerRecord>): Promise<boolean> {
     for (const record of records) {
       if (this.isDone || this.#io.signal.aborted) return false

@@ -1,4 +1,5 @@
-// How kafka-dump-log shows keys and values: as text, or as the JSON of the records that coordinators and controllers write.
+// How kafka-dump-log shows keys and values: as text, or as the JSON of the records that coordinators and controllers
+// write.
 
 import { doubleToString } from '@odradek/java'
 import {

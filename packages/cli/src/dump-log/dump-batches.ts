@@ -1,4 +1,5 @@
-// kafka-dump-log for .log and .checkpoint files: one line for each batch, and one for each record with --deep-iteration.
+// kafka-dump-log for .log and .checkpoint files: one line for each batch, and one for each record with
+// --deep-iteration.
 import { basename } from 'node:path'
 import {
   type ControlRecord,

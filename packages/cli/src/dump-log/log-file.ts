@@ -28,7 +28,10 @@ export class LogFile {
     closeSync(this.#fd)
   }
 
-  /** Yields the complete batches from `start` on, and returns the position after the last. Throws for an impossible batch length. */
+  /**
+   * Yields the complete batches from `start` on, and returns the position after the last. Throws for an impossible
+   * batch length.
+   */
   *batches(start: number, bytesMax: number): Generator<BatchAt, number> {
     const end = Math.min(this.size, start + bytesMax)
     let position = start

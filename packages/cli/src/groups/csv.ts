@@ -26,8 +26,8 @@ export interface CsvRow {
 }
 
 /**
- * The rows of a file that a person or a spreadsheet may have saved: commas, semicolons or tabs between the cells, blanks around them, and
- * empty cells and lines at the end.
+ * The rows of a file that a person or a spreadsheet may have saved: commas, semicolons or tabs between the cells,
+ * blanks around them, and empty cells and lines at the end.
  */
 export function csvRows(text: string): readonly CsvRow[] {
   const lines = text.split(/\r\n|\r|\n/)
@@ -38,7 +38,10 @@ export function csvRows(text: string): readonly CsvRow[] {
     .filter(({ cells, line }) => cells.length > 0 || lines[line - 1].includes('"'))
 }
 
-/** With a single group, rows may leave out the group; the first row decides. Throws a ToolError that names the invalid line. */
+/**
+ * With a single group, rows may leave out the group; the first row decides. Throws a ToolError that names the invalid
+ * line.
+ */
 export function parseRows(text: string, onlyGroup: string | undefined): OffsetRow[] {
   const rows = csvRows(text)
   const isWithoutGroup = onlyGroup !== undefined && (rows[0]?.cells.length ?? 0) <= 3

@@ -33,8 +33,8 @@ export const statesByGroupType = {
 } as const
 
 /**
- * Converts `empty,stable` to Kafka's state names; no text means no filter. Throws a UsageError for a state that groups of the type cannot
- * be in.
+ * Converts `empty,stable` to Kafka's state names; no text means no filter. Throws a UsageError for a state that groups
+ * of the type cannot be in.
  */
 export function parseStates(text: string | undefined, type: keyof typeof statesByGroupType): string[] {
   if (text === undefined || text === '') return []

@@ -18,7 +18,10 @@ export async function describeStreamsGroup(
   return (await wrapped(described, executionException)).get(groupId) as StreamsGroupDescription
 }
 
-/** The committed offsets of the group's source topics, and those of its repartition topics unless only input topics are requested. */
+/**
+ * The committed offsets of the group's source topics, and those of its repartition topics unless only input topics are
+ * requested.
+ */
 export async function committedOffsets(
   context: GroupsContext,
   groupId: string,

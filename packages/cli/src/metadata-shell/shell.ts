@@ -1,5 +1,5 @@
-// The commands of the metadata shell, on one line each: cat, cd, exit, find, help, history, ls, man, pwd, tree. Paths may have `*`, `?` and
-// `{a,b}`. Output and errors are those of Kafka's shell.
+// The commands of the metadata shell, on one line each: cat, cd, exit, find, help, history, ls, man, pwd, tree. Paths
+// may have `*`, `?` and `{a,b}`. Output and errors are those of Kafka's shell.
 import { isFolder, type Node } from './nodes.ts'
 
 export interface ShellState {

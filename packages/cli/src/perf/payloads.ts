@@ -1,4 +1,5 @@
-// The records of the performance tests. Values are random letters, lines of a file, or numbers that count up; keys are numbers.
+// The records of the performance tests. Values are random letters, lines of a file, or numbers that count up; keys are
+// numbers.
 
 import { readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
@@ -61,7 +62,10 @@ export function filePayloads(path: string, delimiter: string, random: Splittable
 /** Returns the key of the record with this index. */
 export type Keys = (index: number) => string | undefined
 
-/** Java's tool draws each of the `letterCount` letters of a value before its key, so the same seed gives the same keys when those are skipped. */
+/**
+ * Java's tool draws each of the `letterCount` letters of a value before its key, so the same seed gives the same keys
+ * when those are skipped.
+ */
 export function randomKeys(
   random: SplittableRandom,
   { range, letterCount }: { range: number; letterCount: number }

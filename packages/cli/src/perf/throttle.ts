@@ -18,7 +18,10 @@ export class Throttle {
     this.#gapMs = perSecond < 0 ? 0 : perSecond === 0 ? FOR_EVER_MS : 1000 / perSecond
   }
 
-  /** Called after record number `index`. Returns a promise when the next record has to wait. `nowMs` is the time of sending. */
+  /**
+   * Called after record number `index`. Returns a promise when the next record has to wait. `nowMs` is the time of
+   * sending.
+   */
   after(index: number, nowMs: number, signal?: AbortSignal): Promise<unknown> | undefined {
     const aheadMs = Math.min(FOR_EVER_MS, this.#startMs + (index + 1) * this.#gapMs - nowMs)
     if (this.#gapMs > 0 && aheadMs >= SHORTEST_WAIT_MS)

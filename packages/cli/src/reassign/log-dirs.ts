@@ -64,7 +64,10 @@ export function moveText({ target, current, future }: LogDirMove): string {
   return `Partition ${partition} on broker ${brokerId} is being moved to log dir ${future} instead of ${logDir}.`
 }
 
-/** A replica that is still moving to another broker cannot be assigned to a directory yet: the request is repeated until `timeoutMs`. */
+/**
+ * A replica that is still moving to another broker cannot be assigned to a directory yet: the request is repeated until
+ * `timeoutMs`.
+ */
 export async function executeMoves(
   admin: Admin,
   moves: readonly ReplicaDirectory[],

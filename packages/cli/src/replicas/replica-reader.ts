@@ -1,4 +1,5 @@
-// Reads the log of partitions from one broker's own replica, whether it leads or not, with the replica id that Kafka reserves for tools.
+// Reads the log of partitions from one broker's own replica, whether it leads or not, with the replica id that Kafka
+// reserves for tools.
 import { setTimeout } from 'node:timers/promises'
 import { FetchRequest, FetchResponse } from '@odradek/protocol'
 import { ClientConnection } from '@odradek/transport'

@@ -1,4 +1,5 @@
-// Compares the replicas of each partition batch by batch up to the high watermark, and keeps the offsets where reading continues.
+// Compares the replicas of each partition batch by batch up to the high watermark, and keeps the offsets where reading
+// continues.
 import { nextBatch, type RecordBatch } from '@odradek/protocol'
 import type { FetchedPartition, WantedPartition } from './replica-reader.ts'
 

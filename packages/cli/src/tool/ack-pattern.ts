@@ -1,5 +1,5 @@
-// --ack-pattern of kafka-verifiable-share-consumer: the offset of a record selects its acknowledgement from a cycle. A renewed record is
-// delivered again, and then gets the next one.
+// --ack-pattern of kafka-verifiable-share-consumer: the offset of a record selects its acknowledgement from a cycle. A
+// renewed record is delivered again, and then gets the next one.
 import type { AcknowledgedOffsets, Acknowledgement, ConsumerRecord } from '@odradek/client'
 import { ToolError } from './tool.ts'
 

@@ -1,5 +1,5 @@
-// Creates the producers and consumers of commands: their settings from files, `name=value` texts and flags, and warnings about them.
-// Modules are loaded on first use, so that a command that only prints its usage starts no client.
+// Creates the producers and consumers of commands: their settings from files, `name=value` texts and flags, and
+// warnings about them. Modules are loaded on first use, so that a command that only prints its usage starts no client.
 import { errorText } from '@odradek/base'
 import type {
   Consumer,
@@ -74,7 +74,9 @@ async function createClient<C>(
   }
 }
 
-/** No bootstrap server resolves to an address, so a retry cannot help. Java's clients fail in their constructor then. */
+/**
+ * No bootstrap server resolves to an address, so a retry cannot help. Java's clients fail in their constructor then.
+ */
 export const isHopeless = (error: unknown): boolean =>
   (error as { code?: string } | null)?.code === 'NO_RESOLVABLE_BOOTSTRAP'
 

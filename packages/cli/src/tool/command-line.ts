@@ -1,6 +1,6 @@
-// Parses command lines of Kafka's newer tools: a program, usually with sub-commands, long and short options, and abbreviated names.
-// Accepted arguments, usage, help and errors are those of Kafka's parser (argparse4j), because scripts may depend on them;
-// command-line-help.ts formats the help.
+// Parses command lines of Kafka's newer tools: a program, usually with sub-commands, long and short options, and
+// abbreviated names. Accepted arguments, usage, help and errors are those of Kafka's parser (argparse4j), because
+// scripts may depend on them; command-line-help.ts formats the help.
 import { OdradekError } from '@odradek/base'
 import type { CommandLine, Group, Level, NumberType, Option } from './command-line-definition.ts'
 import { errorText, groupOptions, helpText, listedOptions, optionNames, usageText } from './command-line-help.ts'

@@ -2,7 +2,10 @@
 import { rawJson } from '@odradek/base'
 import type { ToolIo } from './tool-io.ts'
 
-/** Numbers that JavaScript cannot print: longs beyond 2^53, doubles with Java's `.0`. JSON has no NaN and no Infinity, so they are strings. */
+/**
+ * Numbers that JavaScript cannot print: longs beyond 2^53, doubles with Java's `.0`. JSON has no NaN and no Infinity,
+ * so they are strings.
+ */
 export const digits = (text: string): unknown => (/^(NaN|-?Infinity)$/.test(text) ? text : rawJson(text))
 
 /** For JSON.stringify: writes longs beyond 2^53 with all their digits. */

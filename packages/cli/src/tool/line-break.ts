@@ -14,7 +14,7 @@ const places = new RegExp(
 )
 
 /**
- * Splits text where Kafka's tools may break the lines of their help; spaces belong to the piece before them. The positions are those of
- * Java's line iterator, as far as help texts need it.
+ * Splits text where Kafka's tools may break the lines of their help; spaces belong to the piece before them. The
+ * positions are those of Java's line iterator, as far as help texts need it.
  */
 export const pieces = (text: string): string[] => text.split(places)

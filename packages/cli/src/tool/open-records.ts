@@ -1,5 +1,5 @@
-// Limits the number of unacknowledged records. buffer.memory limits only their bytes: several hundred thousand short records fit, and their
-// objects and callbacks take ten times that memory without being faster.
+// Limits the number of unacknowledged records. buffer.memory limits only their bytes: several hundred thousand short
+// records fit, and their objects and callbacks take ten times that memory without being faster.
 import type { Producer, SendCallback } from '@odradek/client'
 
 export const OPEN_RECORDS_MAX = 20_000
@@ -19,8 +19,8 @@ export class OpenRecords {
   }
 
   /**
-   * Returns a promise when the next record has to wait, for this limit or for the producer's memory. `signal` ends the wait, because
-   * without a broker it lasts until delivery.timeout.ms.
+   * Returns a promise when the next record has to wait, for this limit or for the producer's memory. `signal` ends the
+   * wait, because without a broker it lasts until delivery.timeout.ms.
    */
   pause(producer: Producer, signal: AbortSignal | undefined): Promise<void> | undefined {
     const room = producer.isFull ? producer.ready() : this.room()

@@ -10,7 +10,9 @@ export interface OptionsTool {
   described?(): Promise<readonly OptionSpec[]>
   /** The first line of --help and of the output without arguments. */
   readonly purpose: string
-  /** Kafka's tools report an unknown option, or a missing value, in three formats. Undefined means the message alone. */
+  /**
+   * Kafka's tools report an unknown option, or a missing value, in three formats. Undefined means the message alone.
+   */
   readonly malformed?: 'with table' | 'as uncaught'
   /** Checks the options. Throws a UsageError for conflicting ones. */
   run(options: Options, io: ToolIo): Promise<number>

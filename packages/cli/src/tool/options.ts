@@ -1,6 +1,7 @@
-// Command lines of Kafka's older tools: options only, in any order. Messages and the help table are those of Kafka's parser
-// (joptsimple), which scripts may read. Options may be written `--name value`, `--name=value` and `-name value`, and may be given more
-// than once where the tool takes several. Kafka's tools take no abbreviations. The newer tools are read by command-line.ts.
+// Command lines of Kafka's older tools: options only, in any order. Messages and the help table are those of Kafka's
+// parser (joptsimple), which scripts may read. Options may be written `--name value`, `--name=value` and `-name value`,
+// and may be given more than once where the tool takes several. Kafka's tools take no abbreviations. The newer tools
+// are read by command-line.ts.
 import { LONG_MAX } from '@odradek/base'
 import { pieces } from './line-break.ts'
 import { ToolError, type ToolIo } from './tool.ts'
@@ -131,13 +132,18 @@ export class Options {
     return value
   }
 
-  /** Adds the option to the settings of a client: an explicit value always, the default only when the setting has no value yet. */
+  /**
+   * Adds the option to the settings of a client: an explicit value always, the default only when the setting has no
+   * value yet.
+   */
   mergeInto(settings: Record<string, string>, setting: string, name: string): void {
     const value = this.value(name)
     if (value !== undefined && (this.has(name) || !Object.hasOwn(settings, setting))) settings[setting] = value
   }
 
-  /** Returns the name under which a renamed option was given. Warns about the old name, and throws when both were given. */
+  /**
+   * Returns the name under which a renamed option was given. Warns about the old name, and throws when both were given.
+   */
   renamed(old: string, current: string, io: ToolIo, words: RenamingWords): string {
     if (!this.has(old)) return current
     if (this.has(current)) throw new UsageError(`Options ${words.both(old, current)} cannot be specified together.`)

@@ -1,4 +1,5 @@
-// Sends records to one topic one after the other, for a command with more records than memory: each call says when to continue.
+// Sends records to one topic one after the other, for a command with more records than memory: each call says when to
+// continue.
 import type { Producer, ProducerRecord, SendCallback } from '@odradek/client'
 import { isHopeless } from './clients.ts'
 import { OpenRecords } from './open-records.ts'
@@ -17,7 +18,10 @@ export class PacedSender {
     this.#signal = signal
   }
 
-  /** Returns a promise when the next record has to wait. While the topic is unknown each record waits for it (max.block.ms), as in Java. */
+  /**
+   * Returns a promise when the next record has to wait. While the topic is unknown each record waits for it
+   * (max.block.ms), as in Java.
+   */
   send(
     record: ProducerRecord<string | Uint8Array, string | Uint8Array>,
     done: SendCallback
@@ -27,7 +31,10 @@ export class PacedSender {
     return this.#open.pause(this.#producer, this.#signal)
   }
 
-  /** Waits for all results, as Java's `close` does. Ours gives up after 9 s without one, and a quota can hold a record back for longer. */
+  /**
+   * Waits for all results, as Java's `close` does. Ours gives up after 9 s without one, and a quota can hold a record
+   * back for longer.
+   */
   flush(): Promise<void> {
     return this.#producer.flush({ signal: this.#signal })
   }

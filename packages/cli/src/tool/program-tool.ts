@@ -1,4 +1,5 @@
-// The common part of Kafka's newer programs without sub-commands (command-line.ts), from their arguments to their exit code.
+// The common part of Kafka's newer programs without sub-commands (command-line.ts), from their arguments to their exit
+// code.
 import { readSettings, type Settings } from './clients.ts'
 import { type Arguments, parseCommandLine, programHelp, programUsageError, UsageError } from './command-line.ts'
 import type { CommandLine } from './command-line-definition.ts'

@@ -30,7 +30,10 @@ export class ToolError extends OdradekError {
   }
 }
 
-/** The text of a file. Properties files are parsed from their bytes (`readBytes`), because Java reads them in another encoding. */
+/**
+ * The text of a file. Properties files are parsed from their bytes (`readBytes`), because Java reads them in another
+ * encoding.
+ */
 export function readInput(path: string, io: ToolIo): string {
   const text = fileText(readBytes(path, io))
   if (text !== undefined) return text

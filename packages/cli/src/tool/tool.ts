@@ -1,5 +1,5 @@
-// The common part of the kafka-* commands: input and output, the connection that their flags describe, and Java's names of errors, which
-// Kafka's tools print.
+// The common part of the kafka-* commands: input and output, the connection that their flags describe, and Java's names
+// of errors, which Kafka's tools print.
 
 import { subscribe } from 'node:diagnostics_channel'
 import { addAbortSignal } from 'node:stream'
@@ -124,7 +124,10 @@ async function readCommandConfig(path: string, io: ToolIo): Promise<Record<strin
   return Object.fromEntries(entries.filter(([name]) => adminConfigDefinitions.has(name)))
 }
 
-/** The settings for a new client: with resolved references, and with the credentials that Java's programs get separately. */
+/**
+ * The settings for a new client: with resolved references, and with the credentials that Java's programs get
+ * separately.
+ */
 export async function clientSettings(
   given: ReadonlyMap<string, string>,
   io: ToolIo
@@ -251,8 +254,8 @@ const WARNING_INTERVAL_MS = 5_000
 let warnsOfBrokers = false
 
 /**
- * Reports from time to time why nothing happens while no broker responds; the command itself retries until its timeout. `client` is the name
- * in the format of Kafka's tools: `Producer clientId=console-producer`.
+ * Reports from time to time why nothing happens while no broker responds; the command itself retries until its timeout.
+ * `client` is the name in the format of Kafka's tools: `Producer clientId=console-producer`.
  */
 export function warnOfUnreachableBrokers(client: string, bootstrapServers: string | undefined, io: ToolIo): void {
   // Several commands in one process share the log, and their clients could not be told apart.
@@ -269,7 +272,10 @@ export function warnOfUnreachableBrokers(client: string, bootstrapServers: strin
   })
 }
 
-/** Kafka's list of topics as one expression: commas are alternatives, spaces and surrounding quotes are ignored. The whole name must match. */
+/**
+ * Kafka's list of topics as one expression: commas are alternatives, spaces and surrounding quotes are ignored. The
+ * whole name must match.
+ */
 export function topicFilter(text: string): (topic: string) => boolean {
   const source = text
     .trim()

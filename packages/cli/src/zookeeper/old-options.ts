@@ -1,5 +1,5 @@
-// The options that books about Kafka 2 print and Kafka 4 no longer has. They are replaced by today's, with a warning, so that a command
-// which Kafka 4 accepts never changes its meaning.
+// The options that books about Kafka 2 print and Kafka 4 no longer has. They are replaced by today's, with a warning,
+// so that a command which Kafka 4 accepts never changes its meaning.
 import type { OptionSpec } from '../tool/options.ts'
 import { ToolError, type ToolIo } from '../tool/tool.ts'
 

@@ -1,4 +1,5 @@
-// Runs the node of a server.properties of Kafka 3, which has zookeeper.connect and no process.roles. Other nodes never load this file.
+// Runs the node of a server.properties of Kafka 3, which has zookeeper.connect and no process.roles. Other nodes never
+// load this file.
 
 import { hostname } from 'node:os'
 import { type ConfigTexts, logLevelsFrom, variablesOfSettings } from '@odradek/config'

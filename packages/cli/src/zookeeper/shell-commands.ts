@@ -29,7 +29,10 @@ export interface ShellCommand {
   readonly options?: string
   /** The number of required words. */
   readonly least: number
-  /** The option that older shells took as a second word, as in `delete /a 3`. Apache's shell 3.8 deletes despite another version there. */
+  /**
+   * The option that older shells took as a second word, as in `delete /a 3`. Apache's shell 3.8 deletes despite another
+   * version there.
+   */
   readonly oldSecondWord?: 'version' | 'watch'
   run(call: Call): Promise<void>
 }
@@ -197,7 +200,9 @@ function parseVersion({ given }: Call): number {
   return Number(text)
 }
 
-/** The znode and all below it in the order of ZooKeeper's shell: all children of a znode, then the descendants of each. */
+/**
+ * The znode and all below it in the order of ZooKeeper's shell: all children of a znode, then the descendants of each.
+ */
 async function subtree(client: ZooKeeperClient, top: string): Promise<string[]> {
   const paths = [top]
   const visit = async (path: string): Promise<void> => {

@@ -1,5 +1,5 @@
-// A server.properties of Kafka 3 serves the quickstart of Kafka 4 too: `kafka-storage format --standalone` makes its broker a single KRaft
-// node, and leaves a file in the log directory that tells later starts not to look for ZooKeeper.
+// A server.properties of Kafka 3 serves the quickstart of Kafka 4 too: `kafka-storage format --standalone` makes its
+// broker a single KRaft node, and leaves a file in the log directory that tells later starts not to look for ZooKeeper.
 import { existsSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { OdradekError } from '@odradek/base'

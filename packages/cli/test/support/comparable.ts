@@ -1,5 +1,5 @@
-// Removes the parts of a tool's output that differ between two runs: sizes, offsets and times of a node, and the order of Java's sets of enums,
-// which changes with every process.
+// Removes the parts of a tool's output that differ between two runs: sizes, offsets and times of a node, and the order
+// of Java's sets of enums, which changes with every process.
 
 const sorted = (text: string): string =>
   text

@@ -1,5 +1,5 @@
-// Console consumers that run while some of the transcripts are recorded: one in a group of the classic protocol, one in a group of
-// the consumer protocol, both at the end of the topic and with their offsets committed.
+// Console consumers that run while some of the transcripts are recorded: one in a group of the classic protocol, one in
+// a group of the consumer protocol, both at the end of the topic and with their offsets committed.
 import { Kafka } from '@odradek/client'
 import { runCommand } from './transcripts.ts'
 

@@ -1,4 +1,5 @@
-// A node of Odradek in this process, with its log in memory, under the settings that the transcripts were recorded with.
+// A node of Odradek in this process, with its log in memory, under the settings that the transcripts were recorded
+// with.
 import assert from 'node:assert/strict'
 import { randomUuid } from '@odradek/base'
 import { BrokerServer } from '@odradek/broker'

@@ -1,5 +1,5 @@
-// Runs the recorded runs in their order, because each depends on the state after the earlier ones. Runs that are not compared are repeated only if
-// they change something.
+// Runs the recorded runs in their order, because each depends on the state after the earlier ones. Runs that are not
+// compared are repeated only if they change something.
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
@@ -48,7 +48,10 @@ export const isRunHere = (tool: string): boolean => isBuilt(tool) && tool !== 'k
 /** Runs with a compared exit code and a text that differs on purpose (docs/reference/commands.md). */
 const ownText: ReadonlySet<number> = new Set([53, 243, 287, 312])
 
-/** Java asks for the missing topic of this run until it is stopped. Here the run ends with an error when its time is over. */
+/**
+ * Java asks for the missing topic of this run until it is stopped. Here the run ends with an error when its time is
+ * over.
+ */
 const endless = 312
 
 function withEnd(transcript: Transcript): Transcript {
@@ -57,7 +60,10 @@ function withEnd(transcript: Transcript): Transcript {
   return { ...transcript, args: ['--command-config', 'impatient.properties', ...transcript.args], files, exitCode: 1 }
 }
 
-/** The first of these runs lists an open transaction of a producer that was not recorded, and the second finds it aborted. */
+/**
+ * The first of these runs lists an open transaction of a producer that was not recorded, and the second finds it
+ * aborted.
+ */
 const listsOpenTransaction = 346
 const describesAbortedTransaction = 347
 
@@ -74,7 +80,10 @@ async function openTransaction(bootstrap: string): Promise<() => Promise<void>> 
   }
 }
 
-/** Earlier runs set and describe a quota of 5 bytes a second. It would stop each later producer that sends two requests for half a minute. */
+/**
+ * Earlier runs set and describe a quota of 5 bytes a second. It would stop each later producer that sends two requests
+ * for half a minute.
+ */
 const followsTinyQuota = 205
 
 async function removeTinyQuota(around: Surroundings): Promise<void> {
@@ -144,8 +153,8 @@ class Stage {
 const TRIES = 20
 
 /**
- * The controller responds to a change before the broker has read it, and a run that changes something cannot be repeated. The epoch of the
- * features is the broker's offset in the metadata log.
+ * The controller responds to a change before the broker has read it, and a run that changes something cannot be
+ * repeated. The epoch of the features is the broker's offset in the metadata log.
  */
 async function untilBrokerHasMetadata(bootstrap: string): Promise<void> {
   await using kafka = new Kafka({ brokers: bootstrap })

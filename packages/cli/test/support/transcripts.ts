@@ -1,5 +1,6 @@
-// Recorded runs of Apache Kafka's commands (goldens, cli-transcripts.ndjson): runs one in this process, and removes volatile text and text
-// of Java classes. Used by the transcripts here (Odradek's broker) and by test/interop/transcripts.e2e.ts (Apache Kafka's).
+// Recorded runs of Apache Kafka's commands (goldens, cli-transcripts.ndjson): runs one in this process, and removes
+// volatile text and text of Java classes. Used by the transcripts here (Odradek's broker) and by
+// test/interop/transcripts.e2e.ts (Apache Kafka's).
 import assert from 'node:assert/strict'
 import crypto from 'node:crypto'
 import { syncBuiltinESMExports } from 'node:module'
@@ -39,8 +40,8 @@ export interface Surroundings {
 }
 
 /**
- * The console consumers that end by their timeout, which need not be as long as in the recording. The last one commits offsets, so it cannot be
- * repeated when it has missed its records. All others end by a count of records.
+ * The console consumers that end by their timeout, which need not be as long as in the recording. The last one commits
+ * offsets, so it cannot be repeated when it has missed its records. All others end by a count of records.
  */
 const consumerTimeoutsMs: Readonly<Record<number, string>> = { 57: '1500', 75: '1500', 89: '1500', 104: '5000' }
 const PATIENT_CONSUMER_MS = '45000'
@@ -124,7 +125,10 @@ export const terse = (text: string): string =>
     .replace(/^Caused by.*\n/gm, '')
     .replace(/\n+$/, '\n')
 
-/** Runs with a random order of lines: records of several partitions, and groups and topics in the order of Java's hash maps. */
+/**
+ * Runs with a random order of lines: records of several partitions, and groups and topics in the order of Java's hash
+ * maps.
+ */
 const unordered: ReadonlySet<number> = new Set([104, 106, 107, 108, 109, 145, 184])
 const sortedLines = (text: string): string => text.split('\n').sort().join('\n')
 
@@ -132,7 +136,10 @@ const sortedLines = (text: string): string => text.split('\n').sort().join('\n')
 const listsVersions: ReadonlySet<number> = new Set([263, 280])
 const highestVersions = /(?<=SupportedMaxVersion: )\S+ *|(?<= to |usable: )\d+(?= \[|\])/g
 
-/** A node may follow a later Kafka than the recording. Its lines with higher versions become the recorded ones, and new APIs are dropped. */
+/**
+ * A node may follow a later Kafka than the recording. Its lines with higher versions become the recorded ones, and new
+ * APIs are dropped.
+ */
 function withRecordedVersions(actual: string, recorded: string): string {
   const name = (line: string): string | undefined => /^Feature: \S+|^\t\w+\(\d+\)/.exec(line)?.[0]
   const ranged = (line: string): string => line.replace(/: (\d+) \[/, ': $1 to $1 [')

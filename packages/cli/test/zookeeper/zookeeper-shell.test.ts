@@ -11,7 +11,10 @@ const METHODS = ['create', 'delete', 'setData', 'setAcl', 'sync', 'addWatch', 'a
 const toWords = (value: unknown): unknown[] =>
   value instanceof Object && !Buffer.isBuffer(value) ? Object.values(value).flatMap(toWords) : [value ?? []].flat()
 
-/** Commands with `;` between them are typed, and a single one is on the command line. The call `refused` lacks the permission. */
+/**
+ * Commands with `;` between them are typed, and a single one is on the command line. The call `refused` lacks the
+ * permission.
+ */
 async function run(t: TestContext, line: string, refused?: string) {
   const calls: string[] = []
   let running = 0

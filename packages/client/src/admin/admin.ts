@@ -1,5 +1,6 @@
-// Kafka's Admin interface: the methods have Java's names, and each family of them has a file in this folder. A call about many items gives
-// a KeyedResult: `await` it for all values or one PartialFailureError, or take its `outcomes()`. Nothing connects before the first call.
+// Kafka's Admin interface: the methods have Java's names, and each family of them has a file in this folder. A call
+// about many items gives a KeyedResult: `await` it for all values or one PartialFailureError, or take its `outcomes()`.
+// Nothing connects before the first call.
 import { MeasuredClient } from '../metrics/measured-client.ts'
 import type { Cluster } from '../network/cluster.ts'
 import type { CallOptions } from '../types.ts'
@@ -42,7 +43,10 @@ export class Admin extends MeasuredClient implements AsyncDisposable {
 
   // ---- topics
 
-  /** Creates topics from names, settings or `topic()` objects, and waits until the brokers know them. `ifNotExists` accepts existing topics. */
+  /**
+   * Creates topics from names, settings or `topic()` objects, and waits until the brokers know them. `ifNotExists`
+   * accepts existing topics.
+   */
   createTopics(...args: Rest<typeof topics.createTopics>): ReturnType<typeof topics.createTopics> {
     return topics.createTopics(this.#cluster, ...args)
   }
@@ -52,7 +56,10 @@ export class Admin extends MeasuredClient implements AsyncDisposable {
     return topics.deleteTopics(this.#cluster, ...args)
   }
 
-  /** Raises the number of partitions of topics to the given totals, and waits until the brokers know them. Keys then map to other partitions. */
+  /**
+   * Raises the number of partitions of topics to the given totals, and waits until the brokers know them. Keys then map
+   * to other partitions.
+   */
   createPartitions(...args: Rest<typeof topics.createPartitions>): ReturnType<typeof topics.createPartitions> {
     return topics.createPartitions(this.#cluster, ...args)
   }
@@ -70,8 +77,8 @@ export class Admin extends MeasuredClient implements AsyncDisposable {
   // ---- configs
 
   /**
-   * Returns the settings of topics, brokers and other resources with their sources, by `configResourceKey`. The option `names` selects
-   * settings.
+   * Returns the settings of topics, brokers and other resources with their sources, by `configResourceKey`. The option
+   * `names` selects settings.
    */
   describeConfigs(...args: Rest<typeof configs.describeConfigs>): ReturnType<typeof configs.describeConfigs> {
     return configs.describeConfigs(this.#cluster, ...args)
@@ -91,7 +98,10 @@ export class Admin extends MeasuredClient implements AsyncDisposable {
     return configs.listConfigResources(this.#cluster, ...args)
   }
 
-  /** Lists the names of the subscriptions to client metrics. Kafka has deprecated this method in favour of `listConfigResources`. */
+  /**
+   * Lists the names of the subscriptions to client metrics. Kafka has deprecated this method in favour of
+   * `listConfigResources`.
+   */
   async listClientMetricsResources(options: CallOptions = {}): Promise<readonly string[]> {
     const resources = await configs.listConfigResources(this.#cluster, ['CLIENT_METRICS'], options)
     return resources.map(({ name }) => name)
@@ -100,8 +110,8 @@ export class Admin extends MeasuredClient implements AsyncDisposable {
   // ---- offsets
 
   /**
-   * Looks up offsets of partitions: the first, the next to be written, or the first at or after a time. Unlike in Java, an unknown topic
-   * is retried for 5 s.
+   * Looks up offsets of partitions: the first, the next to be written, or the first at or after a time. Unlike in Java,
+   * an unknown topic is retried for 5 s.
    */
   listOffsets(...args: Rest<typeof offsets.listOffsets>): ReturnType<typeof offsets.listOffsets> {
     return offsets.listOffsets(this.#cluster, ...args)
@@ -114,7 +124,9 @@ export class Admin extends MeasuredClient implements AsyncDisposable {
 
   // ---- groups
 
-  /** Lists the groups of all brokers. A filter of states needs Kafka 2.6, and one of types without `classic` Kafka 3.8. */
+  /**
+   * Lists the groups of all brokers. A filter of states needs Kafka 2.6, and one of types without `classic` Kafka 3.8.
+   */
   listGroups(...args: Rest<typeof groups.listGroups>): ReturnType<typeof groups.listGroups> {
     return groups.listGroups(this.#cluster, ...args)
   }
@@ -220,7 +232,9 @@ export class Admin extends MeasuredClient implements AsyncDisposable {
     return shareGroups.listShareGroupOffsets(this.#cluster, ...args)
   }
 
-  /** Counts and lists the delayed records of a topic, and those that a share group has not finished. Only on Odradek. */
+  /**
+   * Counts and lists the delayed records of a topic, and those that a share group has not finished. Only on Odradek.
+   */
   describeBacklog(...args: Rest<typeof backlog.describeBacklog>): ReturnType<typeof backlog.describeBacklog> {
     return backlog.describeBacklog(this.#cluster, ...args)
   }
@@ -459,7 +473,10 @@ export class Admin extends MeasuredClient implements AsyncDisposable {
     return replicas.listPartitionReassignments(this.#cluster, ...args)
   }
 
-  /** Elects the preferred leaders, or, for partitions without a live in-sync replica, any live replica. Needs Kafka 2.2, or 2.4 for the latter. */
+  /**
+   * Elects the preferred leaders, or, for partitions without a live in-sync replica, any live replica. Needs Kafka 2.2,
+   * or 2.4 for the latter.
+   */
   electLeaders(...args: Rest<typeof replicas.electLeaders>): ReturnType<typeof replicas.electLeaders> {
     return replicas.electLeaders(this.#cluster, ...args)
   }

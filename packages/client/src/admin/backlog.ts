@@ -1,5 +1,5 @@
-// Counts and lists the records that wait in a topic: for their `deliverAt`, or for a share group. The leaders report them
-// in a tagged field of ListOffsets, which Apache Kafka does not have.
+// Counts and lists the records that wait in a topic: for their `deliverAt`, or for a share group. The leaders report
+// them in a tagged field of ListOffsets, which Apache Kafka does not have.
 import {
   BACKLOG_LIMIT_MAX,
   BacklogQuery,

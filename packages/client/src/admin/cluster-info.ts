@@ -35,7 +35,10 @@ import { type AclOperationName, authorizedOperations } from './names.ts'
 
 export interface ClusterDescription {
   readonly clusterId: string
-  /** undefined when the cluster reports none. Brokers return one of themselves, which forwards requests to the controller. */
+  /**
+   * undefined when the cluster reports none. Brokers return one of themselves, which forwards requests to the
+   * controller.
+   */
   readonly controller: Node | undefined
   readonly nodes: readonly (Node & { readonly isFenced: boolean })[]
   readonly authorizedOperations: readonly AclOperationName[] | undefined

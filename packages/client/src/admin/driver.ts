@@ -1,5 +1,5 @@
-// Common code of all calls about several items: finds the broker of each item, sends one request to each broker, splits the responses, and
-// retries temporary errors (a coordinator that moves, a new leader, a quota) until the deadline.
+// Common code of all calls about several items: finds the broker of each item, sends one request to each broker, splits
+// the responses, and retries temporary errors (a coordinator that moves, a new leader, a quota) until the deadline.
 import { OdradekError } from '@odradek/base'
 import { ErrorCode } from '@odradek/protocol'
 import { KafkaError, timedOut, toKafkaError } from '../errors.ts'

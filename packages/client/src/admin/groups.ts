@@ -77,7 +77,10 @@ export interface ClassicGroupDescription {
   readonly isSimpleConsumerGroup: boolean
   readonly coordinator: Node | undefined
   readonly members: readonly MemberDescription[]
-  /** The bytes that each member has joined with and was assigned, in the format of the group's protocol, by `consumerId`. */
+  /**
+   * The bytes that each member has joined with and was assigned, in the format of the group's protocol, by
+   * `consumerId`.
+   */
   readonly memberData: ReadonlyMap<string, { readonly metadata: Buffer; readonly assignment: Buffer }>
   readonly authorizedOperations: readonly AclOperationName[] | undefined
 }
@@ -109,7 +112,8 @@ async function listGroupsOnNode(
 ): Promise<GroupListing[]> {
   const { states = [], types = [] } = options
   const kinds = types.map((type) => type.toLowerCase())
-  // Brokers before 3.8 have only classic groups, so a filter that accepts them can be left out. They would ignore other filters.
+  // Brokers before 3.8 have only classic groups, so a filter that accepts them can be left out. They would ignore other
+  // filters.
   const needsTypes = kinds.length > 0 && !kinds.includes('classic')
   const body = (version: number) => ({ statesFilter: states, typesFilter: version >= 5 ? types : [] })
   const minVersion = needsTypes ? 5 : states.length > 0 ? 4 : undefined
@@ -170,7 +174,9 @@ export function describeConsumerGroups(
   groupIds: readonly string[],
   options: DescribeGroupsOptions = {}
 ): KeyedResult<ConsumerGroupDescription> {
-  /** The groups that are not KIP-848 groups, each with the broker's error. They are described as classic groups next. */
+  /**
+   * The groups that are not KIP-848 groups, each with the broker's error. They are described as classic groups next.
+   */
   const classic = new Map<string, KafkaError | undefined>()
   return drive<ConsumerGroupDescription>(
     cluster,

@@ -7,8 +7,8 @@ export interface Outcomes<V> {
 }
 
 /**
- * The result of a call for several items. `await result` gives all values by key, or throws a PartialFailureError with the values and the
- * errors. `await result.outcomes()` never throws because of an item: it returns both maps.
+ * The result of a call for several items. `await result` gives all values by key, or throws a PartialFailureError with
+ * the values and the errors. `await result.outcomes()` never throws because of an item: it returns both maps.
  */
 export class KeyedResult<V> implements Promise<ReadonlyMap<string, V>> {
   readonly [Symbol.toStringTag] = 'KeyedResult'

@@ -1,5 +1,5 @@
-// The controller responds when it has made a change, and brokers learn of it later. A client that asked one of them in between would find
-// no topic, and could not tell that from a topic that does not exist.
+// The controller responds when it has made a change, and brokers learn of it later. A client that asked one of them in
+// between would find no topic, and could not tell that from a topic that does not exist.
 import { OdradekError, type Uuid, ZERO_UUID } from '@odradek/base'
 import {
   DescribeConfigsRequest,

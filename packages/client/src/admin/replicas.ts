@@ -293,8 +293,9 @@ export async function listPartitionReassignments(
 }
 
 /**
- * Elects leaders for these partitions, or for all. The result has one entry for each partition: undefined when a leader was elected.
- * ELECTION_NOT_NEEDED, when the right replica already leads, is an error of the partition, as in Java's client.
+ * Elects leaders for these partitions, or for all. The result has one entry for each partition: undefined when a leader
+ * was elected. ELECTION_NOT_NEEDED, when the right replica already leads, is an error of the partition, as in Java's
+ * client.
  */
 export function electLeaders(
   cluster: Cluster,

@@ -1,5 +1,5 @@
-// Amazon MSK with IAM, configured as for AWS's library for Java: the mechanism AWS_MSK_IAM, or OAUTHBEARER with AWS's callback handler.
-// Each authentication has a new signature, so only the credentials are cached.
+// Amazon MSK with IAM, configured as for AWS's library for Java: the mechanism AWS_MSK_IAM, or OAUTHBEARER with AWS's
+// callback handler. Each authentication has a new signature, so only the credentials are cached.
 
 import { type AwsCredentials, type AwsCredentialsOptions, AwsCredentialsSource } from '@odradek/aws'
 import { OdradekError, parseJsonFields } from '@odradek/base'
@@ -84,7 +84,9 @@ function isAcceptance(challenge: Buffer): boolean {
   return parseJsonFields(challenge.toString()).version === PAYLOAD_VERSION
 }
 
-/** As in AWS's library, the first source that has credentials applies: the profile, the role, then AWS's usual search. */
+/**
+ * As in AWS's library, the first source that has credentials applies: the profile, the role, then AWS's usual search.
+ */
 class Login {
   readonly #world: World
   readonly #sources: (readonly [name: string, source: AwsCredentialsSource])[] = []

@@ -94,8 +94,8 @@ export class Assignment {
   }
 
   /**
-   * Marks the records before a manually committed offset as finished, so that automatic commits do not go back. `isPoll`: the offset covers
-   * a whole poll.
+   * Marks the records before a manually committed offset as finished, so that automatic commits do not go back.
+   * `isPoll`: the offset covers a whole poll.
    */
   finishBefore(offsets: readonly TopicPartitionOffset[], isPoll: boolean): void {
     for (const { topic, partition, offset } of offsets) {

@@ -1,4 +1,5 @@
-// The metrics of a consumer under Kafka's names: its own counters, those of its requests, and the current state of its partitions.
+// The metrics of a consumer under Kafka's names: its own counters, those of its requests, and the current state of its
+// partitions.
 import type { ClientMetric, ClientMetrics } from '../metrics/client-metrics.ts'
 import type { NetworkMetrics } from '../metrics/network-metrics.ts'
 import type { Sensor } from '../metrics/sensor.ts'

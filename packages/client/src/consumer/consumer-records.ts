@@ -1,6 +1,6 @@
-// The records of one poll. The iteration tells the consumer which records are finished: each one when the next is requested, and all of
-// them when the iteration ends by itself; a break or an error leaves the current record unfinished. Records that are not iterated are
-// finished by the next poll.
+// The records of one poll. The iteration tells the consumer which records are finished: each one when the next is
+// requested, and all of them when the iteration ends by itself; a break or an error leaves the current record
+// unfinished. Records that are not iterated are finished by the next poll.
 import { partitionKey, type TopicPartition } from '../types.ts'
 import type { PartitionState } from './fetch/partition-state.ts'
 import type { ConsumerRecord } from './record.ts'

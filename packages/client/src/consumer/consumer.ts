@@ -1,6 +1,7 @@
-// The public consumer. It owns the assignment and the loop of `poll`. Its parts are fetcher.ts (data), positions.ts (start offsets),
-// commits.ts (commits) and the membership (group). Everything runs in one event loop; records are delivered and listeners called only
-// inside `poll`. One poll at a time. Commits never skip unfinished records, which `unfinished` of each partition lists.
+// The public consumer. It owns the assignment and the loop of `poll`. Its parts are fetcher.ts (data), positions.ts
+// (start offsets), commits.ts (commits) and the membership (group). Everything runs in one event loop; records are
+// delivered and listeners called only inside `poll`. One poll at a time. Commits never skip unfinished records, which
+// `unfinished` of each partition lists.
 import type { ConsumerSettings } from '@odradek/config'
 import type { World } from '@odradek/world'
 import { listConsumerGroupOffsets } from '../admin/group-offsets.ts'
@@ -168,8 +169,8 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
   // ---- subscription and assignment
 
   /**
-   * Subscribes by name, by typed topic, by a pattern for all topics of the cluster, or by a pattern that the coordinator matches
-   * (KIP-848).
+   * Subscribes by name, by typed topic, by a pattern for all topics of the cluster, or by a pattern that the
+   * coordinator matches (KIP-848).
    */
   subscribe(to: SubscribeTo | readonly Topic<K, V, never, never>[], listener: RebalanceListener = {}): void {
     this.#ensureOpen()
@@ -192,7 +193,10 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
     return [...this.#subscriber.topics]
   }
 
-  /** Reads these partitions without a group, in place of an earlier assignment. An error while the consumer is subscribed. */
+  /**
+   * Reads these partitions without a group, in place of an earlier assignment. An error while the consumer is
+   * subscribed.
+   */
   assign(given: readonly Named<TopicPartition>[]): void {
     this.#ensureOpen()
     if (this.#subscriber.isAutomatic) throw illegalState('Topics are subscribed: unsubscribe first')
@@ -208,7 +212,10 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
     return this.#assignment.list()
   }
 
-  /** Drops the assignment. A member first commits finished records (with automatic commits) and leaves its group. Await it before `subscribe`. */
+  /**
+   * Drops the assignment. A member first commits finished records (with automatic commits) and leaves its group. Await
+   * it before `subscribe`.
+   */
   async unsubscribe({ timeoutMs = END_TIMEOUT_MS, signal }: CallOptions = {}): Promise<void> {
     const ending = new Ending(this.#cluster, 'Leaving the group', timeoutMs)
     await this.#unsubscribe(ending, signal).finally(() => ending.done(LEFT_ALONE))
@@ -290,8 +297,9 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
   }
 
   /**
-   * Interrupts a waiting poll, or else a `position`, `commitSync`, `committed`, `beginningOffsets`, `endOffsets` or `offsetsForTimes`,
-   * with the error WAKEUP. When none is waiting, the next one is interrupted. Can be called at any time.
+   * Interrupts a waiting poll, or else a `position`, `commitSync`, `committed`, `beginningOffsets`, `endOffsets` or
+   * `offsetsForTimes`, with the error WAKEUP. When none is waiting, the next one is interrupted. Can be called at any
+   * time.
    */
   wakeup(): void {
     this.#wait.wakeup()
@@ -299,7 +307,10 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
 
   // ---- positions
 
-  /** The next poll starts at this offset. A leader epoch that the broker has not reached is reset by `auto.offset.reset`. */
+  /**
+   * The next poll starts at this offset. A leader epoch that the broker has not reached is reset by
+   * `auto.offset.reset`.
+   */
   seek(target: Named<TopicPartition>, to: number | OffsetAndMetadata): void {
     const { offset, leaderEpoch = -1 } = typeof to === 'number' ? { offset: to } : to
     requireOffset(offset)
@@ -379,7 +390,10 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
     )
   }
 
-  /** The first record at or after the time (ms); undefined when there is none. Keys have Kafka's format for partitions: `orders-0`. */
+  /**
+   * The first record at or after the time (ms); undefined when there is none. Keys have Kafka's format for partitions:
+   * `orders-0`.
+   */
   offsetsForTimes(
     times: readonly Named<TopicPartition & { readonly timestamp: number }>[],
     options: CallOptions = {}
@@ -391,14 +405,20 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
 
   // ---- commits
 
-  /** Without a list, commits the delivered records (in stream and run, the finished ones). Rejects when the group has rebalanced. */
+  /**
+   * Without a list, commits the delivered records (in stream and run, the finished ones). Rejects when the group has
+   * rebalanced.
+   */
   async commitSync(offsets?: readonly Named<TopicPartitionOffset>[], options: CallOptions = {}): Promise<void> {
     const given = this.#commits.prepare(offsets)
     await this.#wakeable(options, (own) => this.#commits.store.commit(given, own))
     this.#assignment.noteCommitted(given)
   }
 
-  /** Commits once in the background, without retries. `callback` gets the error when the response arrives, and must not throw. */
+  /**
+   * Commits once in the background, without retries. `callback` gets the error when the response arrives, and must not
+   * throw.
+   */
   commitAsync(offsets?: readonly Named<TopicPartitionOffset>[] | CommitCallback, callback?: CommitCallback): void {
     if (typeof offsets === 'function') this.#commits.inBackground(this.#commits.prepare(), offsets)
     else this.#commits.inBackground(this.#commits.prepare(offsets), callback)
@@ -428,7 +448,10 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
     this.#membership.rejoin(reason)
   }
 
-  /** The partitions of a topic, with `leader`, `replicas`, `inSyncReplicas` and `offlineReplicas`. Empty for a missing topic. */
+  /**
+   * The partitions of a topic, with `leader`, `replicas`, `inSyncReplicas` and `offlineReplicas`. Empty for a missing
+   * topic.
+   */
   async partitionsFor(topic: TopicName, options: CallOptions = {}): Promise<PartitionInfo[]> {
     const allowAutoTopicCreation = this.#settings['allow.auto.create.topics']
     const name = toTopicName(topic)
@@ -440,7 +463,10 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
     return fetchPartitionInfos(this.#cluster, undefined, options)
   }
 
-  /** Commits finished records (with automatic commits), leaves the group and closes the connections. Can be called twice. */
+  /**
+   * Commits finished records (with automatic commits), leaves the group and closes the connections. Can be called
+   * twice.
+   */
   close(options: CloseOptions = {}): Promise<void> {
     this.#closed ??= this.#close(options)
     this.#wait.wake()
@@ -650,7 +676,10 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
     return this.#settings['isolation.level'].toLowerCase() === 'read_committed' ? 'read_committed' : 'read_uncommitted'
   }
 
-  /** Waits for brokers until wakeup() interrupts it. During a poll (in listeners and handlers) wakeup() interrupts that poll instead. */
+  /**
+   * Waits for brokers until wakeup() interrupts it. During a poll (in listeners and handlers) wakeup() interrupts that
+   * poll instead.
+   */
   async #wakeable<T>(options: CallOptions, call: (options: CallOptions) => Promise<T>): Promise<T> {
     if (this.#cluster.isClosed) throw closedError()
     if (this.#ending !== undefined) {

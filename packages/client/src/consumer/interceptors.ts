@@ -8,7 +8,9 @@ import type { TopicPartitionOffset } from './types.ts'
 type AnyRecord = ConsumerRecord<unknown, unknown>
 
 export interface ConsumerInterceptor {
-  /** Called before records are delivered. The returned records are delivered instead: some of the given ones, in order. */
+  /**
+   * Called before records are delivered. The returned records are delivered instead: some of the given ones, in order.
+   */
   onConsume?(records: readonly AnyRecord[]): readonly AnyRecord[] | undefined
   /** Called after a successful commit. */
   onCommit?(offsets: readonly TopicPartitionOffset[]): void

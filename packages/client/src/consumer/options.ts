@@ -29,24 +29,33 @@ export interface ConsumerOptions<K = Buffer, V = Buffer> extends Omit<ClientOpti
   readonly valueDeserializer?: Deserializer<V>
   readonly 'value.deserializer'?: Deserializer<V>
   /**
-   * `range`, `roundrobin`, `sticky`, `cooperative-sticky`, Kafka's class names, or objects with `name` and `assign`. It implies the
-   * classic protocol.
+   * `range`, `roundrobin`, `sticky`, `cooperative-sticky`, Kafka's class names, or objects with `name` and `assign`. It
+   * implies the classic protocol.
    */
   readonly partitionAssignmentStrategy?: Strategy
   readonly 'partition.assignment.strategy'?: Strategy
   /** Objects with `onConsume` and `onCommit`. */
   readonly interceptorClasses?: readonly ConsumerInterceptor[]
   readonly 'interceptor.classes'?: readonly ConsumerInterceptor[]
-  /** Bytes fetched ahead of the reader, all partitions together; paused ones may exceed it. Default: 32 MiB, or fetch.max.bytes where that is less. */
+  /**
+   * Bytes fetched ahead of the reader, all partitions together; paused ones may exceed it. Default: 32 MiB, or
+   * fetch.max.bytes where that is less.
+   */
   readonly prefetchBytes?: number
   /**
-   * The size limit of one batch after decompression. A larger one is CORRUPT_MESSAGE, because a few bytes may decompress to gigabytes.
-   * Default 256 MiB.
+   * The size limit of one batch after decompression. A larger one is CORRUPT_MESSAGE, because a few bytes may
+   * decompress to gigabytes. Default 256 MiB.
    */
   readonly decompressedBytesMax?: number
-  /** Called with a position that the log does not have, as after retention, before auto.offset.reset replaces it. It must not throw. */
+  /**
+   * Called with a position that the log does not have, as after retention, before auto.offset.reset replaces it. It
+   * must not throw.
+   */
   readonly onOffsetReset?: (position: TopicPartitionOffset) => void
-  /** Makes the consumer a member of a streams group (KIP-1071), for `@odradek/streams`: the group assigns the tasks of the application. */
+  /**
+   * Makes the consumer a member of a streams group (KIP-1071), for `@odradek/streams`: the group assigns the tasks of
+   * the application.
+   */
   readonly streamsApplication?: StreamsApplication
 }
 

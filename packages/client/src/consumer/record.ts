@@ -1,6 +1,6 @@
-// One record as the consumer returns it. Key, value and headers are read from the fetched data on access, so that a record is one small
-// object. The data stays in memory as long as one of its records does: to keep a few of many records for long, keep a copy of their values
-// (`Buffer.from(record.rawValue)`), not the records.
+// One record as the consumer returns it. Key, value and headers are read from the fetched data on access, so that a
+// record is one small object. The data stays in memory as long as one of its records does: to keep a few of many
+// records for long, keep a copy of their values (`Buffer.from(record.rawValue)`), not the records.
 import { inspect } from 'node:util'
 import { type KafkaRecord, type RecordHeader, RecordReader, type TimestampType } from '@odradek/protocol'
 import type { Deserializer } from '../serdes/serde.ts'
@@ -70,7 +70,9 @@ export class ConsumerRecord<K = Buffer, V = Buffer> {
     return this.source.topic
   }
 
-  /** Changes when the topic is deleted and created again. Undefined in share groups, and with brokers before Kafka 2.8. */
+  /**
+   * Changes when the topic is deleted and created again. Undefined in share groups, and with brokers before Kafka 2.8.
+   */
   get topicId(): string | undefined {
     return this.source.topicId
   }

@@ -23,8 +23,8 @@ export interface PartitionLag extends TopicPartition {
 export interface TopicPartitionOffset extends TopicPartition, OffsetAndMetadata {}
 
 /**
- * The rebalance waits until the promise settles. A listener that throws fails the current poll, and the rebalance continues. Called inside
- * `poll` (or `stream`, `run`, `close`), so that no records are delivered at the same time.
+ * The rebalance waits until the promise settles. A listener that throws fails the current poll, and the rebalance
+ * continues. Called inside `poll` (or `stream`, `run`, `close`), so that no records are delivered at the same time.
  */
 export interface RebalanceListener {
   onAssigned?(partitions: readonly TopicPartition[]): void | Promise<void>
@@ -48,7 +48,10 @@ export interface PollOptions {
 }
 
 export interface CloseOptions extends CallOptions {
-  /** False keeps a member without group.instance.id in the group until its session times out. Default: leave, unless static. */
+  /**
+   * False keeps a member without group.instance.id in the group until its session times out. Default: leave, unless
+   * static.
+   */
   readonly leaveGroup?: boolean
 }
 

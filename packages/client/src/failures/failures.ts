@@ -137,7 +137,9 @@ export class Failures {
     return { kind: 'retry', delayMs }
   }
 
-  /** Writes a record that leaves no room for more headers as it is, and then a record with the report of its failure. */
+  /**
+   * Writes a record that leaves no room for more headers as it is, and then a record with the report of its failure.
+   */
   async #sendInTwo(record: AnyRecord, copy: DeadLetter, report: DeadLetter['headers']): Promise<void> {
     const { topic } = copy
     const hasFitted = await this.#sendIfItFits({ ...copy, partition: 0 })

@@ -1,5 +1,5 @@
-// The state of one member of a classic group: its identity, its next request, and the meaning of responses. Synchronous;
-// classic-session.ts sends the requests and reports the responses.
+// The state of one member of a classic group: its identity, its next request, and the meaning of responses.
+// Synchronous; classic-session.ts sends the requests and reports the responses.
 //
 // unjoined → joining → syncing → stable; a response that shows a newer generation leads back to unjoined.
 import { ErrorCode } from '@odradek/protocol'
@@ -31,7 +31,8 @@ export class ClassicMember {
   }
 
   /**
-   * The identity for commits of delivered records. Until poll has reported a loss it is the previous one, which the coordinator refuses.
+   * The identity for commits of delivered records. Until poll has reported a loss it is the previous one, which the
+   * coordinator refuses.
    */
   get committer(): { readonly memberId: string; readonly generationId: number } {
     const { memberId, generationId } = this.hasLostPartitions ? this.#lost : this

@@ -1,5 +1,6 @@
-// The requests of one member of a classic group, for any protocol type: join, sync, heartbeats and leave. classic-member.ts has the state
-// and the meaning of responses. The owner supplies the bytes of its protocol, and decides what a lost session means for its work.
+// The requests of one member of a classic group, for any protocol type: join, sync, heartbeats and leave.
+// classic-member.ts has the state and the meaning of responses. The owner supplies the bytes of its protocol, and
+// decides what a lost session means for its work.
 
 import { assert } from '@odradek/base'
 import {
@@ -102,7 +103,10 @@ export class ClassicSession {
     return this.#now() - this.#lastResponseMs > this.#sessionMs
   }
 
-  /** Tries until the group has an assignment for this member; undefined after `hasLostWork`. Rejects when the group refuses the member. */
+  /**
+   * Tries until the group has an assignment for this member; undefined after `hasLostWork`. Rejects when the group
+   * refuses the member.
+   */
   async join<T>(steps: JoinSteps<T>, signal: AbortSignal): Promise<T | undefined> {
     const { cluster } = this.#options
     for (let failures = 0, prompt = 0; ; ) {

@@ -1,6 +1,6 @@
-// A member of a classic group of any protocol type, for programs that distribute other work than partitions (`@odradek/client/group`). The
-// program calls `join` whenever `needsJoin` is true, and interprets the assignment. Heartbeats run in the background and call `wake` when
-// the member has to join again.
+// A member of a classic group of any protocol type, for programs that distribute other work than partitions
+// (`@odradek/client/group`). The program calls `join` whenever `needsJoin` is true, and interprets the assignment.
+// Heartbeats run in the background and call `wake` when the member has to join again.
 import type { JoinGroupResponse } from '@odradek/protocol'
 import type { Cluster } from '../network/cluster.ts'
 import type { CallOptions } from '../types.ts'
@@ -20,7 +20,10 @@ export interface GroupMemberOptions {
   /** The time that members have to join again when the group rebalances. */
   readonly rebalanceTimeoutMs: number
   readonly heartbeatIntervalMs: number
-  /** The protocols of this member with its metadata, the preferred one first. Called at the start of each attempt to join. */
+  /**
+   * The protocols of this member with its metadata, the preferred one first. Called at the start of each attempt to
+   * join.
+   */
   protocols(): readonly { readonly name: string; readonly metadata: Buffer }[]
   /** Called when this member leads the group: the metadata of the members becomes their assignments. */
   assign(round: GroupRound, members: ReadonlyMap<string, Buffer>): ReadonlyMap<string, Buffer>
@@ -37,7 +40,9 @@ export class GroupMember {
   readonly #options: GroupMemberOptions
   readonly #session: ClassicSession
   readonly #closing = new AbortController()
-  /** True while the member has an assignment. It expires when the coordinator has not responded for a session timeout. */
+  /**
+   * True while the member has an assignment. It expires when the coordinator has not responded for a session timeout.
+   */
   #hasAssignment = false
 
   /** Created by `openGroupMember`. Owns the cluster. */
@@ -66,8 +71,9 @@ export class GroupMember {
   }
 
   /**
-   * Resolves to the assignment. Undefined means that the coordinator has not responded for a whole session, so that other members may have
-   * this member's work: stop the work and join again. Rejects when the group does not accept this member, or with the reason of the signal.
+   * Resolves to the assignment. Undefined means that the coordinator has not responded for a whole session, so that
+   * other members may have this member's work: stop the work and join again. Rejects when the group does not accept
+   * this member, or with the reason of the signal.
    */
   join(signal: AbortSignal): Promise<JoinedGroup | undefined> {
     const round = ({ generationId, protocolName, memberId }: JoinGroupResponse): GroupRound => ({
@@ -96,7 +102,10 @@ export class GroupMember {
     )
   }
 
-  /** Lets others take over the work without waiting for the end of the session. Resolves also when the coordinator cannot be reached. */
+  /**
+   * Lets others take over the work without waiting for the end of the session. Resolves also when the coordinator
+   * cannot be reached.
+   */
   async leave(reason: string, options: CallOptions = {}): Promise<void> {
     const { memberId } = this.#session.member
     this.#session.stopHeartbeats()

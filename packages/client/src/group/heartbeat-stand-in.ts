@@ -1,7 +1,8 @@
-// The heartbeats of a member while synchronous code blocks the event loop. The member leaves its next heartbeat with the world's thread,
-// which sends it on a connection of its own, until max.poll.interval.ms after the last poll. A frozen process sends none.
-// Without SASL the thread connects when it is needed. Logins may call functions of the application, so with SASL the event loop logs in
-// beforehand, through a connection of the thread. A failure here only leaves the member with its own heartbeats.
+// The heartbeats of a member while synchronous code blocks the event loop. The member leaves its next heartbeat with
+// the world's thread, which sends it on a connection of its own, until max.poll.interval.ms after the last poll. A
+// frozen process sends none. Without SASL the thread connects when it is needed. Logins may call functions of the
+// application, so with SASL the event loop logs in beforehand, through a connection of the thread. A failure here only
+// leaves the member with its own heartbeats.
 import { decodeResponseHeader, encodeRequestFrame, type Input, type MessageCodec } from '@odradek/protocol'
 import { ClientConnection } from '@odradek/transport'
 import type { ConnectOptions, LoginSocket, StandIn } from '@odradek/world'

@@ -1,4 +1,5 @@
-// The metrics of one client, under Kafka's names and groups. Hot paths only add numbers; everything else is computed on request.
+// The metrics of one client, under Kafka's names and groups. Hot paths only add numbers; everything else is computed on
+// request.
 import { invalidConfig } from '../options.ts'
 import { Sensor, type SensorOptions } from './sensor.ts'
 
@@ -156,7 +157,10 @@ export class ClientMetrics {
     return new MetricsSnapshot(metrics)
   }
 
-  /** Registers a metric of the application for subscriptions of the cluster (KIP-1076). It replaces one with the same name and tags. */
+  /**
+   * Registers a metric of the application for subscriptions of the cluster (KIP-1076). It replaces one with the same
+   * name and tags.
+   */
   register(metric: ApplicationMetric): void {
     if (this.#registered.size >= KEYED_MAX)
       throw invalidConfig(`A client takes at most ${KEYED_MAX} metrics of the application`)

@@ -1,5 +1,5 @@
-// The metrics that every client has of its connections and requests (`producer-metrics`, `producer-node-metrics`, …), and the events of
-// connections for node:diagnostics_channel.
+// The metrics that every client has of its connections and requests (`producer-metrics`, `producer-node-metrics`, …),
+// and the events of connections for node:diagnostics_channel.
 import type { ClientConnection, ConnectionObserver } from '@odradek/transport'
 import { publish } from '../diagnostics.ts'
 import type { ClientMetrics } from './client-metrics.ts'

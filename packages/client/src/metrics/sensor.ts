@@ -1,5 +1,5 @@
-// Values over time, as in Kafka's metrics: recorded values go into samples of a window. Rates, averages and maxima cover the last few
-// samples, totals everything.
+// Values over time, as in Kafka's metrics: recorded values go into samples of a window. Rates, averages and maxima
+// cover the last few samples, totals everything.
 
 export interface SensorOptions {
   /** metrics.num.samples */

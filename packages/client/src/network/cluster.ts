@@ -1,8 +1,9 @@
-// A Kafka cluster from the view of one client: bootstrap, metadata, connections, coordinators, and requests that find their broker.
+// A Kafka cluster from the view of one client: bootstrap, metadata, connections, coordinators, and requests that find
+// their broker.
 //
-// Nothing is opened before it is needed. Every wait ends by a deadline or a signal. Data from brokers is validated (metadata.ts,
-// client-connection.ts). `call` retries temporary errors and throws a KafkaError. Hot paths use `findLeader` and `peek`, which return plain
-// values, and send on the connection themselves.
+// Nothing is opened before it is needed. Every wait ends by a deadline or a signal. Data from brokers is validated
+// (metadata.ts, client-connection.ts). `call` retries temporary errors and throws a KafkaError. Hot paths use
+// `findLeader` and `peek`, which return plain values, and send on the connection themselves.
 import type { Uuid } from '@odradek/base'
 import { ErrorCode, type Input, type MessageCodec } from '@odradek/protocol'
 import type { ClientConnection, ClientSecurity, SendOptions } from '@odradek/transport'
@@ -96,7 +97,10 @@ export interface MetadataOptions extends CallOptions {
   readonly allowAutoTopicCreation?: boolean
   /** Sends a request even when the response is already known. */
   readonly refresh?: boolean
-  /** A request for all topics does not start their periodic refresh, and does not share a request that was sent before the call. */
+  /**
+   * A request for all topics does not start their periodic refresh, and does not share a request that was sent before
+   * the call.
+   */
   readonly isOnce?: boolean
 }
 
@@ -229,8 +233,9 @@ export class Cluster {
   // ---- metadata
 
   /**
-   * The metadata of these topics, or of all topics without a list; an empty list gives only the brokers. A missing topic is included
-   * with its `errorCode`: it causes no exception, and the next call requests it again. Rejects when no broker responds.
+   * The metadata of these topics, or of all topics without a list; an empty list gives only the brokers. A missing
+   * topic is included with its `errorCode`: it causes no exception, and the next call requests it again. Rejects when
+   * no broker responds.
    */
   async metadata(topics?: readonly string[], options: MetadataOptions = {}): Promise<ClusterMetadata> {
     const { signal, refresh = false, allowAutoTopicCreation = false } = options
@@ -388,7 +393,10 @@ export class Cluster {
     })
   }
 
-  /** Sends the request once. Rejects with a KafkaError, with an OdradekError of the connection, or with the reason of the signal. */
+  /**
+   * Sends the request once. Rejects with a KafkaError, with an OdradekError of the connection, or with the reason of
+   * the signal.
+   */
   async attempt<Q, R>(
     target: Target,
     request: MessageCodec<Q>,

@@ -1,6 +1,6 @@
-// The connections of one client, by address and purpose. Each is shared by all callers and opened on first use; after a failure it is
-// opened again with an increasing delay. A coordinator gets its own connection: a broker answers the requests of a connection one at a
-// time, and a heartbeat must not wait behind a long fetch.
+// The connections of one client, by address and purpose. Each is shared by all callers and opened on first use; after a
+// failure it is opened again with an increasing delay. A coordinator gets its own connection: a broker answers the
+// requests of a connection one at a time, and a heartbeat must not wait behind a long fetch.
 // In Apache Kafka: NetworkClient.
 import { ApiKey } from '@odradek/protocol'
 import { ClientConnection, type ClientConnectionOptions } from '@odradek/transport'
@@ -84,7 +84,10 @@ export class ConnectionPool {
     return undefined
   }
 
-  /** Lower is better: first open connections by their requests in flight, then those that can be opened, then those that have to wait. */
+  /**
+   * Lower is better: first open connections by their requests in flight, then those that can be opened, then those that
+   * have to wait.
+   */
   rank(endpoint: Endpoint): number {
     const slot = this.#slots.get(connectionKey(endpoint, 'data'))
     if (slot?.connection !== undefined) return slot.connection.inFlight

@@ -1,5 +1,5 @@
-// The coordinators of groups, transactions and share partitions. They are requested when needed, and cached until a response shows that they
-// are wrong.
+// The coordinators of groups, transactions and share partitions. They are requested when needed, and cached until a
+// response shows that they are wrong.
 import { CoordinatorType, ErrorCode, FindCoordinatorRequest, FindCoordinatorResponse } from '@odradek/protocol'
 import type { ClientConnection } from '@odradek/transport'
 import { KafkaError } from '../errors.ts'
@@ -27,7 +27,10 @@ export class CoordinatorCache {
     this.#nodes.delete(`${kind}:${key}`)
   }
 
-  /** One request for all keys, or one for each with brokers before 3.0. A key that currently has no coordinator gets an error. */
+  /**
+   * One request for all keys, or one for each with brokers before 3.0. A key that currently has no coordinator gets an
+   * error.
+   */
   async find(
     connection: ClientConnection,
     kind: CoordinatorKind,

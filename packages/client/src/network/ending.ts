@@ -1,5 +1,5 @@
-// The end of a client or of one of its activities: one deadline for running handlers, the last commit and leaving the group. Requests to
-// brokers end earlier when no broker has responded for a second.
+// The end of a client or of one of its activities: one deadline for running handlers, the last commit and leaving the
+// group. Requests to brokers end earlier when no broker has responded for a second.
 
 import type { TimerHandle } from '@odradek/world'
 import { timedOut, toKafkaError } from '../errors.ts'
@@ -7,8 +7,8 @@ import { warnAsConsumer } from '../logging.ts'
 import type { Cluster } from './cluster.ts'
 
 /**
- * The default for `close`, `unsubscribe` and a run whose signal has aborted: Docker kills a container 10 s after SIGTERM, Kubernetes after
- * 30 s.
+ * The default for `close`, `unsubscribe` and a run whose signal has aborted: Docker kills a container 10 s after
+ * SIGTERM, Kubernetes after 30 s.
  */
 export const END_TIMEOUT_MS = 9_000
 

@@ -1,6 +1,7 @@
-// Requests metadata from brokers: one request at a time, shared by all callers that need its topics; other topics are collected for the
-// next one. A round tries every known broker, the least busy first, and then the bootstrap addresses again (KIP-899, KIP-1102), so that a
-// cluster is found even when all its brokers have moved. Rounds are repeated with increasing delays until the deadline.
+// Requests metadata from brokers: one request at a time, shared by all callers that need its topics; other topics are
+// collected for the next one. A round tries every known broker, the least busy first, and then the bootstrap addresses
+// again (KIP-899, KIP-1102), so that a cluster is found even when all its brokers have moved. Rounds are repeated with
+// increasing delays until the deadline.
 
 import type { Uuid } from '@odradek/base'
 import { isError } from '@odradek/base'
@@ -34,7 +35,10 @@ export interface LoaderOptions {
   readonly pool: ConnectionPool
   readonly bootstrap: readonly Endpoint[]
   readonly findBrokers?: FindBrokers
-  /** client.dns.lookup=resolve_canonical_bootstrap_servers_only: bootstrap servers are expanded to the canonical names of their addresses. */
+  /**
+   * client.dns.lookup=resolve_canonical_bootstrap_servers_only: bootstrap servers are expanded to the canonical names
+   * of their addresses.
+   */
   readonly usesCanonicalNames: boolean
   /** The bootstrap addresses belong to controllers (bootstrap.controllers, KIP-919). */
   readonly usesControllers: boolean
@@ -57,7 +61,9 @@ export interface LoaderOptions {
 const RELIABLE_EPOCHS_FROM = 9
 const TIMER_MAX_MS = 2 ** 31 - 1
 
-/** The wants of all callers of the next request. It is changed in place, because there may be a caller for each topic. */
+/**
+ * The wants of all callers of the next request. It is changed in place, because there may be a caller for each topic.
+ */
 interface Collected extends Wants {
   isAll: boolean
   readonly names: Set<string>
@@ -140,7 +146,8 @@ export class MetadataLoader {
       } catch (error) {
         if (signal.aborted) throw error
         const failure = toKafkaError(error)
-        // Other brokers accept the same credentials and have similar certificates, so the load fails immediately, as in the Java client.
+        // Other brokers accept the same credentials and have similar certificates, so the load fails immediately, as in
+        // the Java client.
         if (isSecurityFailure(failure)) throw failure
         failures.push(failure)
       }

@@ -1,7 +1,7 @@
 // The known metadata of the cluster as an immutable value, and its changes by responses to Metadata.
 //
-// The leader epoch of a partition never decreases while its topic id stays the same, so that a broker with old metadata cannot undo newer
-// one. A recreated topic has a new id, and the information about the old one is dropped.
+// The leader epoch of a partition never decreases while its topic id stays the same, so that a broker with old metadata
+// cannot undo newer one. A recreated topic has a new id, and the information about the old one is dropped.
 import { type Uuid, ZERO_UUID } from '@odradek/base'
 import { ErrorCode, type MetadataResponse } from '@odradek/protocol'
 
@@ -129,7 +129,10 @@ export interface LeaderHint {
   readonly leaderEpoch: number
 }
 
-/** Applies new leaders in the responses to Produce and Fetch (KIP-951). Older information and unknown partitions change nothing. */
+/**
+ * Applies new leaders in the responses to Produce and Fetch (KIP-951). Older information and unknown partitions change
+ * nothing.
+ */
 export function withLeaders(
   known: ClusterMetadata,
   hints: readonly LeaderHint[],

@@ -28,8 +28,8 @@ export function partitionInfos({ nodes }: ClusterMetadata, topic: TopicMetadata)
 }
 
 /**
- * The partitions of one topic or of all. A topic that does not exist is not included. Temporary errors (a topic that was just created) are
- * retried.
+ * The partitions of one topic or of all. A topic that does not exist is not included. Temporary errors (a topic that
+ * was just created) are retried.
  */
 export function fetchPartitionInfos(
   cluster: Cluster,

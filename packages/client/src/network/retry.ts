@@ -17,8 +17,8 @@ export async function endsWithin(world: World, promise: Promise<unknown>, timeou
 }
 
 /**
- * Aborts with the first of the signals. Some versions of Node keep the result of AbortSignal.any as long as its sources exist, so this one
- * is released by `unlink`.
+ * Aborts with the first of the signals. Some versions of Node keep the result of AbortSignal.any as long as its sources
+ * exist, so this one is released by `unlink`.
  */
 export function linked(...signals: readonly (AbortSignal | undefined)[]): {
   controller: AbortController
@@ -48,13 +48,16 @@ export interface RetryOptions {
   readonly backoff: Backoff
   /** Default: until the deadline. */
   readonly retries?: number
-  /** The error to report when the time is over before the first attempt has failed: the reason why the attempt itself was waiting. */
+  /**
+   * The error to report when the time is over before the first attempt has failed: the reason why the attempt itself
+   * was waiting.
+   */
   readonly obstacle?: () => KafkaError | undefined
 }
 
 /**
- * Runs `attempt` until it succeeds, fails finally, or the time is over. A timeout is REQUEST_TIMED_OUT with the last failure as its cause.
- * The signal that `attempt` gets ends with the deadline and with the caller's own.
+ * Runs `attempt` until it succeeds, fails finally, or the time is over. A timeout is REQUEST_TIMED_OUT with the last
+ * failure as its cause. The signal that `attempt` gets ends with the deadline and with the caller's own.
  */
 export async function retrying<T>(
   options: RetryOptions,

@@ -1,9 +1,9 @@
 // Records that wait to be sent: batches per partition, within one bound of bytes.
 //
-// Contract: plain state, no I/O, the time is an argument. A record is appended to the last batch of its partition or begins a new one; when
-// buffer.memory is full, no batch takes it. A batch is ready when it is full, after linger.ms, during a flush, or
-// when memory is short. A failed batch is ready after its back-off and stays before later ones. Memory is released when a batch is done,
-// not when it is sent, because the socket uses the bytes until then.
+// Contract: plain state, no I/O, the time is an argument. A record is appended to the last batch of its partition or
+// begins a new one; when buffer.memory is full, no batch takes it. A batch is ready when it is full, after linger.ms,
+// during a flush, or when memory is short. A failed batch is ready after its back-off and stays before later ones.
+// Memory is released when a batch is done, not when it is sent, because the socket uses the bytes until then.
 // In Apache Kafka: RecordAccumulator.
 import {
   type CompressionType,
@@ -19,7 +19,10 @@ export interface AccumulatorOptions {
   /** batch.size */
   readonly batchBytes: number
   readonly lingerMs: number
-  /** linger.ms was not set, so batches wait only while a request is in flight. Nothing joins a batch whose sender awaits it. */
+  /**
+   * linger.ms was not set, so batches wait only while a request is in flight. Nothing joins a batch whose sender awaits
+   * it.
+   */
   readonly sendsWhenIdle?: boolean
   /** The records of a list may exceed batch.size, because a request takes only one batch of a partition. */
   readonly keepsListsTogether?: boolean
@@ -137,7 +140,8 @@ export class Accumulator {
   }
 
   /**
-   * Splits a batch that the broker found too large into batches of at most batch.size. They take over its memory, and are in no queue yet.
+   * Splits a batch that the broker found too large into batches of at most batch.size. They take over its memory, and
+   * are in no queue yet.
    */
   split(batch: ProducerBatch, now: number): ProducerBatch[] {
     const { queue } = batch

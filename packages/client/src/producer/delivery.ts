@@ -1,6 +1,6 @@
-// The result of one record, which creates a real promise only on request. A program that sends a million records and awaits only `flush`
-// creates one small object for each record. With `await` there is one promise for each record, and all promises of a batch are resolved
-// together.
+// The result of one record, which creates a real promise only on request. A program that sends a million records and
+// awaits only `flush` creates one small object for each record. With `await` there is one promise for each record, and
+// all promises of a batch are resolved together.
 import { KafkaError } from '../errors.ts'
 import type { ProducerBatch } from './producer-batch.ts'
 import type { RecordMetadata, SendCallback } from './types.ts'
@@ -67,8 +67,8 @@ export class Delivery implements Promise<RecordMetadata> {
 type Result = Promise<RecordMetadata>
 
 /**
- * The result of a record that is in no batch yet. Its observers move to the batch together with the record. A promise in between would
- * call them after those of later records.
+ * The result of a record that is in no batch yet. Its observers move to the batch together with the record. A promise
+ * in between would call them after those of later records.
  */
 export class PendingDelivery implements Result {
   #result: Result | undefined

@@ -1,9 +1,10 @@
-// The numbers of an idempotent producer (KIP-98, KIP-360): its id and epoch, and the sequence of each batch of a partition.
+// The numbers of an idempotent producer (KIP-98, KIP-360): its id and epoch, and the sequence of each batch of a
+// partition.
 //
-// Plain state without clock or I/O. Batches of a partition are numbered in the order in which they are first sent, and sent again in that
-// order. When it is unknown whether a batch was written, or when the broker has lost the numbers, the epoch is increased and all
-// outstanding batches are numbered from 0 again. An idempotent producer increases its epoch itself; a transactional one gets it from the
-// coordinator (transactions.ts).
+// Plain state without clock or I/O. Batches of a partition are numbered in the order in which they are first sent, and
+// sent again in that order. When it is unknown whether a batch was written, or when the broker has lost the numbers,
+// the epoch is increased and all outstanding batches are numbered from 0 again. An idempotent producer increases its
+// epoch itself; a transactional one gets it from the coordinator (transactions.ts).
 
 import { assert } from '@odradek/base'
 import { partitionKey } from '../types.ts'
@@ -16,8 +17,8 @@ const EPOCH_MAX = 32_767
 /** The number of inactive partitions whose sequences are kept. */
 const FORGOTTEN_MAX = 10_000
 /**
- * The number of a producer's last batches that a broker recognises as duplicates. With more batches after a repeated one, its copy looks
- * like a gap.
+ * The number of a producer's last batches that a broker recognises as duplicates. With more batches after a repeated
+ * one, its copy looks like a gap.
  */
 const REMEMBERED_BATCHES = 5
 
@@ -25,7 +26,10 @@ export class IdentityKeeper {
   readonly isTransactional: boolean
   current: ProducerIdentity | undefined
   readonly #restarting = new Set<PartitionQueue>()
-  /** The sequences of partitions that the producer has forgotten and brokers still know. Only valid for the current identity. */
+  /**
+   * The sequences of partitions that the producer has forgotten and brokers still know. Only valid for the current
+   * identity.
+   */
   readonly #forgotten = new Map<string, Sequences>()
   readonly #forgottenMax: number
 
@@ -67,8 +71,8 @@ export class IdentityKeeper {
   }
 
   /**
-   * The batch has failed finally. `wasNotWritten` means that this is certain: later batches then take over its numbers. Otherwise the next
-   * number is unknown and has to be determined before new batches are sent.
+   * The batch has failed finally. `wasNotWritten` means that this is certain: later batches then take over its numbers.
+   * Otherwise the next number is unknown and has to be determined before new batches are sent.
    */
   failed(queue: PartitionQueue, batch: ProducerBatch, wasNotWritten: boolean): void {
     const at = queue.outstanding.indexOf(batch)
@@ -135,7 +139,10 @@ export class IdentityKeeper {
     if (known?.identity === this.current) Object.assign(queue, known)
   }
 
-  /** Called before sending: settles queues with unknown sequences, raises the epoch when needed. False: a new producer id is needed. */
+  /**
+   * Called before sending: settles queues with unknown sequences, raises the epoch when needed. False: a new producer
+   * id is needed.
+   */
   refresh(queues: Iterable<PartitionQueue>): boolean {
     for (const queue of queues) {
       if (!queue.isUnresolved || queue.outstanding.length > 0) continue
@@ -147,7 +154,10 @@ export class IdentityKeeper {
     return this.#raise()
   }
 
-  /** Sequences were lost, or have reached the limit, so that a new epoch is necessary. A transaction gets one at its end. */
+  /**
+   * Sequences were lost, or have reached the limit, so that a new epoch is necessary. A transaction gets one at its
+   * end.
+   */
   get needsNewEpoch(): boolean {
     return this.#restarting.size > 0 || this.#remembersTooMany
   }

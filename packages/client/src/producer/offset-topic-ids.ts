@@ -1,5 +1,5 @@
-// The ids of the topics whose offsets a producer commits (TxnOffsetCommit from version 6 on). They are kept apart from the producer's
-// metadata, whose shared requests create missing topics: a deleted input topic would come back.
+// The ids of the topics whose offsets a producer commits (TxnOffsetCommit from version 6 on). They are kept apart from
+// the producer's metadata, whose shared requests create missing topics: a deleted input topic would come back.
 import { type Uuid, ZERO_UUID } from '@odradek/base'
 import { ErrorCode, MetadataRequest, MetadataResponse } from '@odradek/protocol'
 import type { Cluster, Target } from '../network/cluster.ts'

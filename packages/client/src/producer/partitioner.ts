@@ -1,8 +1,9 @@
 // Selects the partition of a record without one, like the Java client (KIP-480, KIP-794).
 //
-// With a key: murmur2 of its bytes modulo the number of partitions. Without a key: one random partition for about batch.size bytes, then
-// another. With adaptive partitioning, partitions with long queues are chosen less often, and those whose broker has accepted nothing for
-// partitioner.availability.timeout.ms never. Plain state; random numbers are passed in.
+// With a key: murmur2 of its bytes modulo the number of partitions. Without a key: one random partition for about
+// batch.size bytes, then another. With adaptive partitioning, partitions with long queues are chosen less often, and
+// those whose broker has accepted nothing for partitioner.availability.timeout.ms never. Plain state; random numbers
+// are passed in.
 import { murmur2, toPositive } from '@odradek/base'
 import type { Bytes } from './producer-batch.ts'
 

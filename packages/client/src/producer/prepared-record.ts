@@ -84,7 +84,9 @@ export class RecordPreparer {
     }
   }
 
-  /** Warns of unknown fields, such as `deliverAt` outside of the headers. This runs for each record, so it is a loop. */
+  /**
+   * Warns of unknown fields, such as `deliverAt` outside of the headers. This runs for each record, so it is a loop.
+   */
   #checkFields(record: AnyRecord): void {
     for (const name in record) {
       if (name === 'value' || name === 'key' || this.#checkedFields.has(name)) continue
@@ -125,7 +127,10 @@ export function estimateSize(key: Bytes, value: Bytes, headers: RecordInput['hea
   return size
 }
 
-/** Copies the bytes of a record that has to wait, because the caller may fill its buffers again as soon as `send` returns. */
+/**
+ * Copies the bytes of a record that has to wait, because the caller may fill its buffers again as soon as `send`
+ * returns.
+ */
 export function withOwnBytes(record: PreparedRecord): PreparedRecord {
   const key = copyBytes(record.key)
   const value = copyBytes(record.value)

@@ -5,8 +5,8 @@ import type { IdentityKeeper } from './identity.ts'
 import type { ProducerBatch } from './producer-batch.ts'
 
 /**
- * `retry`: send the batch again. `restart`: also raise the epoch and start the partition's sequences from 0. `split`: split it into smaller
- * ones. `duplicate`: the broker already has it, with an unknown offset. `fail`: a final failure.
+ * `retry`: send the batch again. `restart`: also raise the epoch and start the partition's sequences from 0. `split`:
+ * split it into smaller ones. `duplicate`: the broker already has it, with an unknown offset. `fail`: a final failure.
  */
 export type Verdict = 'retry' | 'restart' | 'split' | 'duplicate' | 'fail'
 

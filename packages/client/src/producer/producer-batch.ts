@@ -1,9 +1,10 @@
 // Records of one partition, from the first append to the broker's response.
 //
-// A batch is open (records are appended), then sealed (its bytes are fixed; producer id, epoch and sequence are in a separate header),
-// then done: acknowledged, failed, or split into smaller ones. Bytes passed to a socket never change: a new sequence gets a new header
-// buffer. Results are reported in the order of a partition's batches, because a retried batch can be done after a later one. They are
-// created on request, so a record that nothing waits for costs one small object.
+// A batch is open (records are appended), then sealed (its bytes are fixed; producer id, epoch and sequence are in a
+// separate header), then done: acknowledged, failed, or split into smaller ones. Bytes passed to a socket never change:
+// a new sequence gets a new header buffer. Results are reported in the order of a partition's batches, because a
+// retried batch can be done after a later one. They are created on request, so a record that nothing waits for costs
+// one small object.
 import { assert, crc32c } from '@odradek/base'
 import {
   BatchLayout,
@@ -31,7 +32,10 @@ export interface ProducerIdentity {
 
 export type Bytes = Buffer | string | null
 
-/** Consecutive records with one callback. An object for each record would live until the response, and make V8 enlarge its heap. */
+/**
+ * Consecutive records with one callback. An object for each record would live until the response, and make V8 enlarge
+ * its heap.
+ */
 interface Reports {
   readonly firstIndex: number
   readonly timestamps: number[]
@@ -174,8 +178,8 @@ export class ProducerBatch {
     this.error = error
     this.#recordErrors = recordErrors
     this.#finish()
-    // A lost record whose result nothing handles becomes an unhandled rejection, one for each batch. Transactions report their failures at
-    // the commit.
+    // A lost record whose result nothing handles becomes an unhandled rejection, one for each batch. Transactions
+    // report their failures at the commit.
     if (this.#observed < this.#count && !this.settings.isTransactional) this.#lost = Promise.reject(error)
   }
 
@@ -195,7 +199,10 @@ export class ProducerBatch {
     }
   }
 
-  /** The result of a record is handled. As for any promise, this can happen until the end of the turn in which it failed. */
+  /**
+   * The result of a record is handled. As for any promise, this can happen until the end of the turn in which it
+   * failed.
+   */
   observe(records = 1): void {
     this.#observed += records
     if (this.#observed >= this.#count) this.#lost?.catch(() => {})
@@ -255,7 +262,10 @@ export class ProducerBatch {
     for (const part of this.parts ?? []) await part.settled()
   }
 
-  /** The result of the record at `index` after the batch is done: its offset, its error, or the smaller batch that contains it. */
+  /**
+   * The result of the record at `index` after the batch is done: its offset, its error, or the smaller batch that
+   * contains it.
+   */
   outcome(index: number, timestamp: number): RecordMetadata | KafkaError | { batch: ProducerBatch; index: number } {
     if (this.parts !== undefined) {
       let at = index

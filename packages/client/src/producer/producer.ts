@@ -1,8 +1,10 @@
-// Kafka's producer. `send` adds a record to a batch and returns at once; the promise resolves to its partition and offset.
+// Kafka's producer. `send` adds a record to a batch and returns at once; the promise resolves to its partition and
+// offset.
 //
-// Records of a partition arrive in the order of the calls. Memory is limited by buffer.memory: above it a send waits up to max.block.ms
-// (see `isFull` and `ready` for programs that do not await each send). Every record is delivered, or fails within max.block.ms +
-// delivery.timeout.ms. Parts: accumulator.ts (batches), sender.ts (requests), identity.ts and transactions.ts.
+// Records of a partition arrive in the order of the calls. Memory is limited by buffer.memory: above it a send waits up
+// to max.block.ms (see `isFull` and `ready` for programs that do not await each send). Every record is delivered, or
+// fails within max.block.ms + delivery.timeout.ms. Parts: accumulator.ts (batches), sender.ts (requests), identity.ts
+// and transactions.ts.
 
 import type { ProducerSettings } from '@odradek/config'
 import { ErrorCode, InitProducerIdRequest, InitProducerIdResponse } from '@odradek/protocol'
@@ -70,9 +72,9 @@ export interface ProducerOptions
   readonly 'key.serializer'?: Serializer<never> | string
   readonly 'value.serializer'?: Serializer<never> | string
   /**
-   * A function, or `'RoundRobinPartitioner'`. By default a key goes to the same partition as with Java's producer, and records without a
-   * key go to one partition for each batch, less often to slow brokers. Unlike in Java, a partition that does not exist is an error at
-   * once.
+   * A function, or `'RoundRobinPartitioner'`. By default a key goes to the same partition as with Java's producer, and
+   * records without a key go to one partition for each batch, less often to slow brokers. Unlike in Java, a partition
+   * that does not exist is an error at once.
    */
   readonly partitionerClass?: Partitioner | string
   readonly 'partitioner.class'?: Partitioner | string
@@ -230,11 +232,11 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
   // ---- sending
 
   /**
-   * Sends one record. The promise resolves when the broker has acknowledged it according to `acks`, and rejects with a KafkaError. With a
-   * callback the promise can be ignored; the callbacks of a partition run in the order of its records. It need not be awaited: a failed
-   * batch is an unhandled rejection only when nothing handles any of its results. The bytes are copied before the call returns. Without
-   * free memory it waits, in its order, for up to `max.block.ms`. Errors that Java's `send` throws reject the promise, and the result has
-   * no serialized sizes.
+   * Sends one record. The promise resolves when the broker has acknowledged it according to `acks`, and rejects with a
+   * KafkaError. With a callback the promise can be ignored; the callbacks of a partition run in the order of its
+   * records. It need not be awaited: a failed batch is an unhandled rejection only when nothing handles any of its
+   * results. The bytes are copied before the call returns. Without free memory it waits, in its order, for up to
+   * `max.block.ms`. Errors that Java's `send` throws reject the promise, and the result has no serialized sizes.
    */
   send<T extends SendTarget>(first: T & Fitting<T>, ...rest: SendArguments<T>): Promise<RecordMetadata> {
     // The call is send(topic, record, options) or send({ topic, ...record }, options).
@@ -255,7 +257,10 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
     return sent
   }
 
-  /** Sends all records in order. Resolves to their offsets, or rejects with the first failure; the other records are sent nevertheless. */
+  /**
+   * Sends all records in order. Resolves to their offsets, or rejects with the first failure; the other records are
+   * sent nevertheless.
+   */
   sendBatch<T extends Exclude<SendTarget, { readonly topic: unknown }>>(
     topic: T,
     records: readonly RecordFor<T>[],
@@ -276,7 +281,9 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
     return this.#lists.send({ topic: topicName(target), length: records.length, send }, signal)
   }
 
-  /** buffer.memory is used up by records that wait to be sent or for their topic's metadata: the next send has to wait. */
+  /**
+   * buffer.memory is used up by records that wait to be sent or for their topic's metadata: the next send has to wait.
+   */
   get isFull(): boolean {
     return this.#waiting.isFull
   }
@@ -287,8 +294,8 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
   }
 
   /**
-   * Sends all records without lingering. Resolves when every record sent before this call is delivered or has failed, which takes up to
-   * delivery.timeout.ms. `timeoutMs` ends the waiting with REQUEST_TIMED_OUT, not the sending.
+   * Sends all records without lingering. Resolves when every record sent before this call is delivered or has failed,
+   * which takes up to delivery.timeout.ms. `timeoutMs` ends the waiting with REQUEST_TIMED_OUT, not the sending.
    */
   async flush({ timeoutMs = Infinity, signal }: CallOptions = {}): Promise<void> {
     if (this.#cluster.isClosed) return
@@ -297,7 +304,9 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
     )
   }
 
-  /** The partitions of a topic. Asks the cluster if they are unknown, and waits up to max.block.ms for a missing topic. */
+  /**
+   * The partitions of a topic. Asks the cluster if they are unknown, and waits up to max.block.ms for a missing topic.
+   */
   async partitionsFor(topic: TopicName, options: CallOptions = {}): Promise<PartitionInfo[]> {
     this.#throwIfUnusable()
     await this.#findTopic(toTopicName(topic), 0, options)
@@ -306,8 +315,8 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
   }
 
   /**
-   * Sends all records, then closes the connections. Waits up to `timeoutMs`; without it, as long as brokers accept something every
-   * `idleTimeoutMs` (default 9 000). Can be called twice.
+   * Sends all records, then closes the connections. Waits up to `timeoutMs`; without it, as long as brokers accept
+   * something every `idleTimeoutMs` (default 9 000). Can be called twice.
    */
   close({ timeoutMs = Infinity, idleTimeoutMs = END_TIMEOUT_MS }: ProducerCloseOptions = {}): Promise<void> {
     this.#lists.drain()
@@ -321,7 +330,9 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
 
   // ---- transactions
 
-  /** Takes over the `transactionalId`, and aborts what its last owner left open. Unlike in Java, it may be called again. */
+  /**
+   * Takes over the `transactionalId`, and aborts what its last owner left open. Unlike in Java, it may be called again.
+   */
   async initTransactions(options: CallOptions = {}): Promise<void> {
     const transactions = this.#transactional()
     await this.#cluster.within('Initializing transactions', options, (signal) =>
@@ -329,7 +340,9 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
     )
   }
 
-  /** Begins a transaction. It takes every record of this producer until it ends: concurrent callers need `transaction`. */
+  /**
+   * Begins a transaction. It takes every record of this producer until it ends: concurrent callers need `transaction`.
+   */
   beginTransaction(): void {
     this.#throwIfUnusable()
     if (this.#isForeignCall) throw stateError(FOREIGN_CALL)
@@ -337,9 +350,9 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
   }
 
   /**
-   * Flushes and commits. Rejects when a record or an offset failed; the transaction must then be aborted. That includes a serializer that
-   * threw. It first waits for earlier `sendOffsets`, and records sent after it are refused. Without a response the transaction can still
-   * be aborted, unless it was committed.
+   * Flushes and commits. Rejects when a record or an offset failed; the transaction must then be aborted. That includes
+   * a serializer that threw. It first waits for earlier `sendOffsets`, and records sent after it are refused. Without a
+   * response the transaction can still be aborted, unless it was committed.
    */
   async commitTransaction(options: CallOptions = {}): Promise<void> {
     const transactions = this.#transactional()
@@ -375,7 +388,10 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
     }
   }
 
-  /** Drops unsent records, and hides the sent ones from readers of committed records. It first waits for earlier `sendOffsets`. */
+  /**
+   * Drops unsent records, and hides the sent ones from readers of committed records. It first waits for earlier
+   * `sendOffsets`.
+   */
   async abortTransaction(options: CallOptions = {}): Promise<void> {
     const transactions = this.#transactional()
     this.#lists.drain()
@@ -399,8 +415,8 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
   }
 
   /**
-   * Adds offsets to the transaction. They are committed for the group when the transaction commits. After a timeout or a refusal the
-   * transaction can be aborted. Brokers before Kafka 2.5 cannot fence the member, which causes a warning.
+   * Adds offsets to the transaction. They are committed for the group when the transaction commits. After a timeout or
+   * a refusal the transaction can be aborted. Brokers before Kafka 2.5 cannot fence the member, which causes a warning.
    */
   async sendOffsetsToTransaction(
     offsets: readonly OffsetToCommit[],
@@ -417,10 +433,11 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
   }
 
   /**
-   * Runs `body` in a transaction: commits when it returns, aborts when it throws. Initializes on the first use. `tx` has `send`,
-   * `sendBatch` and `sendOffsets`, and refuses calls after the end. An abort that could not be completed is repeated by the next call. An
-   * expired transactional id (INVALID_PRODUCER_ID_MAPPING) ends the producer, as in Java. Simultaneous calls take
-   * turns, and wait up to `timeoutMs` (default `max.block.ms`). A `send` from outside of `body` is refused.
+   * Runs `body` in a transaction: commits when it returns, aborts when it throws. Initializes on the first use. `tx`
+   * has `send`, `sendBatch` and `sendOffsets`, and refuses calls after the end. An abort that could not be completed is
+   * repeated by the next call. An expired transactional id (INVALID_PRODUCER_ID_MAPPING) ends the producer, as in Java.
+   * Simultaneous calls take turns, and wait up to `timeoutMs` (default `max.block.ms`). A `send` from outside of `body`
+   * is refused.
    */
   async transaction<T>(body: (transaction: Transaction) => Promise<T>, options: CallOptions = {}): Promise<T> {
     this.#turns ??= new TransactionTurns(this.#cluster)
@@ -478,7 +495,8 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
     if (this.#owesAbort) await this.#abortOrOwe(options)
     this.beginTransaction()
 
-    // Work of `body` can outlive it (a branch of a failed Promise.all), and must not become part of the next transaction.
+    // Work of `body` can outlive it (a branch of a failed Promise.all), and must not become part of the next
+    // transaction.
     let hasEnded = false
     const isOver = () => hasEnded
     const tx = {
@@ -662,8 +680,8 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
   }
 
   /**
-   * A request for a topic creates it if the broker allows that (auto.create.topics.enable), so missing topics are awaited until
-   * max.block.ms.
+   * A request for a topic creates it if the broker allows that (auto.create.topics.enable), so missing topics are
+   * awaited until max.block.ms.
    */
   #findTopic(name: string, partition: number, { signal, timeoutMs }: CallOptions): Promise<TopicState> {
     // Keeps the metadata up to date from the first topic on.
@@ -734,7 +752,10 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
       })
   }
 
-  /** After a failed transaction unsent records fail at once instead of at their timeout, when the requests in flight are done. */
+  /**
+   * After a failed transaction unsent records fail at once instead of at their timeout, when the requests in flight are
+   * done.
+   */
   #failTransactionRecords(error: KafkaError, isFatal: boolean): void {
     this.#world.timers.defer(() => {
       if (!isFatal && !this.#transactions?.isAbortable) return

@@ -1,9 +1,10 @@
 // Sends the batches of the accumulator and reacts to the responses.
 //
-// It runs after each event (a new batch, a response, metadata, a timer), and does not poll. A request has at most one batch for each
-// partition and at most max.request.size bytes; at most max.in.flight.requests.per.connection requests to a broker are in flight. A batch
-// is acknowledged, fails or is split; after temporary errors it is sent again until delivery.timeout.ms. With idempotence the records of a
-// partition keep the order of `send` through all failures (identity.ts); without it, that requires a single request in flight.
+// It runs after each event (a new batch, a response, metadata, a timer), and does not poll. A request has at most one
+// batch for each partition and at most max.request.size bytes; at most max.in.flight.requests.per.connection requests
+// to a broker are in flight. A batch is acknowledged, fails or is split; after temporary errors it is sent again until
+// delivery.timeout.ms. With idempotence the records of a partition keep the order of `send` through all failures
+// (identity.ts); without it, that requires a single request in flight.
 import { ErrorCode, ProduceRequest, ProduceResponse } from '@odradek/protocol'
 import type { ClientConnection } from '@odradek/transport'
 import type { TimerHandle, World } from '@odradek/world'
@@ -114,7 +115,10 @@ export class Sender {
     return sum
   }
 
-  /** The time since the broker last accepted a request, ms; undefined when it accepts them. For partitioner.availability.timeout.ms. */
+  /**
+   * The time since the broker last accepted a request, ms; undefined when it accepts them. For
+   * partitioner.availability.timeout.ms.
+   */
   blockedForMs(nodeId: number): number {
     const since = this.#nodes.get(nodeId)?.blockedSinceMs
     return since === undefined ? 0 : this.#now() - since
@@ -221,7 +225,8 @@ export class Sender {
   }
 
   /**
-   * Takes at most one batch of each queue. The first queue changes with each request, so that full requests do not delay any queue forever.
+   * Takes at most one batch of each queue. The first queue changes with each request, so that full requests do not
+   * delay any queue forever.
    */
   #drain(queues: readonly PartitionQueue[], now: number): ProducerBatch[] {
     const batches: ProducerBatch[] = []
@@ -312,7 +317,9 @@ export class Sender {
 
   // ---- results
 
-  /** Settles each batch by its result. Topic ids are looked up in `asked`, because the cluster may have forgotten them. */
+  /**
+   * Settles each batch by its result. Topic ids are looked up in `asked`, because the cluster may have forgotten them.
+   */
   #onResponse(
     batches: readonly ProducerBatch[],
     asked: readonly TopicData[],
@@ -357,7 +364,10 @@ export class Sender {
     if (stale.size > 0) this.#refreshMetadata(stale, this.#now())
   }
 
-  /** Applies the leaders named in errors (KIP-951). Returns the partitions whose leader was unknown: their retry needs no back-off. */
+  /**
+   * Applies the leaders named in errors (KIP-951). Returns the partitions whose leader was unknown: their retry needs
+   * no back-off.
+   */
   #learnLeaders(hints: readonly LeaderHint[], { nodeEndpoints }: ProduceResponse): Set<string> {
     const epoch = ({ topic, partition }: LeaderHint) => this.#cluster.findLeader(topic, partition)?.leaderEpoch
     const before = hints.map(epoch)
@@ -418,15 +428,16 @@ export class Sender {
       recordErrors.set(batchIndex, new KafkaError(error.errorCode, { message: message ?? error.message }))
     }
 
-    // The refusal only means that this attempt wrote nothing. The result of an earlier attempt, or of a broken connection, is unknown.
+    // The refusal only means that this attempt wrote nothing. The result of an earlier attempt, or of a broken
+    // connection, is unknown.
     const wasNotWritten = response !== undefined && verdict === 'fail' && batch.attempts === 0
     this.#fail(batch, error, wasNotWritten, recordErrors.size > 0 ? recordErrors : undefined)
   }
 
   /**
-   * A broker that was killed may know only the last batch of a producer (Apache's snapshots contain no more). A batch that it reports as
-   * out of order may therefore be a repetition of an earlier one. The broker can tell which one was last; without a response the batch
-   * counts as not written, as in Java's client.
+   * A broker that was killed may know only the last batch of a producer (Apache's snapshots contain no more). A batch
+   * that it reports as out of order may therefore be a repetition of an earlier one. The broker can tell which one was
+   * last; without a response the batch counts as not written, as in Java's client.
    */
   #askWhetherWritten(batch: ProducerBatch): void {
     const { queue, identity } = batch
@@ -523,7 +534,9 @@ export class Sender {
     this.#hooks.onRelease()
   }
 
-  /** Fails the batches beyond delivery.timeout.ms. The oldest come first, so the first with time left ends the search. */
+  /**
+   * Fails the batches beyond delivery.timeout.ms. The oldest come first, so the first with time left ends the search.
+   */
   #expire(now: number): void {
     for (const batch of this.#accumulator.incomplete) {
       if (this.#accumulator.deadlineMs(batch) > now) return

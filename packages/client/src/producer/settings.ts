@@ -19,7 +19,10 @@ export interface ProducerConfig {
 
 type LevelledCodec = keyof typeof COMPRESSION_LEVELS
 
-/** Throws INVALID_CONFIG. As in Java, idempotence that was not requested explicitly is switched off by contradicting acks and retries. */
+/**
+ * Throws INVALID_CONFIG. As in Java, idempotence that was not requested explicitly is switched off by contradicting
+ * acks and retries.
+ */
 export function producerConfig({ settings, given }: ResolvedOptions<ProducerSettings>): ProducerConfig {
   const acks = settings.acks === 'all' ? -1 : Number(settings.acks)
   const inFlightMax = settings['max.in.flight.requests.per.connection']

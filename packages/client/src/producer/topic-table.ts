@@ -57,8 +57,8 @@ export class TopicTable {
   }
 
   /**
-   * Applies new metadata to known topics, and removes those that the client has forgotten. A topic that brokers no longer know keeps its
-   * partitions; the broker's response then has the error.
+   * Applies new metadata to known topics, and removes those that the client has forgotten. A topic that brokers no
+   * longer know keeps its partitions; the broker's response then has the error.
    */
   refresh(): void {
     const { cluster, onForget } = this.#options

@@ -1,9 +1,10 @@
-// The transactions of one producer (KIP-98, KIP-360, KIP-447, KIP-890): a state machine and its requests to the coordinators.
+// The transactions of one producer (KIP-98, KIP-360, KIP-447, KIP-890): a state machine and its requests to the
+// coordinators.
 //
-// uninitialized → ready → inTransaction → committing | aborting → ready. A commit without a response leaves the result open: commit again,
-// or abort. An error within a transaction makes it abortable: every method except abort throws that error. An error that shows another
-// producer with the same id, or that this one may not continue, is fatal: every method throws it from then on, and only a new producer
-// helps.
+// uninitialized → ready → inTransaction → committing | aborting → ready. A commit without a response leaves the result
+// open: commit again, or abort. An error within a transaction makes it abortable: every method except abort throws that
+// error. An error that shows another producer with the same id, or that this one may not continue, is fatal: every
+// method throws it from then on, and only a new producer helps.
 import { assert } from '@odradek/base'
 import {
   AddOffsetsToTxnRequest,
@@ -46,7 +47,10 @@ export interface TransactionOptions {
   readonly timeoutMs: number
   readonly identity: IdentityKeeper
   readonly wake: () => void
-  /** No more requests of the transaction are sent, or the producer has a fatal error, so waiting records can fail immediately. */
+  /**
+   * No more requests of the transaction are sent, or the producer has a fatal error, so waiting records can fail
+   * immediately.
+   */
   readonly onFailure: (error: KafkaError, isFatal: boolean) => void
 }
 
@@ -69,7 +73,10 @@ const outdatedMember: ReadonlySet<number> = new Set([ErrorCode.GROUP_ID_NOT_FOUN
 export class TransactionManager implements SenderTransactions {
   readonly transactionalId: string
   isVersion2 = false
-  /** Brokers before 2.5 cannot raise the epoch of a producer, which can then only continue while its sequences are certain. */
+  /**
+   * Brokers before 2.5 cannot raise the epoch of a producer, which can then only continue while its sequences are
+   * certain.
+   */
   #canRaiseEpoch = true
   /** Undefined when the brokers take offsets only by the names of topics. */
   #topicIds: OffsetTopicIds | undefined
@@ -116,8 +123,8 @@ export class TransactionManager implements SenderTransactions {
   }
 
   /**
-   * Fences older producers with this id and ends their open transactions. Runs once; later calls return the same result, and a failed call
-   * can be repeated.
+   * Fences older producers with this id and ends their open transactions. Runs once; later calls return the same
+   * result, and a failed call can be repeated.
    */
   init(options: CallOptions = {}): Promise<void> {
     this.#throwIfFatal()
@@ -201,7 +208,8 @@ export class TransactionManager implements SenderTransactions {
   beginAbort(): void {
     this.#throwIfFatal()
     if (!this.isInTransaction && this.#state !== 'aborting') this.#expect('inTransaction', 'abort')
-    // An unanswered request to commit or abort may still arrive; a new epoch prevents it from ending a later transaction.
+    // An unanswered request to commit or abort may still arrive; a new epoch prevents it from ending a later
+    // transaction.
     if (this.#state === 'undecided' || this.#state === 'aborting') this.#needsEpoch = true
     this.#state = 'aborting'
   }
@@ -390,7 +398,8 @@ export class TransactionManager implements SenderTransactions {
         if (response.producerId >= 0 && this.isVersion2)
           this.#identity.set({ producerId: response.producerId, producerEpoch: response.producerEpoch })
       }
-      // Version 2 raises the epoch with each transaction; before it, a new epoch is requested after a possible loss of sequences.
+      // Version 2 raises the epoch with each transaction; before it, a new epoch is requested after a possible loss of
+      // sequences.
       if (needsEpoch && !this.isVersion2) await this.#initProducerId(this.#current, options)
     } catch (error) {
       throw this.#failedEnd(this.#explainEnd(error, isCommit))

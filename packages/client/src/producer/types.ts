@@ -43,7 +43,8 @@ export type SendCallback = (error: Error | null, metadata: RecordMetadata | null
 
 export type SendOptions = Pick<CallOptions, 'signal'>
 
-// `send` has one signature instead of several, so that the compiler names a wrong field instead of "no overload matches".
+// `send` has one signature instead of several, so that the compiler names a wrong field instead of "no overload
+// matches".
 
 /** The part of a `topic()` that matters for sending. */
 type TypedTopic = Pick<Topic<unknown, unknown, never, never>, 'name' | 'key' | 'value'>
@@ -91,7 +92,10 @@ export interface OutgoingRecord extends ProducerRecord<unknown, unknown> {
 export interface ProducerInterceptor {
   /** Called before the record is serialized. Returns the record to send instead. */
   onSend?(record: OutgoingRecord): OutgoingRecord
-  /** With an error `offset` and `timestamp` are -1, and so is `partition` when none was found. `record` is the result of this `onSend`. */
+  /**
+   * With an error `offset` and `timestamp` are -1, and so is `partition` when none was found. `record` is the result of
+   * this `onSend`.
+   */
   onAcknowledgement?(metadata: RecordMetadata, error: Error | null, record: OutgoingRecord): void
   close?(): void
 }

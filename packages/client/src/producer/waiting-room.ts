@@ -1,9 +1,10 @@
-// Records that cannot be added to a batch yet, because their topic or partition is unknown or buffer.memory is full. They wait in order,
-// each until its deadline (max.block.ms).
+// Records that cannot be added to a batch yet, because their topic or partition is unknown or buffer.memory is full.
+// They wait in order, each until its deadline (max.block.ms).
 //
-// Records whose partition has become known are accepted before later ones of their topic; a record that needs memory waits behind all
-// others that need it. The records of a partition therefore keep the order of the calls, and a missing partition delays no other one. A
-// record leaves by being accepted, by its deadline or by its signal, and never without a result.
+// Records whose partition has become known are accepted before later ones of their topic; a record that needs memory
+// waits behind all others that need it. The records of a partition therefore keep the order of the calls, and a missing
+// partition delays no other one. A record leaves by being accepted, by its deadline or by its signal, and never without
+// a result.
 
 import { ErrorCode } from '@odradek/protocol'
 import type { TimerHandle, World } from '@odradek/world'
@@ -85,8 +86,8 @@ export class WaitingRoom {
   }
 
   /**
-   * Lets a record wait for its topic. For a topic's first record `onFirst` is called, which must load the topic and then call `topicKnown`
-   * or `topicFailed`.
+   * Lets a record wait for its topic. For a topic's first record `onFirst` is called, which must load the topic and
+   * then call `topicKnown` or `topicFailed`.
    */
   forTopic(record: PreparedRecord, signal: AbortSignal | undefined, onFirst: () => void): Promise<RecordMetadata> {
     return this.#enter(record, signal, (waiting) => {
@@ -101,7 +102,9 @@ export class WaitingRoom {
     })
   }
 
-  /** Accepts the records whose partitions exist, and returns true if there may have been some. The others go on waiting. */
+  /**
+   * Accepts the records whose partitions exist, and returns true if there may have been some. The others go on waiting.
+   */
   release(topic: string, partitionCount: number): boolean {
     const waiting = this.#byTopic.get(topic)
     if (waiting === undefined || partitionCount <= waiting.lowestPartition) return false

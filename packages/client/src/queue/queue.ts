@@ -88,7 +88,9 @@ export class Queue<V = unknown, In = V> implements AsyncDisposable {
     })
   }
 
-  /** Adds jobs: `[{ value, key, delayMs }]`. If the brokers refuse some, others may be added, except in a transaction. */
+  /**
+   * Adds jobs: `[{ value, key, delayMs }]`. If the brokers refuse some, others may be added, except in a transaction.
+   */
   addMany(jobs: readonly NewJob<In>[], options: AddManyOptions = {}): Promise<void> {
     return this.#add(options, () => {
       if (!Array.isArray(jobs)) throw invalidConfig(`addMany() takes a list of { value }, not ${aKind(jobs)}`)
@@ -136,7 +138,10 @@ export class Queue<V = unknown, In = V> implements AsyncDisposable {
     }
   }
 
-  /** Creates the topics and the group, or corrects their settings. `add` and `work` do that too, if they have the rights. */
+  /**
+   * Creates the topics and the group, or corrects their settings. `add` and `work` do that too, if they have the
+   * rights.
+   */
   async setUp(options: CallOptions = {}): Promise<void> {
     await this.#within('setUp()', options, (signal) => unlessAborted(this.#setup.prepareAll(), signal))
   }

@@ -1,5 +1,5 @@
-// Creates the topics and the group of a queue, and corrects settings that would lose jobs. It reads before it writes, so
-// a queue that is in order needs no right to create or alter anything. Callers may overlap, and may be interrupted.
+// Creates the topics and the group of a queue, and corrects settings that would lose jobs. It reads before it writes,
+// so a queue that is in order needs no right to create or alter anything. Callers may overlap, and may be interrupted.
 import { setAsideTopic } from '@odradek/base'
 import { ErrorCode, isRestoreMark } from '@odradek/protocol'
 import {

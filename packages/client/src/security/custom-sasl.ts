@@ -1,4 +1,5 @@
-// A SASL mechanism that the application implements. Its function gets a deadline, and its errors become those of a failed authentication.
+// A SASL mechanism that the application implements. Its function gets a deadline, and its errors become those of a
+// failed authentication.
 import { errorText, OdradekError } from '@odradek/base'
 import type { CustomSaslMechanism, SaslConversation } from '@odradek/transport'
 import type { World } from '@odradek/world'

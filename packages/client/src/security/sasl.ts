@@ -218,7 +218,9 @@ function knownMechanism(name: string): Mechanism {
   throw invalidConfig(`sasl.mechanism=${name} is not supported: use one of ${Object.keys(modules).join(', ')}`)
 }
 
-/** The modules of the mechanism. The commands pass on the section of a JAAS file, which may have those of others too. */
+/**
+ * The modules of the mechanism. The commands pass on the section of a JAAS file, which may have those of others too.
+ */
 function jaasEntries(settings: SaslSettings, mechanism: Mechanism): JaasEntry[] {
   const text = settings['sasl.jaas.config']
   if (text === null) {

@@ -1,5 +1,6 @@
-// Converts the settings and options of a client to the security of its connections. Invalid settings throw before anything is opened;
-// files are read for the first connection. Secrets are not stored where inspecting an object would show them.
+// Converts the settings and options of a client to the security of its connections. Invalid settings throw before
+// anything is opened; files are read for the first connection. Secrets are not stored where inspecting an object would
+// show them.
 
 import type { AdminSettings } from '@odradek/config'
 import { type ClientSecurity, type TlsSettings, tlsLoader } from '@odradek/transport'
@@ -27,7 +28,10 @@ export interface TlsClientOptions {
   readonly servername?: string
   /** False: any certificate is accepted. Default true. */
   readonly rejectUnauthorized?: boolean
-  /** False accepts certificates for other hosts. Default: the value of ssl.endpoint.identification.algorithm, which is true. */
+  /**
+   * False accepts certificates for other hosts. Default: the value of ssl.endpoint.identification.algorithm, which is
+   * true.
+   */
   readonly checksHostName?: boolean
 }
 
@@ -36,10 +40,10 @@ export interface TypedSecurity {
   /** `true` trusts the certificate authorities of Node; an object has options of `node:tls`. */
   readonly tls?: boolean | TlsClientOptions
   /**
-   * `{ mechanism, username, password }` for `plain`, `scram-sha-256` and `scram-sha-512`. `oauthbearer` takes a function `token`, which is
-   * called again before the token expires. `gssapi` takes `principal` and `keytab`, or uses the ticket of `kinit`.
-   * Any other mechanism takes `authenticate({ host, port, send })`, which has 30 s to exchange its
-   * messages with `await send(bytes)`.
+   * `{ mechanism, username, password }` for `plain`, `scram-sha-256` and `scram-sha-512`. `oauthbearer` takes a
+   * function `token`, which is called again before the token expires. `gssapi` takes `principal` and `keytab`, or uses
+   * the ticket of `kinit`. Any other mechanism takes `authenticate({ host, port, send })`, which has 30 s to exchange
+   * its messages with `await send(bytes)`.
    */
   readonly sasl?: SaslOptions
 }

@@ -67,7 +67,10 @@ export function isSameValue(a: unknown, b: unknown, depth = 0): boolean {
   return fieldCount === 0
 }
 
-/** True when `value` has a Date, bytes, a Map or a Set that its schema keeps in `wanted`, but for which a reader gets something else. */
+/**
+ * True when `value` has a Date, bytes, a Map or a Set that its schema keeps in `wanted`, but for which a reader gets
+ * something else.
+ */
 export function isLost(value: unknown, wanted: unknown, read: unknown): boolean {
   if (isFields(value) || Array.isArray(value)) {
     return Object.entries(value).some(([name, field]) => isLost(field, Object(wanted)[name], Object(read)[name]))

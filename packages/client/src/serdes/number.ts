@@ -1,4 +1,5 @@
-// Numbers in Kafka's binary forms, big-endian: ShortSerializer, IntegerSerializer, LongSerializer, FloatSerializer, DoubleSerializer.
+// Numbers in Kafka's binary forms, big-endian: ShortSerializer, IntegerSerializer, LongSerializer, FloatSerializer,
+// DoubleSerializer.
 import { invalidConfig, quoted } from '../options.ts'
 import { described, type Serde, serializationError } from './serde.ts'
 

@@ -1,5 +1,5 @@
-// Conversion between values and bytes. null is never passed to or returned by a serde: a null key or value is null in the record, and an
-// empty one is empty, with every serde. Synchronous. The result of a serializer is never modified.
+// Conversion between values and bytes. null is never passed to or returned by a serde: a null key or value is null in
+// the record, and an empty one is empty, with every serde. Synchronous. The result of a serializer is never modified.
 import { ErrorCode, type RecordHeader } from '@odradek/protocol'
 import { KafkaError } from '../errors.ts'
 import { aKind } from '../options.ts'
@@ -15,8 +15,9 @@ export interface Deserializer<T> {
   /** `bytes` may be a view of a larger buffer, which stays in memory as long as a part of it is kept. */
   deserialize(bytes: Buffer, topic: string): T
   /**
-   * Fetches further data that `deserialize` needs for these bytes (a schema); undefined when it is available. Consumers await it before
-   * they return the record. When it fails the record is still returned, and `deserialize` reports the reason.
+   * Fetches further data that `deserialize` needs for these bytes (a schema); undefined when it is available. Consumers
+   * await it before they return the record. When it fails the record is still returned, and `deserialize` reports the
+   * reason.
    */
   load?(bytes: Buffer, topic: string, part?: 'key' | 'value'): Promise<void> | undefined
   /** The bytes for `deserialize` and `load`, if headers of the record belong to them, as a schema id may. */

@@ -1,5 +1,5 @@
-// The part of the Standard Schema interface (version 1) that is needed here: any validator that has `~standard` fits (zod, valibot,
-// arktype, …). The types are declared here to avoid a dependency.
+// The part of the Standard Schema interface (version 1) that is needed here: any validator that has `~standard` fits
+// (zod, valibot, arktype, …). The types are declared here to avoid a dependency.
 
 export interface StandardSchema<In = unknown, Out = In> {
   readonly '~standard': {

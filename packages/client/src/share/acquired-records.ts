@@ -1,5 +1,5 @@
-// The records of one partition in one response to ShareFetch. The data may contain more records than this consumer has acquired, and an
-// acquired offset may have no record (a gap, which is reported to the broker). Synchronous and lazy.
+// The records of one partition in one response to ShareFetch. The data may contain more records than this consumer has
+// acquired, and an acquired offset may have no record (a gap, which is reported to the broker). Synchronous and lazy.
 import type { ShareFetchResponse } from '@odradek/protocol'
 import type { Taken } from '../consumer/consumer-records.ts'
 import { type Deserializers, FetchedRecords } from '../consumer/fetch/fetched-records.ts'
@@ -69,8 +69,8 @@ export class AcquiredRecords {
   }
 
   /**
-   * Appends up to `max` records to `out`, and marks them as held. Damage is thrown only while `out` is empty. Its batch is then
-   * rejected, and the later records are released.
+   * Appends up to `max` records to `out`, and marks them as held. Damage is thrown only while `out` is empty. Its batch
+   * is then rejected, and the later records are released.
    */
   take<K, V>(max: number, deserializers: Deserializers<K, V>, out: ConsumerRecord<K, V>[]): Taken | undefined {
     const from = out.length

@@ -27,15 +27,18 @@ export interface AcknowledgedOffsets extends TopicPartition {
   readonly offsets: readonly number[]
 }
 
-/** Called when the broker has answered an acknowledgement. After an error the records are redelivered, possibly to another consumer. */
+/**
+ * Called when the broker has answered an acknowledgement. After an error the records are redelivered, possibly to
+ * another consumer.
+ */
 export type AcknowledgementCommitCallback = (acknowledged: AcknowledgedOffsets, error: KafkaError | undefined) => void
 
 export interface ShareStreamOptions {
   /** Ends the loop without an error. */
   readonly signal?: AbortSignal
   /**
-   * auto: a record is accepted when the next one is requested, unless it was acknowledged otherwise. manual: only `acknowledge` or
-   * `record.ack()` accept it.
+   * auto: a record is accepted when the next one is requested, unless it was acknowledged otherwise. manual: only
+   * `acknowledge` or `record.ack()` accept it.
    */
   readonly ack?: 'auto' | 'manual'
 }
@@ -73,6 +76,9 @@ export interface ShareRunOptions<K = Buffer, V = Buffer> {
    * the retry or the dead letter. If it throws, the run ends.
    */
   readonly onError?: (error: unknown, record: ConsumerRecord<K, V>) => unknown
-  /** The time limit for the end of the run after the signal has aborted, ms; it rejects when handlers take longer. Default 9 000. */
+  /**
+   * The time limit for the end of the run after the signal has aborted, ms; it rejects when handlers take longer.
+   * Default 9 000.
+   */
   readonly endTimeoutMs?: number
 }

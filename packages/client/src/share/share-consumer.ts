@@ -1,5 +1,5 @@
-// The share consumer (KIP-932). The members of a group share the records of a topic: each record is locked for one of them and
-// acknowledged by itself. It is accepted, released to be delivered again, rejected, or its lock is renewed.
+// The share consumer (KIP-932). The members of a group share the records of a topic: each record is locked for one of
+// them and acknowledged by itself. It is accepted, released to be delivered again, rejected, or its lock is renewed.
 //
 // As in the consumer, everything runs in one event loop, and there is one poll at a time. With implicit acknowledgement
 // the next poll, a commit or close accepts the records of the last poll. `run` and `stream` use a ShareWorker instead.
@@ -188,9 +188,10 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
   }
 
   /**
-   * Returns available records, or the first ones that arrive within `timeoutMs`. max.poll.records is a strict limit with
-   * share.acquire.mode=record_limit; otherwise the batch that exceeds it is delivered completely. Explicit acknowledgement: throws
-   * ILLEGAL_STATE while records of the last poll are not acknowledged; renewed records are delivered again.
+   * Returns available records, or the first ones that arrive within `timeoutMs`. max.poll.records is a strict limit
+   * with share.acquire.mode=record_limit; otherwise the batch that exceeds it is delivered completely. Explicit
+   * acknowledgement: throws ILLEGAL_STATE while records of the last poll are not acknowledged; renewed records are
+   * delivered again.
    */
   async poll(options: PollOptions | number = {}): Promise<ConsumerRecords<K, V>> {
     const { timeoutMs = POLL_TIMEOUT_MS, signal } = typeof options === 'number' ? { timeoutMs: options } : options
@@ -206,8 +207,8 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
   }
 
   /**
-   * For share.acknowledgement.mode=explicit, and for streams. Sent with the next poll or commit. The type is `accept`, `release`, `reject`
-   * or `renew`. After the lock has expired it fails with INVALID_RECORD_STATE.
+   * For share.acknowledgement.mode=explicit, and for streams. Sent with the next poll or commit. The type is `accept`,
+   * `release`, `reject` or `renew`. After the lock has expired it fails with INVALID_RECORD_STATE.
    */
   acknowledge(record: TopicPartition & { readonly offset: number }, type: Acknowledgement = 'accept'): void {
     const { topic, partition, offset } = record
@@ -218,7 +219,10 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
     this.#acknowledge(holder, offset, type)
   }
 
-  /** Sends acknowledgements and waits for the responses. Keys have Kafka's format for partitions; undefined means success. */
+  /**
+   * Sends acknowledgements and waits for the responses. Keys have Kafka's format for partitions; undefined means
+   * success.
+   */
   commitSync(options: CallOptions = {}): Promise<Map<string, KafkaError | undefined>> {
     this.#ensureOpen()
     this.#acceptImplicitly()
@@ -259,7 +263,9 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
     >
   }
 
-  /** Calls `handler` for each record until the signal aborts, renews the locks of slow ones, and retries failed ones. */
+  /**
+   * Calls `handler` for each record until the signal aborts, renews the locks of slow ones, and retries failed ones.
+   */
   async run<SK = K, SV = V>(
     to: Typed<SK, SV> | undefined,
     handler: ShareHandler<NoInfer<SK>, NoInfer<SV>>,
@@ -303,7 +309,10 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
     this.#wait.wakeup()
   }
 
-  /** Sends the last acknowledgements, releases every other lock, leaves the group and closes the connections. Idempotent. */
+  /**
+   * Sends the last acknowledgements, releases every other lock, leaves the group and closes the connections.
+   * Idempotent.
+   */
   close(options: CallOptions = {}): Promise<void> {
     this.#closed ??= this.#close(options)
     this.#wait.wake()

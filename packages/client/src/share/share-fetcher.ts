@@ -1,9 +1,10 @@
 // Fetches records and sends acknowledgements, with one request in flight and one share session for each leader.
 //
-// Records are fetched only while a poll waits and nothing is buffered, because the locks of buffered records expire. The size of all
-// answers together is limited by `maxBytes`. Acknowledgements taken by `flush` are in the outbox of their leader until the broker has
-// answered; they are sent with the next fetch or separately. An acknowledgement that may be lost is not sent again in a new session,
-// because the locks ended with the old one: it fails, and the record is delivered again.
+// Records are fetched only while a poll waits and nothing is buffered, because the locks of buffered records expire.
+// The size of all answers together is limited by `maxBytes`. Acknowledgements taken by `flush` are in the outbox of
+// their leader until the broker has answered; they are sent with the next fetch or separately. An acknowledgement that
+// may be lost is not sent again in a new session, because the locks ended with the old one: it fails, and the record is
+// delivered again.
 //
 // A worker (a run or a stream) does not poll. It calls `exchange` with the number of records that it has room for.
 import { topicIdPartitionKey } from '@odradek/base'
@@ -150,7 +151,10 @@ export class ShareFetcher {
     return this.#partitions.values()
   }
 
-  /** Records that were acquired together are delivered together, even beyond `maxRecords`, unless share.acquire.mode is record_limit. */
+  /**
+   * Records that were acquired together are delivered together, even beyond `maxRecords`, unless share.acquire.mode is
+   * record_limit.
+   */
   collect<K, V>(deserializersOf: (topic: string) => Deserializers<K, V>, out: ConsumerRecord<K, V>[]): Taken[] {
     const { maxRecords, isRecordLimit } = this.#options
     const taken: Taken[] = []

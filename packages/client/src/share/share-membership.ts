@@ -1,5 +1,5 @@
-// Membership in a share group (KIP-932): heartbeats run in the background. A new assignment applies immediately, because partitions are
-// shared and nothing has to be revoked first.
+// Membership in a share group (KIP-932): heartbeats run in the background. A new assignment applies immediately,
+// because partitions are shared and nothing has to be revoked first.
 import { randomUuid } from '@odradek/base'
 import {
   ErrorCode,

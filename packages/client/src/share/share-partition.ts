@@ -1,8 +1,9 @@
-// The records of one partition from one leader: delivered ones without acknowledgement, acknowledgements to be sent, and renewals in
-// progress. Synchronous. The broker has a lock for each record; when it has expired, a late acknowledgement gets an error.
+// The records of one partition from one leader: delivered ones without acknowledgement, acknowledgements to be sent,
+// and renewals in progress. Synchronous. The broker has a lock for each record; when it has expired, a late
+// acknowledgement gets an error.
 //
-// A record is held → acknowledged (pending → sent → gone), or held → renewing → held again. A record that is acknowledged during its
-// renewal becomes pending after the renewal has succeeded.
+// A record is held → acknowledged (pending → sent → gone), or held → renewing → held again. A record that is
+// acknowledged during its renewal becomes pending after the renewal has succeeded.
 import { topicIdPartitionKey } from '@odradek/base'
 import type { ConsumerRecord } from '../consumer/record.ts'
 import { illegalState } from '../errors.ts'

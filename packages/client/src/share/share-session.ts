@@ -1,6 +1,6 @@
-// The client's side of a share session with one leader (KIP-932): the partitions that the broker knows, and the epoch of each request.
-// Synchronous; one request at a time. A session begins with epoch 0, which must not contain acknowledgements: a new session ends the
-// previous one and with it all locks of this member.
+// The client's side of a share session with one leader (KIP-932): the partitions that the broker knows, and the epoch
+// of each request. Synchronous; one request at a time. A session begins with epoch 0, which must not contain
+// acknowledgements: a new session ends the previous one and with it all locks of this member.
 import { topicIdPartitionKey, ZERO_UUID } from '@odradek/base'
 import { ErrorCode } from '@odradek/protocol'
 

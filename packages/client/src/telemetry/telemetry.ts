@@ -1,7 +1,8 @@
-// KIP-714: the cluster requests certain metrics of this client at an interval; the client sends them, and once more when it closes.
+// KIP-714: the cluster requests certain metrics of this client at an interval; the client sends them, and once more
+// when it closes.
 //
-// The user never notices it: it uses existing connections, does nothing with brokers that do not offer the API, and tries again after an
-// interval when something fails.
+// The user never notices it: it uses existing connections, does nothing with brokers that do not offer the API, and
+// tries again after an interval when something fails.
 import { type Uuid, ZERO_UUID } from '@odradek/base'
 import {
   ApiKey,
@@ -43,7 +44,9 @@ const INTERVAL_MS = 300_000
 const INTERVAL_MIN_MS = 100
 const INTERVAL_MAX_MS = 3_600_000
 const ALL = '*'
-/** Errors after which the client subscribes again: the subscription has changed, or the broker accepts other formats. */
+/**
+ * Errors after which the client subscribes again: the subscription has changed, or the broker accepts other formats.
+ */
 const subscribeAgain: ReadonlySet<number> = new Set([
   ErrorCode.UNKNOWN_SUBSCRIPTION_ID,
   ErrorCode.UNSUPPORTED_COMPRESSION_TYPE
@@ -136,7 +139,8 @@ class Telemetry {
       return
     }
     this.#subscription = subscription
-    // The delay is random, so that clients that connected to a new broker at the same time do not push at the same time.
+    // The delay is random, so that clients that connected to a new broker at the same time do not push at the same
+    // time.
     this.#later(intervalMs * (0.5 + this.#cluster.world.random.below(1001) / 1000))
   }
 

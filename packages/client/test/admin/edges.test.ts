@@ -1,4 +1,5 @@
-// Arguments that an admin client refuses without a request, so that one wrong item neither waits for a broker nor fails the others.
+// Arguments that an admin client refuses without a request, so that one wrong item neither waits for a broker nor fails
+// the others.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ApiKey, type DescribeTopicPartitionsRequest, ErrorCode } from '@odradek/protocol'

@@ -1,5 +1,6 @@
-// Brokers that answer every request with nonsense of the right shape (random messages of Kafka's own generator) or with mutated bytes:
-// each call of the admin ends by its deadline with a value or a KafkaError, never with another error, and leaves nothing behind.
+// Brokers that answer every request with nonsense of the right shape (random messages of Kafka's own generator) or with
+// mutated bytes: each call of the admin ends by its deadline with a value or a KafkaError, never with another error,
+// and leaves nothing behind.
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import { createPrng, type Prng } from '@odradek/base'

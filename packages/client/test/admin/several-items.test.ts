@@ -1,4 +1,5 @@
-// Calls about items on different brokers: each reaches its own broker with its own values, and only a failed one is repeated.
+// Calls about items on different brokers: each reaches its own broker with its own values, and only a failed one is
+// repeated.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Admin } from '../../src/index.ts'

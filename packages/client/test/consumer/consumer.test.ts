@@ -1,4 +1,5 @@
-// The consumer in virtual time against scripted brokers: a log of one partition that can lose its leader, its tail and its start.
+// The consumer in virtual time against scripted brokers: a log of one partition that can lose its leader, its tail and
+// its start.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

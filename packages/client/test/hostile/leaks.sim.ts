@@ -1,5 +1,5 @@
-// Repeated use of a client leaves nothing behind: no listener on a signal of the user, no heap that grows with the number of calls or of broken
-// connections.
+// Repeated use of a client leaves nothing behind: no listener on a signal of the user, no heap that grows with the
+// number of calls or of broken connections.
 import assert from 'node:assert/strict'
 import { getEventListeners } from 'node:events'
 import { test } from 'node:test'
@@ -11,7 +11,8 @@ import { Kafka } from '../../src/index.ts'
 import type { FakeCluster } from '../support/fake-cluster.ts'
 import { honestCluster } from './honest-cluster.ts'
 
-// Compiled code and type feedback are part of the heap, and grow by about 1,000 bytes a round at times that depend on other threads.
+// Compiled code and type feedback are part of the heap, and grow by about 1,000 bytes a round at times that depend on
+// other threads.
 for (const flag of [
   '--no-opt',
   '--no-maglev',

@@ -1,5 +1,6 @@
-// Whatever a broker responds: every promise settles in limited time with a value or a KafkaError, no request is repeated without a pause,
-// the process survives, and after close no socket and no timer remains. lies.ts has the table of lies.
+// Whatever a broker responds: every promise settles in limited time with a value or a KafkaError, no request is
+// repeated without a pause, the process survives, and after close no socket and no timer remains. lies.ts has the table
+// of lies.
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import { apiKeys, errorTable } from '@odradek/protocol'

@@ -1,5 +1,6 @@
-// Calls of every kind while brokers crash, connections break and brokers send wrong responses: each call settles by its deadline with an
-// answer that is right or a KafkaError, and after close nothing is left: no socket, no timer, no promise.
+// Calls of every kind while brokers crash, connections break and brokers send wrong responses: each call settles by its
+// deadline with an answer that is right or a KafkaError, and after close nothing is left: no socket, no timer, no
+// promise.
 import assert from 'node:assert/strict'
 import { createPrng } from '@odradek/base'
 import { ApiKey, ErrorCode, ListGroupsRequest, ListGroupsResponse } from '@odradek/protocol'

@@ -29,7 +29,10 @@ test('bootstrap.resolve.timeout.ms waits for a name to get an address, and no lo
   assert.ok(fake.sim.nowMs >= 5_000 && fake.sim.nowMs < 7_000)
 })
 
-/** Sends a record to broker 2, whose address leads to a stranger that accepts it. The record's real leader appears later. */
+/**
+ * Sends a record to broker 2, whose address leads to a stranger that accepts it. The record's real leader appears
+ * later.
+ */
 async function sendPastStranger(options: KafkaOptions, isOld = false) {
   const cluster = await ProduceCluster.start(2, [1, 2])
   const { fake } = cluster

@@ -1,4 +1,5 @@
-// A producer that sends to ever new topics (metadata.max.idle.ms): the state that it keeps of finished topics, and the state that it must not lose.
+// A producer that sends to ever new topics (metadata.max.idle.ms): the state that it keeps of finished topics, and the
+// state that it must not lose.
 import assert from 'node:assert/strict'
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { test } from 'node:test'

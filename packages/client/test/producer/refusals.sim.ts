@@ -1,5 +1,5 @@
-// A producer whose batches are refused, found too large, expired or written without a response, in any mixture: acknowledged records are in the log,
-// no record is there twice, and the records are in the order of the sends.
+// A producer whose batches are refused, found too large, expired or written without a response, in any mixture:
+// acknowledged records are in the log, no record is there twice, and the records are in the order of the sends.
 
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'

@@ -1,5 +1,5 @@
-// The share consumer in virtual time against scripted brokers: one partition whose leader may lose sessions, move, send wrong responses or
-// close connections.
+// The share consumer in virtual time against scripted brokers: one partition whose leader may lose sessions, move, send
+// wrong responses or close connections.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { type ShareConsumerSettings, shareConsumerConfigDefinitions } from '@odradek/config'

@@ -1,5 +1,5 @@
-// Brokers whose responses to share group requests are changed randomly: every call ends in limited time with a value or a KafkaError, and
-// memory stays small.
+// Brokers whose responses to share group requests are changed randomly: every call ends in limited time with a value or
+// a KafkaError, and memory stays small.
 
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'

@@ -1,5 +1,5 @@
-// Brokers in the simulated world with one response function for each request. Metadata, coordinators and versions are answered by default
-// from the configured cluster.
+// Brokers in the simulated world with one response function for each request. Metadata, coordinators and versions are
+// answered by default from the configured cluster.
 import {
   type ApiInfo,
   ApiKey,

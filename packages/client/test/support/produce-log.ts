@@ -1,4 +1,5 @@
-// Partitions of a fake cluster that accept batches as Kafka's do: CRC, sequences, duplicates, epochs. The test decides about faults.
+// Partitions of a fake cluster that accept batches as Kafka's do: CRC, sequences, duplicates, epochs. The test decides
+// about faults.
 import { crc32c } from '@odradek/base'
 import {
   ApiKey,

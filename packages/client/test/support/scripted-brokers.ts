@@ -1,5 +1,6 @@
-// The brokers 1 and 2 without sockets, in virtual time. A request waits until the test responds to it, so that the test decides
-// every race. Metadata and FindCoordinator get their responses at once. The topic `a` has two partitions on broker 1.
+// The brokers 1 and 2 without sockets, in virtual time. A request waits until the test responds to it, so that the test
+// decides every race. Metadata and FindCoordinator get their responses at once. The topic `a` has two partitions on
+// broker 1.
 import assert from 'node:assert/strict'
 import type { TestContext } from 'node:test'
 import { setImmediate } from 'node:timers/promises'

@@ -1,4 +1,5 @@
-// Partitions of a share group that keep locks, sessions and delivery counts as Kafka does, and fail a test when a client breaks the protocol.
+// Partitions of a share group that keep locks, sessions and delivery counts as Kafka does, and fail a test when a
+// client breaks the protocol.
 import assert from 'node:assert/strict'
 import {
   AcknowledgeType,

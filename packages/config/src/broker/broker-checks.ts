@@ -1,4 +1,5 @@
-// The checks that span settings, made when a node starts and before a dynamic change is applied. Messages follow Kafka's.
+// The checks that span settings, made when a node starts and before a dynamic change is applied. Messages follow
+// Kafka's.
 
 import { configInvalid, RequirementFailed } from '../config-error.ts'
 import type { BrokerSettings } from '../definitions.ts'

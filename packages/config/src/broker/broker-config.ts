@@ -1,8 +1,9 @@
-// The configuration of one node: static settings, and the dynamic ones of the cluster and this broker, which override them.
+// The configuration of one node: static settings, and the dynamic ones of the cluster and this broker, which override
+// them.
 //
-// `get` returns a value of the setting's type, including settings that Kafka derives from others (retention in ms from hours, log.dirs
-// from log.dir, …). Values are parsed on first use and cached until `reconfigure` changes them, so that `get` is a map lookup. The node
-// owns this object; nodes of one process share no state.
+// `get` returns a value of the setting's type, including settings that Kafka derives from others (retention in ms from
+// hours, log.dirs from log.dir, …). Values are parsed on first use and cached until `reconfigure` changes them, so that
+// `get` is a map lookup. The node owns this object; nodes of one process share no state.
 import { assert } from '@odradek/base'
 import { INHERITED_SETTING, type Inheritance, parseInheritance, withInherited } from '../cluster/inheritance.ts'
 import type { ConfigDefinition, ConfigValue } from '../definition.ts'
@@ -93,7 +94,10 @@ export class BrokerConfig {
     return text === undefined ? this.get(name) : (parseValue(requireDefinition(name), text) as BrokerSettings[K])
   }
 
-  /** The value for one SASL mechanism of a listener: `listener.name.<listener>.<mechanism>.KEY` before those of the listener. */
+  /**
+   * The value for one SASL mechanism of a listener: `listener.name.<listener>.<mechanism>.KEY` before those of the
+   * listener.
+   */
   getForMechanism<K extends BrokerConfigName>(listenerName: string, mechanism: string, name: K): BrokerSettings[K] {
     const text = this.textOf(`listener.name.${listenerName.toLowerCase()}.${mechanism.toLowerCase()}.${name}`)
     return text === undefined
@@ -101,7 +105,10 @@ export class BrokerConfig {
       : (parseValue(requireDefinition(name), text) as BrokerSettings[K])
   }
 
-  /** The login modules for a mechanism: the listener's setting, else its section of the JAAS file, else the section KafkaServer. */
+  /**
+   * The login modules for a mechanism: the listener's setting, else its section of the JAAS file, else the section
+   * KafkaServer.
+   */
   jaasConfig(listenerName: string, mechanism: string): string | undefined {
     const listener = listenerName.toLowerCase()
     const own = this.textOf(`listener.name.${listener}.${mechanism.toLowerCase()}.sasl.jaas.config`)
@@ -124,7 +131,10 @@ export class BrokerConfig {
     return this.textOf(name) !== undefined
   }
 
-  /** Applies new dynamic texts and notifies subscribers of the settings whose values changed. Invalid texts have no effect. */
+  /**
+   * Applies new dynamic texts and notifies subscribers of the settings whose values changed. Invalid texts have no
+   * effect.
+   */
   reconfigure(dynamic: DynamicConfigs): ReadonlySet<string> {
     const before = new BrokerConfig(this.staticTexts, this.#dynamic)
     this.#dynamic = dynamic
@@ -218,8 +228,8 @@ export class BrokerConfig {
   }
 
   /**
-   * The listeners that brokers advertise to clients. Without advertised.listeners these are the listeners themselves; an empty host stands
-   * for the address that the client connected to.
+   * The listeners that brokers advertise to clients. Without advertised.listeners these are the listeners themselves;
+   * an empty host stands for the address that the client connected to.
    */
   get advertisedListeners(): readonly Endpoint[] {
     return this.#memo('#advertised', () =>
@@ -246,7 +256,10 @@ export class BrokerConfig {
     return this.get('inter.broker.listener.name')
   }
 
-  /** Protocol by listener name; controller listeners default to PLAINTEXT as long as the default map is used and nothing is secured. */
+  /**
+   * Protocol by listener name; controller listeners default to PLAINTEXT as long as the default map is used and nothing
+   * is secured.
+   */
   get securityProtocols(): ReadonlyMap<string, SecurityProtocol> {
     return this.#memo('#protocols', () => {
       const map = parseSecurityProtocolMap(this.get('listener.security.protocol.map'))
@@ -303,7 +316,10 @@ export class BrokerConfig {
     return this.#memo('#overrides', () => parseConnectionOverrides(this.get('max.connections.per.ip.overrides')))
   }
 
-  /** The settings of a topic without overrides: those of the broker, including the ones that Kafka derives from their synonyms. */
+  /**
+   * The settings of a topic without overrides: those of the broker, including the ones that Kafka derives from their
+   * synonyms.
+   */
   get topicDefaults(): ReadonlyMap<string, ConfigValue> {
     return this.#memo('#topicDefaults', () => {
       const defaultValue = ({ synonyms, default: value }: ConfigDefinition) =>

@@ -1,6 +1,7 @@
 /**
- * The settings of `npm start` and the embedded broker: one node that is broker and controller, reachable only from this machine, with
- * internal topics of replication factor 1. advertised.listeners is not set, so that Metadata returns the address that the client used.
+ * The settings of `npm start` and the embedded broker: one node that is broker and controller, reachable only from this
+ * machine, with internal topics of replication factor 1. advertised.listeners is not set, so that Metadata returns the
+ * address that the client used.
  */
 export function developmentProperties({
   port,

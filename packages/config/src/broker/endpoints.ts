@@ -60,7 +60,8 @@ export function parseEndpoints(
   return endpoints
 }
 
-// Two listeners may only share a port when one address is IPv4 and the other IPv6. Port 0 (any free port) never conflicts.
+// Two listeners may only share a port when one address is IPv4 and the other IPv6. Port 0 (any free port) never
+// conflicts.
 function checkPorts(endpoints: readonly Endpoint[], shown: string, fail: (reason: string) => never): void {
   const byPort = Map.groupBy(
     endpoints.filter((endpoint) => endpoint.port !== 0),

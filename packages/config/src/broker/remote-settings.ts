@@ -1,5 +1,6 @@
-// The settings of tiered storage that Kafka passes on to plug-ins: `rsm.config.*` for the store, `rlmm.config.*` for the metadata topic.
-// They are checked when a node loads its settings, so that an option that is not served stops it before anything is written.
+// The settings of tiered storage that Kafka passes on to plug-ins: `rsm.config.*` for the store, `rlmm.config.*` for
+// the metadata topic. They are checked when a node loads its settings, so that an option that is not served stops it
+// before anything is written.
 
 import { errorText } from '@odradek/base'
 import { configInvalid, invalidValue } from '../config-error.ts'

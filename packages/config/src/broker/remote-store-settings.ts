@@ -1,5 +1,5 @@
-// The settings of the three storage managers: Kafka's LocalTieredStorage, Aiven's plug-in, and the built-in one, which is Aiven's layout
-// with a URL in place of four settings.
+// The settings of the three storage managers: Kafka's LocalTieredStorage, Aiven's plug-in, and the built-in one, which
+// is Aiven's layout with a URL in place of four settings.
 import type { PrefixedSettings } from '../prefixed-settings.ts'
 
 export interface FolderSettings {

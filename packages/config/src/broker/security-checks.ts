@@ -1,4 +1,5 @@
-// Security settings that a node cannot apply stop its start, because ignoring them would leave it more open than its operator wants.
+// Security settings that a node cannot apply stop its start, because ignoring them would leave it more open than its
+// operator wants.
 import { editDistance } from '@odradek/base'
 import { adminConfigDefinitions } from '../client-definitions.ts'
 import { configInvalid } from '../config-error.ts'
@@ -56,7 +57,9 @@ function isUnknownSecuritySetting(key: string): boolean {
   )
 }
 
-/** For an unknown setting of TLS or SASL: true when it is a misspelling of a known one, or its name speaks of a check. */
+/**
+ * For an unknown setting of TLS or SASL: true when it is a misspelling of a known one, or its name speaks of a check.
+ */
 export function mayAskForProtection(name: string, known: readonly string[]): boolean {
   return PROTECTION.test(name) || known.some((other) => editDistance(name, other) <= TYPING_ERRORS_MAX)
 }

@@ -107,7 +107,9 @@ export function inherit(
   return { inheritance, unknown }
 }
 
-/** What the peers share, if any does. For one that is down the copies tell, best one that was made since its last start. */
+/**
+ * What the peers share, if any does. For one that is down the copies tell, best one that was made since its last start.
+ */
 function findShared(peers: readonly SettingsPeer[], copies: readonly Inheritance[]): Inheritance['sharedByOthers'] {
   const sharedById: Record<number, SettingTexts> = {}
 

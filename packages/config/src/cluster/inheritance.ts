@@ -38,7 +38,9 @@ export function parseInheritance(text: string): Inheritance {
   throw configInvalid(`${INHERITED_SETTING} is written by odradek start --join: remove it from the settings`)
 }
 
-/** Lays the inherited settings under a node's own. An own log.retention.hours also hides an inherited log.retention.ms. */
+/**
+ * Lays the inherited settings under a node's own. An own log.retention.hours also hides an inherited log.retention.ms.
+ */
 export function withInherited(own: ReadonlyMap<string, string>): ReadonlyMap<string, string> {
   const text = own.get(INHERITED_SETTING)
   if (text === undefined) return own

@@ -58,8 +58,8 @@ export function safestSettings(candidates: readonly SettingTexts[], usual = cand
 }
 
 /**
- * The policies that all have: deletion and compaction each remove records that the other keeps. Undefined if that leaves
- * none although nobody wants none, because the disks would then fill.
+ * The policies that all have: deletion and compaction each remove records that the other keeps. Undefined if that
+ * leaves none although nobody wants none, because the disks would then fill.
  */
 function safestPolicy(policies: readonly (readonly string[])[]): readonly string[] | undefined {
   const common = policies[0].filter((policy) => policies.every((list) => list.includes(policy)))

@@ -88,8 +88,9 @@ export class JsonConverter implements Converter {
   readonly #schemas = new Map<string, Schema | null>()
 
   /**
-   * With `keepsValues`, a value that Java would change is kept or refused: it reads a great number with all digits, refuses one of
-   * the wrong type, and writes a null as null. `isExact` also keeps how a number is written, and the digits of a declared double.
+   * With `keepsValues`, a value that Java would change is kept or refused: it reads a great number with all digits,
+   * refuses one of the wrong type, and writes a null as null. `isExact` also keeps how a number is written, and the
+   * digits of a declared double.
    */
   constructor(settings: Settings = {}, { isExact = false, keepsValues = false } = {}) {
     this.#isExact = isExact

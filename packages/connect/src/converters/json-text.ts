@@ -21,7 +21,9 @@ export class NumberText {
 
 export type Json = null | boolean | number | string | NumberText | readonly Json[] | { readonly [key: string]: Json }
 
-/** A number that may lose digits in a double. V8 searches for this pattern several times as fast as for one with {15}. */
+/**
+ * A number that may lose digits in a double. V8 searches for this pattern several times as fast as for one with {15}.
+ */
 const LONG_NUMBER = new RegExp(`\\d${'[\\d.]'.repeat(15)}`)
 /** A float that may be whole, such as 10.0 and 1e3, and would lose its type. */
 const WHOLE_FLOAT = /\d(?:\.0+|[eE][+-]?\d+)(?:[\s,\]}]|$)/
@@ -45,7 +47,10 @@ export function parseJson(bytes: Uint8Array, isExact = false): Json {
   }
 }
 
-/** The numbers of a parsed text as values of Connect, with their marks. Java keeps the low 64 bits, or rounds to a double. */
+/**
+ * The numbers of a parsed text as values of Connect, with their marks. Java keeps the low 64 bits, or rounds to a
+ * double.
+ */
 export function untypedValue(json: Json | undefined, options = { keepsDigits: false }): ConnectValue {
   if (json === undefined) return null
   if (typeof json !== 'object' || json === null) return json

@@ -1,7 +1,8 @@
 // Floating point numbers as Java has them.
 //
-// Without a schema Java still knows that 10.0 is a Double, and systems that derive their types from JSON depend on it. Connectors get plain
-// numbers, so the object or array that contains such a number remembers it. A number without a container gets the mark as its schema.
+// Without a schema Java still knows that 10.0 is a Double, and systems that derive their types from JSON depend on it.
+// Connectors get plain numbers, so the object or array that contains such a number remembers it. A number without a
+// container gets the mark as its schema.
 
 import { doubleToString, floatToString } from '@odradek/java'
 import type { Schema } from './schema.ts'

@@ -1,4 +1,5 @@
-// The text that Java's toString gives a value, such as `Struct{id=1}`. Bytes are base64, because Java writes their address.
+// The text that Java's toString gives a value, such as `Struct{id=1}`. Bytes are base64, because Java writes their
+// address.
 
 import { javaStringHash } from '@odradek/base'
 import { inHashOrder } from '@odradek/java'

@@ -11,7 +11,10 @@ const EXPONENT_TEXT = /^[+-]?\d{1,19}(?:\.\d{1,19})?[eE][+-]?\d{1,2}$/
 /** A decimal with more zeros is a multiple of 2^64. */
 const ZEROS_MAX = 64
 
-/** Integer.parseInt, Double.parseDouble and their relatives; undefined where they throw, except that `10.0` and `1e3` are whole. */
+/**
+ * Integer.parseInt, Double.parseDouble and their relatives; undefined where they throw, except that `10.0` and `1e3`
+ * are whole.
+ */
 export function parseAs(text: string, type: SchemaType): number | bigint | undefined {
   const bits = BITS[type]
   if (bits === undefined) {

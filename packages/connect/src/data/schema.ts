@@ -1,4 +1,5 @@
-// The schemas of Connect's data. A schema is a plain object; values are plain JavaScript (see value.ts) without a reference to it.
+// The schemas of Connect's data. A schema is a plain object; values are plain JavaScript (see value.ts) without a
+// reference to it.
 
 import { ConnectError } from '../connect-error.ts'
 import type { ConnectValue } from './value.ts'

@@ -1,7 +1,8 @@
-// Converts values to the text of headers and back: `5`, `true`, `[1,2]`, `{"a":1}`, `2024-01-02`, and any other text unchanged.
+// Converts values to the text of headers and back: `5`, `true`, `[1,2]`, `{"a":1}`, `2024-01-02`, and any other text
+// unchanged.
 //
-// A text becomes a typed value only if the whole text is one, so that writing the value restores the text. Apache Kafka reads `12:13` as
-// 12.
+// A text becomes a typed value only if the whole text is one, so that writing the value restores the text. Apache Kafka
+// reads `12:13` as 12.
 
 import { Decimal } from './decimal.ts'
 import { formatFloat, markAt } from './floats.ts'
@@ -64,7 +65,10 @@ function formatNumber(schema: Schema | null, value: number): string {
   return String(BigInt(value))
 }
 
-/** Apache Kafka drops the day of a time before 1970. Only a typed header or cast follows it in that, because its readers see the same. */
+/**
+ * Apache Kafka drops the day of a time before 1970. Only a typed header or cast follows it in that, because its readers
+ * see the same.
+ */
 function formatTemporal(value: Date, isAsJava: boolean): string {
   const text = value.toISOString()
   const [day, time] = text.split('T')

@@ -1,6 +1,6 @@
-// Distributes connectors and tasks among the workers (KIP-415). They stay on their worker if possible. When a worker has left, its work
-// waits up to `scheduled.rebalance.max.delay.ms` for its return. Work moves in two rounds: first it is revoked, then given to another
-// worker, so that nothing runs twice.
+// Distributes connectors and tasks among the workers (KIP-415). They stay on their worker if possible. When a worker
+// has left, its work waits up to `scheduled.rebalance.max.delay.ms` for its return. Work moves in two rounds: first it
+// is revoked, then given to another worker, so that nothing runs twice.
 
 import { isConnector } from './group-protocol.ts'
 import { toWork, type Unit, type Work, without } from './work.ts'
@@ -22,7 +22,10 @@ export interface AssignmentResult {
   readonly delayMs: number
 }
 
-/** The first pause between two rounds that revoke work to balance the load; members that do not give it up are asked less and less often. */
+/**
+ * The first pause between two rounds that revoke work to balance the load; members that do not give it up are asked
+ * less and less often.
+ */
 const PAUSE_MS = 40
 
 export class CooperativeAssignor {
@@ -86,7 +89,9 @@ export class CooperativeAssignor {
     return 0
   }
 
-  /** Removes the excess over a member's share from `kept`. Returns the length of the pause that follows such a round. */
+  /**
+   * Removes the excess over a member's share from `kept`. Returns the length of the pause that follows such a round.
+   */
   #balance(kept: ReadonlyMap<string, Map<string, Unit>>, wanted: Work): number {
     const surplus = [...findSurplus(kept, wanted, true), ...findSurplus(kept, wanted, false)]
     if (surplus.length === 0) {

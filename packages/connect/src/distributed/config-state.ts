@@ -1,5 +1,5 @@
-// The state in the config topic: connectors, their tasks, their target states, and the key that signs requests between workers. Only
-// `apply` changes it, record by record. Task configs become valid with their commit record.
+// The state in the config topic: connectors, their tasks, their target states, and the key that signs requests between
+// workers. Only `apply` changes it, record by record. Task configs become valid with their commit record.
 
 import type { TargetState } from '../herder/connector-state.ts'
 import type { Settings } from '../settings.ts'

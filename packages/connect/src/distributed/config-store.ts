@@ -1,5 +1,5 @@
-// Reads and writes the config topic, the shared state of all workers. With exactly-once sources the leader writes in transactions, so that
-// a former leader cannot write any more.
+// Reads and writes the config topic, the shared state of all workers. With exactly-once sources the leader writes in
+// transactions, so that a former leader cannot write any more.
 
 import type { Kafka, Producer } from '@odradek/client'
 import type { World } from '@odradek/world'

@@ -1,5 +1,5 @@
-// Before a task of a source starts exactly once, the producers of the connector's earlier tasks are fenced, because an isolated worker may
-// still run them (KIP-618). The leader does it, once for all tasks that start together.
+// Before a task of a source starts exactly once, the producers of the connector's earlier tasks are fenced, because an
+// isolated worker may still run them (KIP-618). The leader does it, once for all tasks that start together.
 
 import { ElsewhereError } from '../herder/herder.ts'
 import { RestError } from '../plugins.ts'
@@ -18,7 +18,8 @@ export interface FencingOptions extends ClusterAccess {
   /** True for exactly.once.source.support=enabled. */
   readonly isEnabled: boolean
   /**
-   * True when the workers cannot send requests to each other: the leader then fences without a request, and the others wait for its record.
+   * True when the workers cannot send requests to each other: the leader then fences without a request, and the others
+   * wait for its record.
    */
   readonly isByLeader: boolean
   /** Aborted when the worker stops. */
@@ -55,7 +56,8 @@ export class Fencing {
       },
       fence: () => this.#askFor(name),
       verify: async () => {
-        // Create and check the connector's own topic. The task's producer could let the broker create it, without compaction.
+        // Create and check the connector's own topic. The task's producer could let the broker create it, without
+        // compaction.
         if (store !== offsets.shared) await store.refresh()
         await this.#refresh()
         await requests.run(() => {
@@ -108,7 +110,8 @@ export class Fencing {
     const before = configs.view.taskCountRecord(name)
     const generation = configs.view.committedTasks(name)?.generation
     const count = configs.view.taskConfigs(name).length
-    // A single old task and a single new one share their transactional.id, so the new producer fences the old one by itself.
+    // A single old task and a single new one share their transactional.id, so the new producer fences the old one by
+    // itself.
     if (before !== undefined && !(before === 1 && count === 1)) {
       const admin = options.kafka.admin()
       try {

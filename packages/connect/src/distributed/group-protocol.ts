@@ -1,6 +1,6 @@
-// The subscriptions and assignments of a Connect group, in the format of Apache Kafka's workers. Version 0 is the eager protocol. Versions
-// 1 and 2 are the cooperative one, in which members report their work and get only changes. In version 2 requests between workers are
-// signed.
+// The subscriptions and assignments of a Connect group, in the format of Apache Kafka's workers. Version 0 is the eager
+// protocol. Versions 1 and 2 are the cooperative one, in which members report their work and get only changes. In
+// version 2 requests between workers are signed.
 
 import { FieldReader, FieldWriter } from '@odradek/base'
 import { CONNECTOR, toWork, type Unit, type Work } from './work.ts'

@@ -1,8 +1,8 @@
-// A worker in distributed mode. Configs, offsets and states are in topics, and a group distributes connectors and tasks. Only its leader
-// writes configs, so that other workers forward such requests to it.
+// A worker in distributed mode. Configs, offsets and states are in topics, and a group distributes connectors and
+// tasks. Only its leader writes configs, so that other workers forward such requests to it.
 //
-// Changes of the config topic, rebalances and requests that change something run one after the other. Running connectors and read requests
-// do not wait for them.
+// Changes of the config topic, rebalances and requests that change something run one after the other. Running
+// connectors and read requests do not wait for them.
 
 import type { AdminOptions } from '@odradek/client'
 import { SettingsChecks } from '../herder/checks.ts'
@@ -47,8 +47,8 @@ export interface DistributedOptions extends WorkerOptions {
   /** The client settings of `kafka`, for the worker's membership in the group. */
   readonly clients: AdminOptions
   /**
-   * The address of this worker's REST interface for other workers: `http://host:port/`. Undefined without one; the leader then does more
-   * itself.
+   * The address of this worker's REST interface for other workers: `http://host:port/`. Undefined without one; the
+   * leader then does more itself.
    */
   readonly url: string | undefined
   /** Called when this worker begins to lead the group. */

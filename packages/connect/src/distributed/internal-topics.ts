@@ -1,5 +1,5 @@
-// The compacted topics in which the workers of a cluster keep configs, offsets and states. They are made with the settings
-// `config.storage.*`, `offset.storage.*` and `status.storage.*` of the first worker.
+// The compacted topics in which the workers of a cluster keep configs, offsets and states. They are made with the
+// settings `config.storage.*`, `offset.storage.*` and `status.storage.*` of the first worker.
 
 import type { Admin, NewTopic } from '@odradek/client'
 import type { Settings } from '../settings.ts'

@@ -1,5 +1,6 @@
-// The topics with the source offsets of a cluster: the workers' topic, or a connector's own one (`offsets.storage.topic`). Offsets in an
-// own topic are copied to the workers' topic, so that the connector can return to it.
+// The topics with the source offsets of a cluster: the workers' topic, or a connector's own one
+// (`offsets.storage.topic`). Offsets in an own topic are copied to the workers' topic, so that the connector can return
+// to it.
 
 import type { Kafka } from '@odradek/client'
 import type { World } from '@odradek/world'

@@ -30,7 +30,10 @@ export interface TaskConfigsOptions extends ClusterAccess {
   readonly checks: SettingsChecks
   readonly work: LocalWork
   readonly signal: AbortSignal
-  /** True when the workers cannot send requests to each other, so that the leader creates the task configs of all connectors. */
+  /**
+   * True when the workers cannot send requests to each other, so that the leader creates the task configs of all
+   * connectors.
+   */
   readonly isByLeader: boolean
 }
 
@@ -45,7 +48,10 @@ export class TaskConfigs {
     this.#options = options
   }
 
-  /** Starts in the background if the connector runs here. Retries until it succeeds or the settings of the connector change. */
+  /**
+   * Starts in the background if the connector runs here. Retries until it succeeds or the settings of the connector
+   * change.
+   */
   generate(name: string, seen: ConfigSnapshot): void {
     const settings = seen.connectors.get(name)
     if (settings === undefined || seen.targetState(name) !== 'RUNNING') return
@@ -115,7 +121,8 @@ export class TaskConfigs {
   async #publish(name: string, settings: Settings, tasks: readonly Settings[]): Promise<void> {
     const { options, configs, group, keys, requests } = this.#options
     if (group.isLeader) {
-      // Compare again in the queue. An earlier request may have written the same configs, and each write restarts the tasks.
+      // Compare again in the queue. An earlier request may have written the same configs, and each write restarts the
+      // tasks.
       return requests.run(() => (this.#isNew(name, settings, tasks) ? this.write(name, tasks) : undefined))
     }
 

@@ -1,5 +1,5 @@
-// A topic with shared state of the workers. It is read from its beginning when the worker starts, and followed afterwards. Each record is
-// delivered once, in the order of its partition.
+// A topic with shared state of the workers. It is read from its beginning when the worker starts, and followed
+// afterwards. Each record is delivered once, in the order of its partition.
 
 import type { Admin, Consumer, Kafka, Producer } from '@odradek/client'
 import type { World } from '@odradek/world'
@@ -81,7 +81,10 @@ export class TopicLog {
     await this.readToEnd()
   }
 
-  /** A broker learns of a new topic after the controller has confirmed it. Without partitions this log would stay empty forever. */
+  /**
+   * A broker learns of a new topic after the controller has confirmed it. Without partitions this log would stay empty
+   * forever.
+   */
   async #findPartitions(): Promise<number[]> {
     const { world, topic } = this.#options
     const endMs = world.clock.monotonicMs() + METADATA_MS
@@ -98,8 +101,9 @@ export class TopicLog {
   }
 
   /**
-   * Resolves when all records from before the call were delivered; rejects with the reason of the signal. Committed records can lie behind
-   * the last stable offset: those after an open transaction, and on Apache Kafka those whose markers are not written yet.
+   * Resolves when all records from before the call were delivered; rejects with the reason of the signal. Committed
+   * records can lie behind the last stable offset: those after an open transaction, and on Apache Kafka those whose
+   * markers are not written yet.
    */
   async readToEnd(signal?: AbortSignal, { awaitsTransactions = false } = {}): Promise<void> {
     const { topic } = this.#options

@@ -1,4 +1,5 @@
-// The group of the workers, with its assignments and leader. The leader distributes the work when members join, leave or request it.
+// The group of the workers, with its assignments and leader. The leader distributes the work when members join, leave
+// or request it.
 
 import { formatAddress, splitAddress, withUnusableAddress } from '@odradek/base'
 import type { AdminOptions } from '@odradek/client'

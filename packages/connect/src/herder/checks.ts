@@ -62,7 +62,9 @@ export class SettingsChecks {
     }
   }
 
-  /** All errors of the settings, each with its setting. The values are shown as they are given, with their references. */
+  /**
+   * All errors of the settings, each with its setting. The values are shown as they are given, with their references.
+   */
   check(connector: Connector, name: string, settings: Settings): CheckedSettings {
     return this.#validate(connector, name, settings, {}).checked
   }

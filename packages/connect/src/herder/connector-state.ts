@@ -51,8 +51,8 @@ export class ConnectorState {
   }
 
   /**
-   * Creates the task configs and starts the tasks if the target state requires it. An error becomes the connector's state and is not
-   * thrown.
+   * Creates the task configs and starts the tasks if the target state requires it. An error becomes the connector's
+   * state and is not thrown.
    */
   async start(): Promise<void> {
     this.error = undefined

@@ -23,7 +23,9 @@ export interface WorkerOptions {
   readonly launch?: TaskLauncher
   /** The levels of the world's logger, if they can be changed. */
   readonly levels?: LoggerLevels
-  /** The certificates for a request to a worker with an HTTPS address. Default: the authorities that the runtime trusts. */
+  /**
+   * The certificates for a request to a worker with an HTTPS address. Default: the authorities that the runtime trusts.
+   */
   readonly forwardingTls?: () => Promise<TlsOptions>
 }
 

@@ -1,4 +1,5 @@
-// The secrets of a connector. Texts that are shown or stored have the references of config providers in place of their values.
+// The secrets of a connector. Texts that are shown or stored have the references of config providers in place of their
+// values.
 
 import type { Settings } from '../settings.ts'
 
@@ -13,7 +14,9 @@ export function referencesIn(value: string): string[] {
   return value.match(REFERENCE)?.filter((reference) => reference.endsWith('}')) ?? []
 }
 
-/** Returns a function that replaces each secret in a text by its reference, also one that is only a part of its setting. */
+/**
+ * Returns a function that replaces each secret in a text by its reference, also one that is only a part of its setting.
+ */
 export function createSecretMasker(
   settings: Settings,
   resolve: (settings: Settings) => Settings

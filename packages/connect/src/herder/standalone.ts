@@ -24,7 +24,10 @@ export class StandaloneHerder implements Herder {
   /** The names of new connectors that wait for their turn. */
   readonly #creating = new Set<string>()
   readonly #topics = new Map<string, Set<string>>()
-  /** Changes of connectors run one after the other. Each looks its connector up in its turn, because an earlier one may replace it. */
+  /**
+   * Changes of connectors run one after the other. Each looks its connector up in its turn, because an earlier one may
+   * replace it.
+   */
   readonly #changes = new SerialQueue()
 
   constructor(options: HerderOptions) {

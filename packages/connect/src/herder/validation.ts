@@ -70,7 +70,10 @@ export class Validation {
     }
   }
 
-  /** The error belongs to the setting that it names, otherwise to `setting`. A plug-in names its settings without `prefix`. */
+  /**
+   * The error belongs to the setting that it names, otherwise to `setting`. A plug-in names its settings without
+   * `prefix`.
+   */
   #check(setting: string, check: () => void, prefix = ''): void {
     try {
       check()

@@ -1,5 +1,6 @@
-// Reads from the hash of a key when its record was written. Kafka's default partitioner takes the hash modulo the number of
-// partitions, so a record outside of its key's present partition is from a time when the topic had fewer. It is "displaced".
+// Reads from the hash of a key when its record was written. Kafka's default partitioner takes the hash modulo the
+// number of partitions, so a record outside of its key's present partition is from a time when the topic had fewer. It
+// is "displaced".
 
 import { murmur2 } from '@odradek/base'
 
@@ -23,7 +24,9 @@ export function leastPartitionCount({ partition, rawKey }: KeyedRecord): number 
 }
 
 export class KeyHomes {
-  /** The topics with a record that no number of partitions explains. Their producers choose partitions in another way. */
+  /**
+   * The topics with a record that no number of partitions explains. Their producers choose partitions in another way.
+   */
   readonly #foreignTopics = new Set<string>()
 
   isForeign(topic: string): boolean {

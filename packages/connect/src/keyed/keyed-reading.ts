@@ -1,5 +1,5 @@
-// How a task reads for a sink that keeps one row for each key: whole topics, in the order of time, and without unnoticed losses.
-// The checkpoints of the loss watch are the metadata of the group's offsets.
+// How a task reads for a sink that keeps one row for each key: whole topics, in the order of time, and without
+// unnoticed losses. The checkpoints of the loss watch are the metadata of the group's offsets.
 
 import { topicPartitionKey } from '@odradek/base'
 import {
@@ -127,8 +127,8 @@ export class KeyedReading {
   }
 
   /**
-   * After the sink has got the admitted records: the positions that are worth a commit without a new record. They are beyond
-   * the markers of transactions, or have a newer checkpoint.
+   * After the sink has got the admitted records: the positions that are worth a commit without a new record. They are
+   * beyond the markers of transactions, or have a newer checkpoint.
    */
   settledPositions(): TopicPartitionOffset[] {
     return this.#options.consumer.consumedOffsets().flatMap(({ topic, partition, offset }) => {

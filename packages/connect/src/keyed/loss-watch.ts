@@ -168,7 +168,10 @@ export class LossWatch {
     }
   }
 
-  /** Learns from a decoded record whether its topic is a database's: it has an envelope, or the schemas of a flattened one. */
+  /**
+   * Learns from a decoded record whether its topic is a database's: it has an envelope, or the schemas of a flattened
+   * one.
+   */
   see(topic: string, key: SchemaAndValue, { schema, value }: SchemaAndValue): void {
     if (value === null || this.#isDatabase.has(topic)) return
     const isFlattened = key.schema?.name?.endsWith('.Key') === true && schema?.name?.endsWith('.Value') === true

@@ -1,5 +1,6 @@
-// Notices the records of a compacted topic that no tombstone can remove, because their key has since got another partition or
-// other bytes. Once compaction has removed the key's tombstone too, a copy that reads such a record gets a deleted row back.
+// Notices the records of a compacted topic that no tombstone can remove, because their key has since got another
+// partition or other bytes. Once compaction has removed the key's tombstone too, a copy that reads such a record gets a
+// deleted row back.
 
 import type { ConsumerRecord } from '@odradek/client'
 import { keyForm } from './key-form.ts'
@@ -14,7 +15,10 @@ export class MovedKeys {
   /** By topic: the form of the first key beyond the horizon. */
   readonly #oldForms = new Map<string, string>()
 
-  /** Whether the topic has shown a record beyond the horizon whose key has moved. Only a database's keys have one form at a time. */
+  /**
+   * Whether the topic has shown a record beyond the horizon whose key has moved. Only a database's keys have one form
+   * at a time.
+   */
   has(topic: string, { isDatabase }: { isDatabase: boolean }): boolean {
     return (this.#displaced.has(topic) && !this.#homes.isForeign(topic)) || (isDatabase && this.#reformed.has(topic))
   }

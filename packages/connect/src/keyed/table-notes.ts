@@ -1,8 +1,9 @@
-// Notices that a copy and its position no longer belong together: the topic was created again, or the table was emptied, put back
-// to an earlier state, or replaced in the settings.
+// Notices that a copy and its position no longer belong together: the topic was created again, or the table was
+// emptied, put back to an earlier state, or replaced in the settings.
 //
-// A group loses its offsets with their topic, and a table loses everything with its rows. So what a copy has last known of both
-// is kept in the worker's offsets, where no source has this name. Each topic has a note, and one more for each of its tables.
+// A group loses its offsets with their topic, and a table loses everything with its rows. So what a copy has last known
+// of both is kept in the worker's offsets, where no source has this name. Each topic has a note, and one more for each
+// of its tables.
 
 import { hash } from 'node:crypto'
 import type { CopyState, CopyWatch, TopicIdentity } from '../connector.ts'
@@ -82,7 +83,9 @@ export class TableNotes implements CopyWatch {
     this.#known.clear()
   }
 
-  /** Whether the topic went elsewhere under earlier settings. An unknown table that has rows may only have been renamed. */
+  /**
+   * Whether the topic went elsewhere under earlier settings. An unknown table that has rows may only have been renamed.
+   */
   async #isNewlyNamed(topic: string, note: Note | undefined, { hasRows, isRouted }: CopyState): Promise<boolean> {
     if (isRouted || (!note?.naming && hasRows)) return false
 

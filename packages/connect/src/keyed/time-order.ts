@@ -1,8 +1,9 @@
-// Merges the partitions of each topic by the times of their records. A key moves to another partition when its topic gets more, or
-// when its bytes change with its type or its name. A record that is read late would then overwrite a newer row.
+// Merges the partitions of each topic by the times of their records. A key moves to another partition when its topic
+// gets more, or when its bytes change with its type or its name. A record that is read late would then overwrite a
+// newer row.
 //
-// Each partition keeps its own order. A record waits until every other partition of its topic has a later one, or has reached its end.
-// Where the hashes of the keys show which record is the earlier one, they overrule the timestamps.
+// Each partition keeps its own order. A record waits until every other partition of its topic has a later one, or has
+// reached its end. Where the hashes of the keys show which record is the earlier one, they overrule the timestamps.
 
 import { topicPartitionKey } from '@odradek/base'
 import type { ConsumerRecord, TopicPartition } from '@odradek/client'
@@ -13,7 +14,10 @@ import { KeyHomes, leastPartitionCount } from './key-homes.ts'
 const PARTITION_BYTES_MAX = 2 << 20
 const ALL_BYTES_MAX = 64 << 20
 const RECORD_BYTES = 200
-/** Where keys get another form, earlier records have this long to appear. A transaction ends in one partition after the other. */
+/**
+ * Where keys get another form, earlier records have this long to appear. A transaction ends in one partition after the
+ * other.
+ */
 const SETTLE_MS = 500
 /** For so long a producer may not know of new partitions, which is the default of `metadata.max.age.ms`. */
 const STALE_PRODUCER_MS = 300_000
@@ -23,7 +27,10 @@ export interface OrderedLog {
   assignment(): readonly TopicPartition[]
   position(partition: TopicPartition): number | Promise<number>
   endOffsets(partitions: readonly TopicPartition[]): Promise<ReadonlyMap<string, number>>
-  /** Those of the topics that have got partitions which are not assigned yet. Their records wait, since those may have earlier ones. */
+  /**
+   * Those of the topics that have got partitions which are not assigned yet. Their records wait, since those may have
+   * earlier ones.
+   */
   findGrown(topics: readonly string[]): Promise<ReadonlySet<string>>
 }
 
@@ -36,7 +43,10 @@ export type OrderedRecord = Pick<
 const sizeOf = ({ rawKey, rawValue }: OrderedRecord): number =>
   RECORD_BYTES + (rawKey?.length ?? 0) + (rawValue?.length ?? 0)
 
-/** Whether the displaced record may be the later one all the same, because its producer did not know of the new partitions yet. */
+/**
+ * Whether the displaced record may be the later one all the same, because its producer did not know of the new
+ * partitions yet.
+ */
 function mayBeOfStaleProducer(displaced: OrderedRecord, other: OrderedRecord): boolean {
   const leadMs = displaced.timestamp - other.timestamp
   const isSameProducer = (displaced.producerId ?? -1) >= 0 && displaced.producerId === other.producerId

@@ -1,4 +1,5 @@
-// Offsets in a topic that all workers of a cluster write and read: a task that moves to another worker continues at its position.
+// Offsets in a topic that all workers of a cluster write and read: a task that moves to another worker continues at its
+// position.
 
 import { TopicLog, type TopicLogOptions } from '../distributed/topic-log.ts'
 import type { OffsetBacking } from './offset-store.ts'

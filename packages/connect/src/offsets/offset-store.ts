@@ -1,4 +1,5 @@
-// How far connectors have read their sources. Keys and values are JSON, as Java workers write them: [connector, partition] → offset.
+// How far connectors have read their sources. Keys and values are JSON, as Java workers write them: [connector,
+// partition] → offset.
 
 import { stringsInHashOrder } from '@odradek/java'
 import { JsonConverter } from '../converters/json-converter.ts'
@@ -120,7 +121,10 @@ function offsetKey(connector: string, partition: ConnectObject): string {
   return String(json.fromConnect(null, [connector, withTaggedDates(Object.fromEntries(ordered))]))
 }
 
-/** A source compares its offset with the times of its data, so a Date must come back as a Date. It is stored as `{"$date":"…"}`. */
+/**
+ * A source compares its offset with the times of its data, so a Date must come back as a Date. It is stored as
+ * `{"$date":"…"}`.
+ */
 function withTaggedDates(position: ConnectObject): ConnectObject {
   return mapEntries(position, (value) => (value instanceof Date ? { $date: value } : value))
 }

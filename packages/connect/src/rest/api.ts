@@ -308,7 +308,9 @@ export async function handleRequest(herder: Herder, request: RestRequest): Promi
 
 const LARGE_BODY_LENGTH = 16 * 1024
 
-/** Like `handleRequest`, but one large body is parsed in a turn of the event loop, so that tasks and heartbeats go on. */
+/**
+ * Like `handleRequest`, but one large body is parsed in a turn of the event loop, so that tasks and heartbeats go on.
+ */
 export function createRestHandler(herder: Herder): (request: RestRequest) => Promise<RestResponse> {
   let lastTurn = Promise.resolve()
   return (request) => {

@@ -1,5 +1,5 @@
-// The JSON of requests and responses. A body is measured before it is parsed, because a few bytes of JSON can cost a thousand times their
-// size in memory and time.
+// The JSON of requests and responses. A body is measured before it is parsed, because a few bytes of JSON can cost a
+// thousand times their size in memory and time.
 
 import { rawJson } from '@odradek/base'
 import { NumberText } from '../converters/json-text.ts'
@@ -29,7 +29,10 @@ export function parseBody(body: string, isExact: boolean): unknown {
   }
 }
 
-/** A reviver would take several times as long. So each number of the valid JSON is replaced by its index, which then finds its text. */
+/**
+ * A reviver would take several times as long. So each number of the valid JSON is replaced by its index, which then
+ * finds its text.
+ */
 function parseExactly(json: string, numberStarts: readonly number[]): unknown {
   const numbers: NumberText[] = []
   let indexed = ''

@@ -1,4 +1,5 @@
-// Requests that another worker of the cluster has to respond: the leader for most changes, and the worker that runs a task for its restart.
+// Requests that another worker of the cluster has to respond: the leader for most changes, and the worker that runs a
+// task for its restart.
 
 import type { ElsewhereError, WorkerOptions } from '../herder/herder.ts'
 import { RestError } from '../plugins.ts'

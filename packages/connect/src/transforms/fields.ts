@@ -1,5 +1,5 @@
-// Transforms that extract, insert, mask, rename and wrap fields: ExtractField, HoistField, InsertField, MaskField, ReplaceField,
-// ValueToKey.
+// Transforms that extract, insert, mask, rename and wrap fields: ExtractField, HoistField, InsertField, MaskField,
+// ReplaceField, ValueToKey.
 
 import { ConnectError } from '../connect-error.ts'
 import { Decimal } from '../data/decimal.ts'
@@ -244,7 +244,9 @@ interface Parent {
   readonly fields: ConnectObject | null
 }
 
-/** The struct or map that has the last step of a path. A struct on the way that is null has the default of its schema. */
+/**
+ * The struct or map that has the last step of a path. A struct on the way that is null has the default of its schema.
+ */
 function findParent(root: Parent, path: readonly string[], name: string): Parent {
   return path.slice(0, -1).reduce((outer, step): Parent => {
     const schema = outer.schema && stepSchema(outer.schema, step, name)

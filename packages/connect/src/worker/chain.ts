@@ -82,8 +82,8 @@ export function unknownSettings({ name, settings }: Part<unknown>, prefix: strin
 }
 
 /**
- * Throws for a misspelled setting of a transform or predicate, which could let fields through that were to be masked or removed. Java's
- * plug-ins ignore other unknown settings, and real files have them, so those are returned as warnings.
+ * Throws for a misspelled setting of a transform or predicate, which could let fields through that were to be masked or
+ * removed. Java's plug-ins ignore other unknown settings, and real files have them, so those are returned as warnings.
  */
 export function checkPartSettings(
   part: Part<unknown>,

@@ -42,8 +42,9 @@ export function taskConverters(host: ConverterHost, connector: Settings, { keeps
 }
 
 /**
- * Throws a ConfigError for an unknown class, or an invalid or unknown setting. Apache Kafka's converters only get a warning for an unknown
- * setting in a worker's file or a stored connector, which may have run with it. Returns the warnings.
+ * Throws a ConfigError for an unknown class, or an invalid or unknown setting. Apache Kafka's converters only get a
+ * warning for an unknown setting in a worker's file or a stored connector, which may have run with it. Returns the
+ * warnings.
  */
 export function checkConverter(
   host: ConverterHost,
@@ -62,7 +63,10 @@ export function checkConverter(
   return [...warnings, `${setting}.${ignored} has no effect, because the connector does not set ${setting}`]
 }
 
-/** A setting of another converter changes nothing in Java either, however it is spelled, unless it resembles one of this converter. */
+/**
+ * A setting of another converter changes nothing in Java either, however it is spelled, unless it resembles one of this
+ * converter.
+ */
 function findMistakes(host: ConverterHost, part: Part<RecordConverter>, own: Settings, prefix: string): string[] {
   const inner = part.delegates?.(own) ?? []
   const ofInner = inner.flatMap(({ type, prefix: start }) =>
@@ -90,7 +94,10 @@ function findConverter(
   return { part, own: withPrefix(settings, `${setting}.`) }
 }
 
-/** Continues at once with a result that is no promise, because a promise for each record would cost more than the record. */
+/**
+ * Continues at once with a result that is no promise, because a promise for each record would cost more than the
+ * record.
+ */
 export function andThen<T, R>(result: T | Promise<T>, next: (value: T) => R | Promise<R>): R | Promise<R> {
   return result instanceof Promise ? result.then(next) : next(result)
 }

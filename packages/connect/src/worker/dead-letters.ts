@@ -1,4 +1,5 @@
-// The dead letter queue of a sink task. Letters are sent in batches, so the task must `flush` before it commits the offsets of their records.
+// The dead letter queue of a sink task. Letters are sent in batches, so the task must `flush` before it commits the
+// offsets of their records.
 
 import type { Producer } from '@odradek/client'
 import { commonSetting } from '../definitions.ts'

@@ -1,8 +1,9 @@
-// Runs a task of a source exactly once: its records and its offsets become visible in one transaction. The producer's transactional.id
-// belongs to the task, so that a new worker aborts the open transaction of the previous one and fences it.
+// Runs a task of a source exactly once: its records and its offsets become visible in one transaction. The producer's
+// transactional.id belongs to the task, so that a new worker aborts the open transaction of the previous one and fences
+// it.
 //
-// `transaction.boundary` determines the end of a transaction: after each yield of the connector (poll), after a time (interval), or on
-// request of the connector (connector).
+// `transaction.boundary` determines the end of a transaction: after each yield of the connector (poll), after a time
+// (interval), or on request of the connector (connector).
 
 import type { Producer } from '@odradek/client'
 import { unlessAborted } from '@odradek/world'
@@ -64,7 +65,10 @@ export class ExactlyOnceTask implements RunningTask {
   #isOpen = false
   #aborts = 0
   #failure: Error | undefined
-  /** Sends and commits run one after the other. After a failed one all are refused, because the transaction may have half a batch. */
+  /**
+   * Sends and commits run one after the other. After a failed one all are refused, because the transaction may have
+   * half a batch.
+   */
   #requests: Promise<void> = Promise.resolve()
   readonly ended: Promise<Error | undefined>
 
@@ -221,7 +225,8 @@ export class ExactlyOnceTask implements RunningTask {
     noteOffsets(this.#offsets, records)
     for (const key of this.#refusals.partitions) this.#offsets.delete(key)
     if (this.#passesRefusals) return
-    // Detects a lost record immediately, so that a long transaction does not continue until its commit. Aborted records are ignored.
+    // Detects a lost record immediately, so that a long transaction does not continue until its commit. Aborted records
+    // are ignored.
     const aborts = this.#aborts
     last?.catch((error) => aborts === this.#aborts && this.#fail(error))
   }
@@ -230,7 +235,9 @@ export class ExactlyOnceTask implements RunningTask {
     return this.#boundary === 'poll' && this.#refusals.listener !== undefined
   }
 
-  /** Aborts a transaction that has a refused record, and returns all its records to the source. Throws other failures. */
+  /**
+   * Aborts a transaction that has a refused record, and returns all its records to the source. Throws other failures.
+   */
   async #passRefusals(failure: unknown): Promise<void> {
     if (!this.#passesRefusals) throw failure
     const [sent, offsets] = [this.#sent, this.#offsets]

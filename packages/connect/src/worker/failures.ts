@@ -1,4 +1,5 @@
-// Handles records that cannot be converted or transformed: retry, log, dead letter queue, or the end of the task (`errors.*`).
+// Handles records that cannot be converted or transformed: retry, log, dead letter queue, or the end of the task
+// (`errors.*`).
 
 import { exactBackoffMs, type World } from '@odradek/world'
 import { ConnectError } from '../connect-error.ts'
@@ -101,15 +102,17 @@ export class Failures {
     this.#deadLetters = deadLetters
   }
 
-  /** For the calls of a connector. With the default timeout of 0 they are retried without a limit, as in Apache Kafka. */
+  /**
+   * For the calls of a connector. With the default timeout of 0 they are retried without a limit, as in Apache Kafka.
+   */
   connectorBackoff(): Backoff {
     const timeoutMs = this.#timeoutMs || Infinity
     return new Backoff(this.#world.clock, { firstMs: CONNECTOR_RETRY_MS, delayMaxMs: this.#delayMaxMs, timeoutMs })
   }
 
   /**
-   * Continues after `convert` has thrown `first`. Resolves to undefined for a record that is skipped. A service that stays away is no fault
-   * of the record, so it ends the task. `step` contains the failed step.
+   * Continues after `convert` has thrown `first`. Resolves to undefined for a record that is skipped. A service that
+   * stays away is no fault of the record, so it ends the task. `step` contains the failed step.
    */
   async recover<T>(
     first: unknown,

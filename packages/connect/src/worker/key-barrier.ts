@@ -1,5 +1,5 @@
-// Keeps a table's changes apart in time where their keys get another form, and around a truncate. Such records are in different
-// partitions than their predecessors, and a reader can only order them by their timestamps.
+// Keeps a table's changes apart in time where their keys get another form, and around a truncate. Such records are in
+// different partitions than their predecessors, and a reader can only order them by their timestamps.
 
 import type { World } from '@odradek/world'
 import type { SourceRecord } from '../connector.ts'

@@ -1,5 +1,5 @@
-// Takes the batches of a source for both kinds of source tasks: none while the task is paused, and again from the stored offsets after a
-// temporary error.
+// Takes the batches of a source for both kinds of source tasks: none while the task is paused, and again from the
+// stored offsets after a temporary error.
 
 import type { World } from '@odradek/world'
 import { RetriableError, type SourceRecord } from '../connector.ts'

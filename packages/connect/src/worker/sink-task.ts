@@ -1,5 +1,6 @@
-// Runs a task of a sink: a member of the group `connect-NAME` that passes converted and transformed records to the sink. Offsets are
-// committed after the sink has flushed: records may be delivered again after a crash, but none is skipped.
+// Runs a task of a sink: a member of the group `connect-NAME` that passes converted and transformed records to the
+// sink. Offsets are committed after the sink has flushed: records may be delivered again after a crash, but none is
+// skipped.
 
 import { assert, topicPartitionKey } from '@odradek/base'
 import type { Consumer, ConsumerRecord, TopicPartition } from '@odradek/client'
@@ -32,7 +33,10 @@ class Given {
   }
 }
 
-/** Keeps the bytes of a record in a field that sinks cannot see. A WeakMap would cost more than the rest of the record's way. */
+/**
+ * Keeps the bytes of a record in a field that sinks cannot see. A WeakMap would cost more than the rest of the record's
+ * way.
+ */
 class Origin extends Given {
   readonly #raw: RawRecord
 
@@ -66,7 +70,10 @@ export class SinkTask implements RunningTask {
   readonly #sought = new Map<string, PartitionOffset>()
   /** The offsets after delivered records that are not committed yet. */
   readonly #delivered = new Map<string, PartitionOffset>()
-  /** The partitions that the task has lost since it polled the current records. Their next owner starts at the committed offset. */
+  /**
+   * The partitions that the task has lost since it polled the current records. Their next owner starts at the committed
+   * offset.
+   */
   readonly #released = new Set<string>()
   readonly #deadLetters: DeadLetters
   readonly #flushBackoff: Backoff
@@ -165,7 +172,8 @@ export class SinkTask implements RunningTask {
     }
     this.#abort.abort()
     await this.#flush({ isFinal: true }).catch(noteFailure)
-    // The consumer flushes when it leaves its group, and a closed sink may report records as flushed that it has dropped.
+    // The consumer flushes when it leaves its group, and a closed sink may report records as flushed that it has
+    // dropped.
     this.#delivered.clear()
     for (const part of [this.#sink, this.#consumer, this.#keyed, this.#deadLetters]) {
       try {
@@ -293,7 +301,8 @@ export class SinkTask implements RunningTask {
     }
     this.#keyed?.losses.checkDecoded()
 
-    // A sink that holds records may finish a file in the middle of these records, so the offset before them is no longer a safe start.
+    // A sink that holds records may finish a file in the middle of these records, so the offset before them is no
+    // longer a safe start.
     if (this.#sink?.heldFrom !== undefined) for (const end of ends) this.#delivered.delete(topicPartitionKey(end))
     if (!(await this.#retried(() => this.#write(converted)))) return
     for (const end of ends) {
@@ -324,7 +333,10 @@ export class SinkTask implements RunningTask {
     return raw
   }
 
-  /** False when the task ended first. The sink is called until it succeeds or its time is over; meanwhile the consumer takes part in rebalances. */
+  /**
+   * False when the task ended first. The sink is called until it succeeds or its time is over; meanwhile the consumer
+   * takes part in rebalances.
+   */
   async #retried(call: () => void | Promise<void>): Promise<boolean> {
     const { signal } = this.#abort
     let backoff: Backoff | undefined
@@ -361,12 +373,14 @@ export class SinkTask implements RunningTask {
       await this.#deadLetters.flush()
       this.#flushBackoff.reset()
     } catch (error) {
-      // The sink may have lost these records, and a second flush, when the consumer leaves its group, could succeed without them.
+      // The sink may have lost these records, and a second flush, when the consumer leaves its group, could succeed
+      // without them.
       this.#delivered.clear()
       if (error instanceof RetriableError) return this.#retryFlush(error)
       throw error
     }
-    // A position goes back when its topic is created again, and an offset of the old topic would skip records of the new one.
+    // A position goes back when its topic is created again, and an offset of the old topic would skip records of the
+    // new one.
     const positions = new Map(this.#consumer.consumedOffsets().map((each) => [topicPartitionKey(each), each.offset]))
     const offsets = delivered
       .filter((next) => next.offset <= (positions.get(topicPartitionKey(next)) ?? -1))
@@ -377,7 +391,8 @@ export class SinkTask implements RunningTask {
     try {
       await this.#consumer.commitSync(offsets)
     } catch (error) {
-      // A rebalance or an absent coordinator refuses commits. The next flush repeats them, or the next owner repeats the records.
+      // A rebalance or an absent coordinator refuses commits. The next flush repeats them, or the next owner repeats
+      // the records.
       return this.#warn('the offsets are not committed', error as Error)
     }
     for (const next of offsets) {

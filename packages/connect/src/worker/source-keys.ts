@@ -1,5 +1,5 @@
-// The bytes of a key choose its partition, so they must not differ between releases. A key without a schema therefore has JavaScript's
-// numbers: a whole one is an integer, whatever its size and whichever transform has made it a float.
+// The bytes of a key choose its partition, so they must not differ between releases. A key without a schema therefore
+// has JavaScript's numbers: a whole one is an integer, whatever its size and whichever transform has made it a float.
 
 import { markAt, withoutMark } from '../data/floats.ts'
 import type { Schema } from '../data/schema.ts'

@@ -37,7 +37,10 @@ export interface SourceOffset {
   readonly given: Pick<SourceRecord, 'partition' | 'offset'>
 }
 
-/** Adds the last offset of each partition of the source, as a copy: the source may advance its object before the record is delivered. */
+/**
+ * Adds the last offset of each partition of the source, as a copy: the source may advance its object before the record
+ * is delivered.
+ */
 export function noteOffsets(offsets: Map<string, SourceOffset>, records: readonly SourceRecord[]): void {
   for (let at = 0; at < records.length; at++) {
     const { partition, offset } = records[at]
@@ -84,7 +87,10 @@ export class SourceRecords {
     this.failures = new Failures(host.world, taskName(id), settings)
   }
 
-  /** Undefined when the record is skipped. A promise only after an error or a wait, because one for each record would cost more than the record. */
+  /**
+   * Undefined when the record is skipped. A promise only after an error or a wait, because one for each record would
+   * cost more than the record.
+   */
   convert(record: SourceRecord, signal: AbortSignal): Outgoing | undefined | Promise<Outgoing | undefined> {
     if (record.isOffsetOnly) return undefined
     const step: Step = { name: 'TRANSFORMATION', type: '' }

@@ -1,4 +1,5 @@
-// Runs a task of a source: transforms, converts and sends its records, many at a time. In Apache Kafka: WorkerSourceTask.
+// Runs a task of a source: transforms, converts and sends its records, many at a time. In Apache Kafka:
+// WorkerSourceTask.
 //
 // An offset is stored only when all records before it are acknowledged. So a crash may repeat records, but loses none.
 
@@ -19,7 +20,10 @@ import { clientSettings, Gate, SOURCE_BATCHING, taskName } from './task.ts'
 import { TopicMaker } from './topic-maker.ts'
 import { endsWithin } from './waiting.ts'
 
-/** The source waits while more records are unacknowledged. `buffer.memory` alone would miss what each costs beside its bytes. */
+/**
+ * The source waits while more records are unacknowledged. `buffer.memory` alone would miss what each costs beside its
+ * bytes.
+ */
 const RECORDS_MAX = 10_000
 /** After this wait for a stopping source, the offsets so far are stored, because the task may be cancelled next. */
 const STOP_MS = 1000
@@ -36,7 +40,9 @@ interface SentGroup {
   readonly size: number
 }
 
-/** True for an error that every record would meet. `errors.tolerance` must not skip those, or it would skip them all. */
+/**
+ * True for an error that every record would meet. `errors.tolerance` must not skip those, or it would skip them all.
+ */
 function concernsAllRecords(error: Error): boolean {
   return error instanceof KafkaError && (error.retriable || /AUTHORIZATION|AUTHENTICATION|CLOSED/.test(error.code))
 }

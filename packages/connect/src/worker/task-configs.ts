@@ -14,8 +14,9 @@ export class TooManyTasksError extends ConnectError {
 }
 
 /**
- * The connector gets its secrets; the result contains references to them instead, and no settings that `resolve` has added. Throws when
- * there are more tasks than `tasks.max` allows. Java workers look for the class of a task in its settings.
+ * The connector gets its secrets; the result contains references to them instead, and no settings that `resolve` has
+ * added. Throws when there are more tasks than `tasks.max` allows. Java workers look for the class of a task in its
+ * settings.
  */
 export async function taskConfigs(
   connector: Connector,

@@ -50,7 +50,9 @@ export interface RunningTask {
 
 export const taskName = ({ connector, task }: TaskId): string => `${connector}-${task}`
 
-/** Gives a task `task.shutdown.graceful.timeout.ms` to stop, so that a connector that hangs does not hold up its worker. */
+/**
+ * Gives a task `task.shutdown.graceful.timeout.ms` to stop, so that a connector that hangs does not hold up its worker.
+ */
 export async function endTask(
   { world, worker }: Pick<TaskHost, 'world' | 'worker'>,
   id: TaskId,
@@ -110,7 +112,10 @@ export function clientSettings(
   return found
 }
 
-/** Java's clients pass unknown settings on to their plug-ins, so the files of workers have some. `admin.listeners` is one of REST. */
+/**
+ * Java's clients pass unknown settings on to their plug-ins, so the files of workers have some. `admin.listeners` is
+ * one of REST.
+ */
 function isForeign(kind: keyof typeof CLIENTS, name: string): boolean {
   return name === 'listeners' || (name.includes('.') && !CLIENTS[kind].has(name))
 }

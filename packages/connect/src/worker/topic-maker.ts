@@ -1,4 +1,5 @@
-// Creates missing topics of sources with the settings `topic.creation.*`. Without these, the broker creates them when that is enabled.
+// Creates missing topics of sources with the settings `topic.creation.*`. Without these, the broker creates them when
+// that is enabled.
 
 import type { Admin, NewTopic } from '@odradek/client'
 import { Pattern } from '@odradek/java'

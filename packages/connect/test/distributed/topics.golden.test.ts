@@ -1,4 +1,5 @@
-// The records of Apache Kafka's internal topics: read they give the state that their REST interface showed, and ours are the same bytes.
+// The records of Apache Kafka's internal topics: read they give the state that their REST interface showed, and ours
+// are the same bytes.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { openGoldens } from '@odradek/testkit'

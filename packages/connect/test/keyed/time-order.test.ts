@@ -6,7 +6,10 @@ import { type OrderedRecord, TimeOrder } from '../../src/keyed/time-order.ts'
 
 const topic = 't'
 
-/** One producer writes to a topic that grows twice, and a reader polls at random. Returns the timestamps in the order of the merge. */
+/**
+ * One producer writes to a topic that grows twice, and a reader polls at random. Returns the timestamps in the order of
+ * the merge.
+ */
 async function merge(seed: number): Promise<number[]> {
   const prng = createPrng(seed)
   const logs: OrderedRecord[][] = []

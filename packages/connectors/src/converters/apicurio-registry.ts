@@ -1,4 +1,5 @@
-// Version 2 of Apicurio's own interface, for Avro. Its global ids are not known to the interface that it shares with Confluent.
+// Version 2 of Apicurio's own interface, for Avro. Its global ids are not known to the interface that it shares with
+// Confluent.
 
 import { DataError, ServiceError } from '@odradek/connect'
 import type { SchemaRegistry } from '@odradek/schema-registry'

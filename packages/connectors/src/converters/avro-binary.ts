@@ -1,5 +1,5 @@
-// Avro's encoding, straight from and to the values of Connect. A library would need a second tree of values in between, with other unions,
-// longs and logical types.
+// Avro's encoding, straight from and to the values of Connect. A library would need a second tree of values in between,
+// with other unions, longs and logical types.
 
 import {
   type ConnectObject,

@@ -189,7 +189,8 @@ export class AvroSchemaBuilder {
     if (given === undefined && !this.#defaultNames.has(text))
       this.#defaultNames.set(text, DEFAULT_NAME + (this.#defaultNames.size === 0 ? '' : this.#defaultNames.size + 1))
     const parts = (given ?? this.#defaultNames.get(text) ?? '').split('.').map((part) => avroName(part, this.#options))
-    // Avro for Java checks no namespace before version 1.12, and many of Debezium's begin with a topic prefix that has dashes.
+    // Avro for Java checks no namespace before version 1.12, and many of Debezium's begin with a topic prefix that has
+    // dashes.
     for (const [at, part] of parts.entries()) if (at === parts.length - 1 || !/^[\w-]+$/.test(part)) checkName(part)
     const fullName = parts.join('.')
     // Within a namespace, only Java finds a name that has none.

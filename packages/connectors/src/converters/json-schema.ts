@@ -57,7 +57,9 @@ interface Node {
   readonly required?: readonly string[]
 }
 
-/** With `isExact` it reads what Confluent's converter drops or refuses: undeclared properties, and parts without a type. */
+/**
+ * With `isExact` it reads what Confluent's converter drops or refuses: undeclared properties, and parts without a type.
+ */
 export function jsonSchemaFormat(settings: Settings, { isExact = false, keepsValues = false } = {}): Format {
   const decimalFormat = jsonSchemaSettings.get(settings, 'decimal.format')
   const usesDefaults = !jsonSchemaSettings.get(settings, 'ignore.default.for.nullables')

@@ -233,7 +233,9 @@ function fromList({ values = [] }: Message): unknown {
   return (values as Message[]).map(fromValue)
 }
 
-/** protobufjs has its own copy of struct.proto, in camel case. JSON has no NaN and no infinities, so they are strings. */
+/**
+ * protobufjs has its own copy of struct.proto, in camel case. JSON has no NaN and no infinities, so they are strings.
+ */
 function fromValue(value: Message): unknown {
   const [name = 'null', chosen] = Object.entries(value)[0] ?? []
   if (name.startsWith('struct')) return fromStruct(chosen as Message)

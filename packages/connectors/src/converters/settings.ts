@@ -1,4 +1,5 @@
-// The settings of Confluent's and Apicurio's converters. Each is served, has no effect on the data, or accepts only the value that is served.
+// The settings of Confluent's and Apicurio's converters. Each is served, has no effect on the data, or accepts only the
+// value that is served.
 
 import {
   ConfigError,
@@ -185,7 +186,10 @@ export const definitions = {
   apicurio: { ...avroSettings.descriptions, ...apicurio.descriptions }
 }
 
-/** Settings with the prefixes of registries pass the check of other converters, so these converters check them themselves. */
+/**
+ * Settings with the prefixes of registries pass the check of other converters, so these converters check them
+ * themselves.
+ */
 export function checkDefined(settings: Settings, known: Definitions, prefix: RegExp): void {
   for (const name of Object.keys(settings)) {
     const values = Object.hasOwn(known, name) ? known[name].values : undefined
@@ -239,7 +243,9 @@ export function confluentSettings(settings: Settings, isKey: boolean): RegistryS
   }
 }
 
-/** Apicurio 3 writes content ids in Confluent's format, and its registry serves them under Confluent's interface too. */
+/**
+ * Apicurio 3 writes content ids in Confluent's format, and its registry serves them under Confluent's interface too.
+ */
 export function apicurioSettings(settings: Settings, isKey: boolean): RegistrySettings {
   const { origin, pathname } = parseUrl(apicurio.get(settings, 'apicurio.registry.url'), 'apicurio.registry.url')
   const [, base, version] = /^(.*)\/apis\/registry\/v([23])\/?$/.exec(pathname) ?? []

@@ -1,12 +1,15 @@
 // The records of a partition that met a document with the same or a higher version.
 //
-// That version is usually the offset of a later record with the same key, which the task is about to read again. But it can also come
-// from a deleted topic of the same name or from another partition, and then nothing follows. So the record is held, and its offset is not
-// committed, until a later record of its key replaces it. If the task passes that version without one, the record is written after all.
+// That version is usually the offset of a later record with the same key, which the task is about to read again. But it
+// can also come from a deleted topic of the same name or from another partition, and then nothing follows. So the
+// record is held, and its offset is not committed, until a later record of its key replaces it. If the task passes that
+// version without one, the record is written after all.
 
 import type { Operation } from './operations.ts'
 
-/** Beyond this the oldest records are written at once. Their documents are then older until the later records are read. */
+/**
+ * Beyond this the oldest records are written at once. Their documents are then older until the later records are read.
+ */
 const HELD_LENGTH_MAX = 8_000_000
 const ENTRY_LENGTH = 256
 

@@ -50,7 +50,10 @@ export function hasEntryLists(schema: Schema | null | undefined, compactsMaps: b
   return someSchema(schema, (part) => part.type === 'MAP' && !isCompact(part, compactsMaps))
 }
 
-/** The JsonConverter writes a map as an object or as pairs. An index needs `{ key, value }`, because an array has one type. */
+/**
+ * The JsonConverter writes a map as an object or as pairs. An index needs `{ key, value }`, because an array has one
+ * type.
+ */
 export function withEntryLists(schema: Schema | null | undefined, json: unknown, compactsMaps: boolean): unknown {
   if (!schema || json === null || !hasEntryLists(schema, compactsMaps)) return json
   const inner = (part: Schema | null | undefined, item: unknown) => withEntryLists(part, item, compactsMaps)

@@ -56,7 +56,10 @@ export class Servers {
     return hasTarget && (schema === null || this.#mapped.has(index))
   }
 
-  /** Creates a data stream, because the first document would create a plain index without a template; and a missing mapping. */
+  /**
+   * Creates a data stream, because the first document would create a plain index without a template; and a missing
+   * mapping.
+   */
   async prepare(index: string, schema: Schema | null, warn: (message: string) => void): Promise<void> {
     for (const known of [this.#streams, this.#mapped]) if (known.size >= INDICES_MAX) known.clear()
     if (!this.isPrepared(index, null)) await this.#createDataStream(index)
@@ -137,7 +140,8 @@ export class Servers {
     type = 'application/json'
   ): Promise<HttpResponse> {
     const { urls, authorization, timeoutMs, proxy } = this.#options
-    // Without keep-alive the server closes the connection during a request that is too large, and its response may be lost.
+    // Without keep-alive the server closes the connection during a request that is too large, and its response may be
+    // lost.
     const headers = { 'content-type': type, connection: 'keep-alive', ...authorization }
     for (let attempt = 1; ; attempt++) {
       try {

@@ -140,7 +140,8 @@ export const sinkClasses: readonly SinkClass[] = [
     ...confluentSettings,
     name: 'io.confluent.connect.elasticsearch.ElasticsearchSinkConnector',
     aliases: ['ElasticsearchSinkConnector'],
-    // Where Confluent's defaults end the task, at a tombstone or after five retries, connectors rely on those of this sink.
+    // Where Confluent's defaults end the task, at a tombstone or after five retries, connectors rely on those of this
+    // sink.
     served: changeDefaults(confluent, { 'schema.ignore': 'false', 'elastic.security.protocol': 'PLAINTEXT' })
   },
   {

@@ -1,6 +1,6 @@
-// Writes records as documents to Elasticsearch or OpenSearch, many at a time. The version of a document with a key is the offset of its
-// record, so that older records do not replace newer ones; conflicts.ts decides about the records that lose. Upserts have no version, and
-// are repeated in their order.
+// Writes records as documents to Elasticsearch or OpenSearch, many at a time. The version of a document with a key is
+// the offset of its record, so that older records do not replace newer ones; conflicts.ts decides about the records
+// that lose. Upserts have no version, and are repeated in their order.
 
 import { topicPartitionKey } from '@odradek/base'
 import type { Sink, SinkConnector, SinkContext, SinkPartition, SinkRecord } from '@odradek/connect'
@@ -53,12 +53,15 @@ class ElasticsearchSink implements Sink {
   readonly #options: Options
   readonly #servers: Servers
   readonly #retries: Retries
-  /** A retry brings all records again. Those that were written or rejected are left out, so that no dead letter is repeated. */
+  /**
+   * A retry brings all records again. Those that were written or rejected are left out, so that no dead letter is
+   * repeated.
+   */
   readonly #finished = new WeakSet<SinkRecord>()
   readonly #conflicts = new Map<string, Conflicts>()
   /**
-   * The first offsets of all partitions since a record is held. A restart delivers that record again, so the later ones of
-   * its key must come again too, wherever they are.
+   * The first offsets of all partitions since a record is held. A restart delivers that record again, so the later ones
+   * of its key must come again too, wherever they are.
    */
   readonly #followers = new Map<string, number>()
   /** By topic. */
@@ -230,7 +233,10 @@ class ElasticsearchSink implements Sink {
     }
   }
 
-  /** A data stream never replaces a document. One with the same position and another time comes from an earlier topic of this name. */
+  /**
+   * A data stream never replaces a document. One with the same position and another time comes from an earlier topic of
+   * this name.
+   */
   async #onDuplicates(duplicates: readonly Result[]): Promise<void> {
     const stored = await this.#servers.timestamps(
       duplicates.map(({ operation, item }) => ({ _index: item._index ?? operation.index, _id: operation.id ?? '' }))

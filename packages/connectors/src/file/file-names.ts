@@ -1,4 +1,5 @@
-// Which files belong to which log. A log is the name that a program writes to; rotation gives its older files other names.
+// Which files belong to which log. A log is the name that a program writes to; rotation gives its older files other
+// names.
 import { type Disk, systemErrorCode } from '@odradek/world'
 import { COMPRESSION_SUFFIX, isForbidden, isMissing } from './content.ts'
 

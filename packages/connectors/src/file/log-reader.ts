@@ -84,7 +84,9 @@ export class LogReader {
       )
   }
 
-  /** Newer files wait for the end of an older line, which keeps the order, but not for a program that goes on writing. */
+  /**
+   * Newer files wait for the end of an older line, which keeps the order, but not for a program that goes on writing.
+   */
   #mayWaitFor(track: Track): boolean {
     const nowMs = this.#surroundings.world.clock.monotonicMs()
     if (!this.#waitsSinceMs.has(track)) this.#waitsSinceMs.set(track, nowMs)

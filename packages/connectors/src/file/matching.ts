@@ -165,7 +165,10 @@ export class Matching {
     return hasSample(this.#live, await readSample(file, await file.length()))
   }
 
-  /** A file that repeats the start of the live one is a copy, or an earlier file with the same lines. In doubt it is read. */
+  /**
+   * A file that repeats the start of the live one is a copy, or an earlier file with the same lines. In doubt it is
+   * read.
+   */
   async #isCopy(file: ListedFile): Promise<boolean> {
     if (this.#live === undefined || !(await this.#repeatsLive(file))) return false
     const isNewer = file.stat.mtimeMs > this.#live.stat.mtimeMs
@@ -216,7 +219,10 @@ export class Matching {
     this.#claim(cursor, file)
   }
 
-  /** True when there was certainly no rotation: the live file goes on, and no new file has its first line and other ones after it. */
+  /**
+   * True when there was certainly no rotation: the live file goes on, and no new file has its first line and other ones
+   * after it.
+   */
   async #isUndisturbed(): Promise<boolean> {
     const [cursor, live] = [this.#liveCursor, this.#live]
     if (cursor === undefined || live === undefined || isBlank(cursor) || this.found.get(cursor) !== live) return false

@@ -6,7 +6,10 @@ import { definePluginSettings, formatValue, javaText, RetriableError, setting } 
 import type { DiskFile, World } from '@odradek/world'
 import type { StandardStreams } from './source.ts'
 
-/** Values of these converters get Java's text, `Struct{id=1}`. Those of the others stay JSON, on which readers of the files rely. */
+/**
+ * Values of these converters get Java's text, `Struct{id=1}`. Those of the others stay JSON, on which readers of the
+ * files rely.
+ */
 const REGISTRY_CONVERTER = /^io\.(?:confluent|apicurio)\./
 
 const sinkSettings = definePluginSettings({

@@ -1,5 +1,5 @@
-// Reads the lines of files into a topic, and follows them as they grow and are rotated. It takes the settings and offsets
-// of Java's FileStreamSourceConnector.
+// Reads the lines of files into a topic, and follows them as they grow and are rotated. It takes the settings and
+// offsets of Java's FileStreamSourceConnector.
 
 import type { SourceConnector, SourceContext, SourceRecord } from '@odradek/connect'
 import { DataError, definePluginSettings, type Schema, setting, sleep } from '@odradek/connect'

@@ -1,5 +1,5 @@
-// Writes Avro's object container files, for the S3 sink and for the manifests of Iceberg: a header, then compressed blocks of
-// records, with a marker after each. The callers encode the records.
+// Writes Avro's object container files, for the S3 sink and for the manifests of Iceberg: a header, then compressed
+// blocks of records, with a marker after each. The callers encode the records.
 
 import { hash } from 'node:crypto'
 import { promisify } from 'node:util'
@@ -27,7 +27,8 @@ export interface AvroBlock {
 
 /**
  * `header` has `avro.schema` and `avro.codec`. The same input gives the same bytes.
- * With `pause`, deflate runs on this thread between pauses, as a simulation needs it. Without, it runs in Node's thread pool.
+ * With `pause`, deflate runs on this thread between pauses, as a simulation needs it. Without, it runs in Node's thread
+ * pool.
  */
 export async function writeAvroContainer(
   header: Settings,
@@ -47,7 +48,8 @@ export async function writeAvroContainer(
     await pause?.()
   }
 
-  // Readers that split a file search for the marker. It depends on the data, since a record may contain another file of this schema.
+  // Readers that split a file search for the marker. It depends on the data, since a record may contain another file of
+  // this schema.
   const marker = hash('md5', Buffer.concat([head, stored[0]?.bytes ?? Buffer.of()]), 'buffer')
   const body = stored.flatMap(({ recordCount, bytes }) => [
     encodeLong(recordCount),
@@ -58,7 +60,10 @@ export async function writeAvroContainer(
   return Buffer.concat([AVRO_MAGIC, head, marker, ...body])
 }
 
-/** Avro wants one raw block and a checksum. Kafka's framing has several blocks, which refer to no bytes of each other and so can be joined. */
+/**
+ * Avro wants one raw block and a checksum. Kafka's framing has several blocks, which refer to no bytes of each other
+ * and so can be joined.
+ */
 function snappyBlock(block: Buffer): Buffer {
   const length: number[] = []
   for (let rest = block.length; length.length === 0 || rest > 0; rest >>>= 7)

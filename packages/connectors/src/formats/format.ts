@@ -28,7 +28,9 @@ export interface Format {
   encoderFor(schema: Schema | null, record: SinkRecord): Encoder
 }
 
-/** Bytes wait as Latin-1 text: a small Buffer would keep the whole pool or fetch response alive that it is a part of. */
+/**
+ * Bytes wait as Latin-1 text: a small Buffer would keep the whole pool or fetch response alive that it is a part of.
+ */
 export function rowOfBytes({ buffer, byteOffset, length }: Uint8Array): Row<string> {
   return { data: Buffer.from(buffer, byteOffset, length).toString('latin1'), bytes: length }
 }

@@ -1,5 +1,5 @@
-// The dates and times that Connect has only as numbers. A file without their logical type does not tell days from milliseconds or
-// microseconds, and the unit of a field changes with the precision of its column.
+// The dates and times that Connect has only as numbers. A file without their logical type does not tell days from
+// milliseconds or microseconds, and the unit of a field changes with the precision of its column.
 
 import type { Schema } from '@odradek/connect'
 import {
@@ -30,7 +30,9 @@ export function timeType({ name, avroType }: Schema): string | undefined {
 const DATE_MARKERS = new Set([...INFINITE_DATES.values(), ...DEBEZIUM_INFINITE_DATES.values()])
 const TIMESTAMP_MARKERS = new Set([...INFINITE_TIMESTAMPS.values(), ...INFINITE_MICROSECONDS.values()])
 
-/** For Debezium's marker of an infinity, the greatest value of the type or its negative, which DuckDB reads as infinite. */
+/**
+ * For Debezium's marker of an infinity, the greatest value of the type or its negative, which DuckDB reads as infinite.
+ */
 export function findInfinity({ name }: Schema, count: number | bigint): number | bigint | undefined {
   const type = DEBEZIUM_TIMES.get(name)
   if (type === 'date' && DATE_MARKERS.has(BigInt(count))) return Math.sign(Number(count)) * (2 ** 31 - 1)

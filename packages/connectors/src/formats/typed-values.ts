@@ -1,4 +1,5 @@
-// The common part of the formats with a schema: Connect's values are checked, and become the plain values that the libraries write.
+// The common part of the formats with a schema: Connect's values are checked, and become the plain values that the
+// libraries write.
 
 import { isDeepStrictEqual } from 'node:util'
 import {

@@ -1,5 +1,6 @@
-// Posts the values of topics to a server: one in each request, or batches of them. A record is rejected only when the status blames its
-// content, or when it alone keeps getting 500. Every other lasting error ends the task, with the record still in its topic.
+// Posts the values of topics to a server: one in each request, or batches of them. A record is rejected only when the
+// status blames its content, or when it alone keeps getting 500. Every other lasting error ends the task, with the
+// record still in its topic.
 
 import { isDeepStrictEqual } from 'node:util'
 import { tryParseJson } from '@odradek/base'
@@ -72,7 +73,10 @@ class HttpSink implements Sink {
   readonly #finished = new WeakSet<SinkRecord>()
   /** The records of a refused batch, which are sent one by one to find the invalid ones. */
   readonly #isolated = new WeakSet<SinkRecord>()
-  /** Records that kept getting 500. Their rejection waits for the next records, which may show that the server fails for all. */
+  /**
+   * Records that kept getting 500. Their rejection waits for the next records, which may show that the server fails for
+   * all.
+   */
   readonly #suspects = new Map<SinkRecord, Error>()
   #serverErrors = 0
   #token: string | undefined

@@ -77,8 +77,8 @@ export class Batch {
   }
 
   /**
-   * False when the record needs `begin`, `truncate`, or a change of the table first. Throws a DataError, and then changes
-   * nothing.
+   * False when the record needs `begin`, `truncate`, or a change of the table first. Throws a DataError, and then
+   * changes nothing.
    */
   add(source: Source, record: SinkRecord, change: RowChange): boolean {
     const range = this.#ranges.get(source)
@@ -108,7 +108,9 @@ export class Batch {
     this.#hasPassedRejected = true
   }
 
-  /** Refuses a truncate that has no order with the table's other records, since it could remove rows that came after it. */
+  /**
+   * Refuses a truncate that has no order with the table's other records, since it could remove rows that came after it.
+   */
   async truncate(source: Source, record: SinkRecord): Promise<void> {
     const { offset, timestamp } = record
     const { context } = this.#lake

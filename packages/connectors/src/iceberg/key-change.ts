@@ -1,5 +1,6 @@
-// Decides what happens when the records or the settings of a table of upserts get another key. The table follows only on
-// request, and only if each of its rows can be found by the new key. Otherwise rows would overwrite each other, or stay for ever.
+// Decides what happens when the records or the settings of a table of upserts get another key. The table follows only
+// on request, and only if each of its rows can be found by the new key. Otherwise rows would overwrite each other, or
+// stay for ever.
 
 import { ConfigError, type SinkRecord } from '@odradek/connect'
 import { REKEY_SETTING, RENAME_SETTING } from './columns/rules.ts'
@@ -33,7 +34,8 @@ export async function findNewKey(
   const tableKey = ownNames.length > 0 ? ownNames : idColumns.length > 0 ? idColumns : (before ?? [])
   const after = recordKeyNames(record)
 
-  // A table whose key was chosen apart from that of the records keeps it. Without a history, only a key that has grown shows.
+  // A table whose key was chosen apart from that of the records keeps it. Without a history, only a key that has grown
+  // shows.
   const hasGrown = idColumns.length === 0 && tableKey.length > 0 && tableKey.every((name) => after.includes(name))
   const followsRecords = before === undefined ? hasGrown : sameNames(before, tableKey)
   const isRenamed =
@@ -84,8 +86,8 @@ export async function findNewKey(
 }
 
 /**
- * The ids of the key that the settings name, or that a table of appended rows gets with its first upsert. Undefined if it
- * is the table's own key, under a new name.
+ * The ids of the key that the settings name, or that a table of appended rows gets with its first upsert. Undefined if
+ * it is the table's own key, under a new name.
  */
 export async function findGivenKey(
   lake: Lake,

@@ -20,7 +20,9 @@ export interface TableContext extends SinkContext {
   readonly advise?: Advise | undefined
   /** Messages then need not name the table. */
   readonly hasOneTable?: boolean
-  /** Whether the table's offsets pass a rejected record even when no row follows it. In Connect the group's offsets do. */
+  /**
+   * Whether the table's offsets pass a rejected record even when no row follows it. In Connect the group's offsets do.
+   */
   readonly passesRejected?: boolean
   /** What is stored with a partition's offset, so that the next run notices lost records. */
   checkpoint?(partition: SinkPartition, offset: number): Checkpoint | undefined

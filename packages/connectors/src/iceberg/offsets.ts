@@ -1,5 +1,5 @@
-// The next offsets of a connector, in a property of each table. They change in the same commit as the rows, and unlike the
-// summary of a snapshot they outlast everybody's expiry and compaction.
+// The next offsets of a connector, in a property of each table. They change in the same commit as the rows, and unlike
+// the summary of a snapshot they outlast everybody's expiry and compaction.
 //
 //   odradek.offsets.BRANCH.CONNECTOR = {"version":1,"commits":7,"topics":[{"name":"t","id":"…","offsets":{"0":42}}]}
 
@@ -140,7 +140,9 @@ export class TableOffsets {
     return times.reduce((latest, [other, ms]) => (Number(other) === partition ? latest : Math.max(latest, ms)), 0)
   }
 
-  /** The property after a commit of these ranges. Fences a task whose partitions another task has committed meanwhile. */
+  /**
+   * The property after a commit of these ranges. Fences a task whose partitions another task has committed meanwhile.
+   */
   advance(ranges: ReadonlyMap<Source, Range>): Settings {
     const stored = this.read()
     for (const [source, range] of ranges) {

@@ -1,7 +1,7 @@
-// A task of the Iceberg sink. It commits its own files together with its offsets, so there is no coordinator. The group's
-// offsets follow the commits of all tables, and a table skips the records that it has. Rows of all partitions share their
-// files: after any failure or lost partition the task drops what is uncommitted, and reads it again.
-// In Apache Iceberg: IcebergSinkTask, Worker and Coordinator.
+// A task of the Iceberg sink. It commits its own files together with its offsets, so there is no coordinator. The
+// group's offsets follow the commits of all tables, and a table skips the records that it has. Rows of all partitions
+// share their files: after any failure or lost partition the task drops what is uncommitted, and reads it again. In
+// Apache Iceberg: IcebergSinkTask, Worker and Coordinator.
 
 import { partitionKey, topicPartitionKey } from '@odradek/base'
 import {

@@ -1,5 +1,6 @@
-// Watches the source of a table of upserts: the key of its records, and the columns of a database's rows. A database logs
-// no rows for ALTER TABLE, so a copy cannot follow what that does to untouched rows. It says so when it sees the change.
+// Watches the source of a table of upserts: the key of its records, and the columns of a database's rows. A database
+// logs no rows for ALTER TABLE, so a copy cannot follow what that does to untouched rows. It says so when it sees the
+// change.
 //
 // The last state of each topic is a property of the table, and is committed with its rows:
 //
@@ -117,7 +118,10 @@ export class SourceWatch {
     this.#lastDeletes.set(topicPartitionKey(record), key)
   }
 
-  /** Whether a tombstone follows the delete of its key. After a restart only its offset shows that compaction has left both. */
+  /**
+   * Whether a tombstone follows the delete of its key. After a restart only its offset shows that compaction has left
+   * both.
+   */
   isRepeatedDelete(record: SinkRecord, key: string, { followsLast }: { followsLast: boolean }): boolean {
     const lastDelete = this.#lastDeletes.get(topicPartitionKey(record))
     return lastDelete === key || (followsLast && this.state(record).columns !== undefined)

@@ -173,7 +173,9 @@ export class TableColumns {
     return this.#maker.make(record, row)
   }
 
-  /** Undefined when the table must change first. A record that would not fit after the change either throws a DataError. */
+  /**
+   * Undefined when the table must change first. A record that would not fit after the change either throws a DataError.
+   */
   convert(source: SourceRow): Row | undefined {
     const { schema } = source
     const isUnchecked = this.hasUnstoredRules || (schema !== null && !this.#covered.has(schema))

@@ -1,6 +1,6 @@
-// Continues after Apache's sink. Its tasks commit the group's offsets when they announce their files on the control topic,
-// and its coordinator adds the files to the tables later. Files that a stop has caught between the two are committed here,
-// with the control topic as one more source in the table's offsets, so that only one task adopts them.
+// Continues after Apache's sink. Its tasks commit the group's offsets when they announce their files on the control
+// topic, and its coordinator adds the files to the tables later. Files that a stop has caught between the two are
+// committed here, with the control topic as one more source in the table's offsets, so that only one task adopts them.
 
 import { topicPartitionKey } from '@odradek/base'
 import type { ConsumerRecord } from '@odradek/client'

@@ -1,5 +1,5 @@
-// The last change of each key in a batch. PostgreSQL omits large values that an update did not change; they are taken from
-// the earlier row, which is in the batch or else in the table.
+// The last change of each key in a batch. PostgreSQL omits large values that an update did not change; they are taken
+// from the earlier row, which is in the batch or else in the table.
 
 import { type ConnectValue, DataError, isObject, type SchemaAndValue, type SinkRecord } from '@odradek/connect'
 import { placeholderTest } from '../postgres/sink/sink-placeholder.ts'
@@ -29,7 +29,10 @@ interface Gaps {
   /** The columns that the source no longer has. One of them may have the value under its former name. */
   readonly absent: readonly number[]
   readonly record: SinkRecord
-  /** The delete of the row, if the record has come after it. A source that repeats its last records repeats that delete too. */
+  /**
+   * The delete of the row, if the record has come after it. A source that repeats its last records repeats that delete
+   * too.
+   */
   readonly deletion?: Pending | undefined
 }
 

@@ -24,20 +24,28 @@ export interface CatalogTable extends Relation, TableName {
   readonly columns: readonly CatalogColumn[]
   /** The key of Debezium's records: the primary key, or else the first unique index by name. */
   readonly uniqueKey: readonly string[]
-  /** Its file, and the transactions that have last altered its columns. Both change when ALTER TABLE rewrites its rows. */
+  /**
+   * Its file, and the transactions that have last altered its columns. Both change when ALTER TABLE rewrites its rows.
+   */
   readonly file?: number
   readonly alteredBy?: string
   readonly hasDeferrablePrimaryKey?: boolean
   /** The columns of its deferrable primary and unique keys. */
   readonly deferrableKeys?: readonly (readonly string[])[]
-  /** The columns of the unique indexes that are younger than the table, and maybe than the changes that the slot still has. */
+  /**
+   * The columns of the unique indexes that are younger than the table, and maybe than the changes that the slot still
+   * has.
+   */
   readonly youngKeys?: readonly (readonly string[])[]
   /** The end of the log when the table was described. Later changes obey all of its keys. */
   readonly describedLsn?: string
 }
 
 export interface PublishedTable extends TableName {
-  /** The ids of the table and of its entry in the publication. A table that was out of the publication for a while has a new mark. */
+  /**
+   * The ids of the table and of its entry in the publication. A table that was out of the publication for a while has a
+   * new mark.
+   */
   readonly mark: string
   /** The column list and the WHERE clause of the publication. */
   readonly columnNames: readonly string[] | null

@@ -1,5 +1,6 @@
-// Turns the messages of the stream into records, and keeps the position after them. Changes of rows that no snapshot has copied yet are
-// left out during the first snapshot, which contains their effect. Later all changes are delivered: an outbox has events, but no rows.
+// Turns the messages of the stream into records, and keeps the position after them. Changes of rows that no snapshot
+// has copied yet are left out during the first snapshot, which contains their effect. Later all changes are delivered:
+// an outbox has events, but no rows.
 
 import { RetriableError, type SourceRecord, sleep } from '@odradek/connect'
 import { type CatalogTable, capturedTables, describeTable, sqlName } from './catalog.ts'
@@ -34,12 +35,18 @@ interface Table {
   readonly sharedKeys: readonly (readonly number[])[]
   /** Transactions that commit before this place may be older than the key of the records. */
   readonly keyKnownLsn: bigint
-  /** Whether ALTER TABLE has rewritten its rows during this stream, so that consumers may have other large values or keys. */
+  /**
+   * Whether ALTER TABLE has rewritten its rows during this stream, so that consumers may have other large values or
+   * keys.
+   */
   readonly isRewritten: boolean
   readonly hasSignals: boolean
 }
 
-/** The name that a column of the log has in the table today. A renamed one is known by its place, unless a column before it was dropped. */
+/**
+ * The name that a column of the log has in the table today. A renamed one is known by its place, unless a column before
+ * it was dropped.
+ */
 function presentName({ columns }: Relation, index: number, present: CatalogTable): string | undefined {
   const { name, typeId, modifier } = columns[index]
   const inPlace = present.columns[index]
@@ -171,8 +178,8 @@ export class Changes {
   }
 
   /**
-   * Gives each row that has one of the keys an update that changes nothing. The row may be newer than this transaction, but then the
-   * stream has its later changes too.
+   * Gives each row that has one of the keys an update that changes nothing. The row may be newer than this transaction,
+   * but then the stream has its later changes too.
    */
   async #repeatRows(tableId: number, doubts: readonly DoubtedKey[], lsn: bigint): Promise<SourceRecord[]> {
     const table = this.#tables.get(tableId)
@@ -315,7 +322,10 @@ export class Changes {
     )
   }
 
-  /** Without Kafka's transactions a killed task may have sent rows beyond its offset. No snapshot reports their removal, so the stream must. */
+  /**
+   * Without Kafka's transactions a killed task may have sent rows beyond its offset. No snapshot reports their removal,
+   * so the stream must.
+   */
   get #hasStrayRows(): boolean {
     return this.#snapshot !== undefined && this.#session.context.isExactlyOnce !== true
   }
@@ -356,7 +366,10 @@ export class Changes {
     return changes
   }
 
-  /** Reads unchanged TOAST values from the table where a placeholder would not do: consumers have no earlier value under a new key. */
+  /**
+   * Reads unchanged TOAST values from the table where a placeholder would not do: consumers have no earlier value under
+   * a new key.
+   */
   async #completed({ envelopes, present, isRewritten }: Table, row: Tuple, isNewKey: boolean): Promise<Tuple> {
     const { valueColumns, relation } = envelopes
     // A key of message.key.columns need not be unique.
@@ -402,8 +415,9 @@ export class Changes {
   }
 
   /**
-   * The catalog lacks a table, column or key until the transaction that made it is visible. Only such a transaction has a strong lock on
-   * the table. Others are not awaited, because the source may be the synchronous standby that they wait for.
+   * The catalog lacks a table, column or key until the transaction that made it is visible. Only such a transaction has
+   * a strong lock on the table. Others are not awaited, because the source may be the synchronous standby that they
+   * wait for.
    */
   async #awaitDefinition({ id }: Relation): Promise<void> {
     if (this.#transaction === undefined || this.#visible === this.#transaction) return

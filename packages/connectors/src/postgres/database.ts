@@ -1,5 +1,5 @@
-// A connection to PostgreSQL through the optional package `pg`. Values travel as text in both directions, so that no digit is lost.
-// Errors that time can cure are RetriableErrors.
+// A connection to PostgreSQL through the optional package `pg`. Values travel as text in both directions, so that no
+// digit is lost. Errors that time can cure are RetriableErrors.
 
 import { RetriableError } from '@odradek/connect'
 import type { World } from '@odradek/world'
@@ -65,7 +65,10 @@ export interface Access {
 
 const CONNECT_MS = 30_000
 const CLOSE_MS = 1000
-/** SQLSTATEs: connections, deadlocks, resources, shutdowns, disks, locks, slots in use, and a primary that became a standby. */
+/**
+ * SQLSTATEs: connections, deadlocks, resources, shutdowns, disks, locks, slots in use, and a primary that became a
+ * standby.
+ */
 const TEMPORARY = /^(?:08(?!P01)|40|53|57|58030|55P03|55006|25006|25P03)/
 /** A query of the catalog met a table that was being dropped. The server has no SQLSTATE for that. */
 const DROPPED = /^(?:could not open relation with OID|cache lookup failed)/

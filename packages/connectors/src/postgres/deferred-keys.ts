@@ -1,10 +1,12 @@
-// Finds the keys whose row a transaction has hidden from keyed consumers. Under a deferrable constraint two rows can share a key for a
-// while, as in SET id = id + 1. When one of them leaves, its delete removes the other one downstream too.
+// Finds the keys whose row a transaction has hidden from keyed consumers. Under a deferrable constraint two rows can
+// share a key for a while, as in SET id = id + 1. When one of them leaves, its delete removes the other one downstream
+// too.
 //
-// The log does not tell whether a row has stayed. So each key that a row has left after one has arrived is read again at the commit.
+// The log does not tell whether a row has stayed. So each key that a row has left after one has arrived is read again
+// at the commit.
 //
-// The same holds for changes from before their key. With REPLICA IDENTITY FULL the log names no key, so a source that is behind gives
-// them the key of today, which rows may have shared then.
+// The same holds for changes from before their key. With REPLICA IDENTITY FULL the log names no key, so a source that
+// is behind gives them the key of today, which rows may have shared then.
 
 import type { CatalogTable } from './catalog.ts'
 import { renamedKey } from './columns/record-key.ts'
@@ -22,7 +24,9 @@ export interface DoubtedKey {
   readonly values: readonly Text[]
 }
 
-/** The indexes of the columns of the records' key if it is deferrable, and `withOthers` of each other such constraint. */
+/**
+ * The indexes of the columns of the records' key if it is deferrable, and `withOthers` of each other such constraint.
+ */
 export function deferrableKeys(envelopes: Envelopes, table: CatalogTable | undefined, withOthers: boolean): number[][] {
   const { relation, keyColumns } = envelopes
   const names = relation.columns.map(({ name }) => name)

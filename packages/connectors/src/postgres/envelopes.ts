@@ -160,7 +160,10 @@ export class Envelopes {
     )
   }
 
-  /** Converters write the default of a schema for a null, as Debezium's users get it. The task does not see the worker's converter. */
+  /**
+   * Converters write the default of a schema for a null, as Debezium's users get it. The task does not see the worker's
+   * converter.
+   */
   #reportDefault(column: number): void {
     if (this.#source.settings.keepsNulls) return
     this.#source.warn(
@@ -204,7 +207,10 @@ export class Envelopes {
   }
 }
 
-/** Debezium's format tells the first and the last records of a snapshot and of its tables. The record must not be sent yet. */
+/**
+ * Debezium's format tells the first and the last records of a snapshot and of its tables. The record must not be sent
+ * yet.
+ */
 export function markSnapshot({ settings }: Source, record: SourceRecord | undefined, mark: string): void {
   const source = record !== undefined && isObject(record.value) ? record.value.source : null
   if (settings.format === 'debezium' && isObject(source) && (source.snapshot !== 'first' || mark === 'last'))

@@ -1,4 +1,5 @@
-// Decodes the messages of PostgreSQL's plug-in pgoutput, version 1: whole transactions in the order of their commits, with values as text.
+// Decodes the messages of PostgreSQL's plug-in pgoutput, version 1: whole transactions in the order of their commits,
+// with values as text.
 
 import type { Text } from './database.ts'
 

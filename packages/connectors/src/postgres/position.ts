@@ -1,4 +1,5 @@
-// The offset of the source. It states one fact: the topics contain the copied rows as they were at this place in the log.
+// The offset of the source. It states one fact: the topics contain the copied rows as they were at this place in the
+// log.
 
 import type { ConnectObject, SourceRecord } from '@odradek/connect'
 

@@ -1,4 +1,5 @@
-// Creates the publication and adds the captured tables to it. Tables are never removed, because other connectors may share the publication.
+// Creates the publication and adds the captured tables to it. Tables are never removed, because other connectors may
+// share the publication.
 
 import { RetriableError } from '@odradek/connect'
 import { sqlName, TABLE_NAME, TABLES, type TableName } from './catalog.ts'
@@ -56,7 +57,10 @@ export async function setIdentities({ database, settings }: Session): Promise<vo
   }
 }
 
-/** Differs when other tables are captured than before. Only a publication for all tables has each table since its creation. */
+/**
+ * Differs when other tables are captured than before. Only a publication for all tables has each table since its
+ * creation.
+ */
 export async function captureScope({ database, settings }: Session): Promise<string> {
   const [[id] = []] = await database.query('SELECT oid FROM pg_publication WHERE pubname = $1 AND puballtables', [
     settings.publication
@@ -70,7 +74,8 @@ export async function publishTables(session: Session, isFirstStart: boolean): Pr
   if (settings.publicationMode !== 'filtered') return
   for (const table of (await unpublishedTables(session)).filter(settings.isCaptured)) {
     const refusal = `the table ${table.schema}.${table.name} is not captured`
-    // The connector's own publications publish via the root. An administrator's choice of tables is only extended on request.
+    // The connector's own publications publish via the root. An administrator's choice of tables is only extended on
+    // request.
     if (!table.isViaRoot && settings.isViaRoot && !settings.hasPublicationMode && !settings.hasTableList) {
       warn(`${refusal}: set publication.autocreate.mode=filtered to add it to the publication ${settings.publication}`)
       continue

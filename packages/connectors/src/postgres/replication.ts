@@ -1,5 +1,6 @@
-// The stream of a replication slot. The socket rests while the queue is full; status messages continue meanwhile, so that the server keeps
-// the connection of a task that is paused or waits for Kafka. The slot is only ever told positions that the worker has stored.
+// The stream of a replication slot. The socket rests while the queue is full; status messages continue meanwhile, so
+// that the server keeps the connection of a task that is paused or waits for Kafka. The slot is only ever told
+// positions that the worker has stored.
 
 import { RetriableError } from '@odradek/connect'
 import type { World } from '@odradek/world'
@@ -82,7 +83,8 @@ export class ReplicationStream {
     if (message === undefined) return
     if (message.kind === 'keepalive') {
       this.#receivedLsn = message.lsn
-      // A server that shuts down waits until the flushed position is its own. Without a flushed position it accepts the received one.
+      // A server that shuts down waits until the flushed position is its own. Without a flushed position it accepts the
+      // received one.
       if (chunk[WANTS_REPLY_AT] === 1) this.#sendStatus(0n)
     }
     if (message.kind === 'keepalive' && this.#queue.at(-1)?.kind === 'keepalive') this.#queue.pop()

@@ -20,15 +20,18 @@ export interface Source extends Access {
 }
 
 export interface Session extends Source {
-  /** The only connection for SQL: a second one could wait behind an ALTER TABLE that waits for the locks of the snapshot. */
+  /**
+   * The only connection for SQL: a second one could wait behind an ALTER TABLE that waits for the locks of the
+   * snapshot.
+   */
   readonly database: Database
   /** As 150004 for 15.4. */
   readonly serverVersion: number
 }
 
 /**
- * The text of values must not depend on the defaults of a database or a role, and a policy must not hide rows from a snapshot unnoticed.
- * Compiling the repeated queries of the catalog would take longer than running them.
+ * The text of values must not depend on the defaults of a database or a role, and a policy must not hide rows from a
+ * snapshot unnoticed. Compiling the repeated queries of the catalog would take longer than running them.
  */
 const SESSION_SETTINGS = `SELECT set_config(name, wanted, false) FROM pg_settings JOIN (VALUES
   ('DateStyle', 'ISO'), ('TimeZone', 'UTC'), ('IntervalStyle', 'iso_8601'), ('bytea_output', 'hex'), ('extra_float_digits', '3'),

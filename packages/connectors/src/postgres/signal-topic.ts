@@ -1,5 +1,5 @@
-// The signals in the first partition of `signal.kafka.topic`. The source's offset names the next one, so that none is lost or repeated.
-// Until then the offset of the consumer group counts, where Debezium has stopped.
+// The signals in the first partition of `signal.kafka.topic`. The source's offset names the next one, so that none is
+// lost or repeated. Until then the offset of the consumer group counts, where Debezium has stopped.
 
 import { errorText } from '@odradek/base'
 import { Kafka } from '@odradek/client'
@@ -36,7 +36,10 @@ export class SignalTopic {
     if (storedTopic === topic) this.#consumer.seek({ topic, partition: 0 }, Number(offset))
   }
 
-  /** The position after the signals that have arrived. It waits for none, and a topic that cannot be read does not stop the stream. */
+  /**
+   * The position after the signals that have arrived. It waits for none, and a topic that cannot be read does not stop
+   * the stream.
+   */
   async follow(start: Position): Promise<Position> {
     const session = this.#session
     const nowMs = session.world.clock.monotonicMs()

@@ -1,5 +1,6 @@
-// The rows that users insert into the table `signal.data.collection`: an id, a type and JSON. A request for a snapshot becomes a part of
-// the offset of its row, so that it is neither lost nor repeated. A signal that cannot be followed is reported, and never ends the task.
+// The rows that users insert into the table `signal.data.collection`: an id, a type and JSON. A request for a snapshot
+// becomes a part of the offset of its row, so that it is neither lost nor repeated. A signal that cannot be followed is
+// reported, and never ends the task.
 
 import { capturedTables } from './catalog.ts'
 import { namePatterns } from './name-patterns.ts'

@@ -1,5 +1,5 @@
-// Finds the position at which a session starts, and creates the slot for a new connector. The slot only learns stored offsets, so a slot
-// that is ahead of the offset proves a gap; PostgreSQL itself would silently continue after the gap.
+// Finds the position at which a session starts, and creates the slot for a new connector. The slot only learns stored
+// offsets, so a slot that is ahead of the offset proves a gap; PostgreSQL itself would silently continue after the gap.
 
 import { type ConnectObject, RetriableError, sleep } from '@odradek/connect'
 import { quoteName } from './database.ts'
@@ -86,7 +86,9 @@ export async function findStart(session: Session, reached: Position | undefined)
   return { position: withOwed(position, Drift.ROWS), hasPast: slot !== undefined && isPublished }
 }
 
-/** Debezium advances its slot beyond its offsets, so only the slot counts. Undefined when its snapshot was interrupted. */
+/**
+ * Debezium advances its slot beyond its offsets, so only the slot counts. Undefined when its snapshot was interrupted.
+ */
 function takeOver(offset: ConnectObject, slot: Slot | undefined, { system, timeline }: Server): Position | undefined {
   if (offset.snapshot && offset.snapshot_completed !== true && offset.last_snapshot_record !== true) return undefined
   const lsn = slot?.lsn ? parseLsn(slot.lsn) : BigInt(String(offset.lsn))
@@ -178,7 +180,10 @@ async function createSlot(session: Session): Promise<string> {
   return String(lsn)
 }
 
-/** For `slot.drop.on.stop`. The task's signal is aborted, and the server may need a moment to notice that the stream has ended. */
+/**
+ * For `slot.drop.on.stop`. The task's signal is aborted, and the server may need a moment to notice that the stream has
+ * ended.
+ */
 export async function dropSlot(source: Omit<Source, 'storedLsn'>): Promise<void> {
   const { world, settings } = source
   const stopped = new AbortController()

@@ -1,5 +1,6 @@
-// Copies tables as they were at one place in the log. Rows are read in the order of their key, so that an offset can name the copied part of
-// a table. A later snapshot continues there, after the stream has brought the copied part up to the new place (changes.ts).
+// Copies tables as they were at one place in the log. Rows are read in the order of their key, so that an offset can
+// name the copied part of a table. A later snapshot continues there, after the stream has brought the copied part up to
+// the new place (changes.ts).
 
 import { RetriableError, type SourceRecord } from '@odradek/connect'
 import { type CatalogTable, capturedTables, describeTable, type PublishedTable, sqlName } from './catalog.ts'
@@ -45,7 +46,10 @@ export class Snapshot {
   /** The requests for tables that were dropped, or are no longer captured. */
   readonly #stale: readonly SnapshotRequest[]
 
-  /** Opens a transaction on the session's connection. A temporary slot is the only way to learn the exact place of a snapshot. */
+  /**
+   * Opens a transaction on the session's connection. A temporary slot is the only way to learn the exact place of a
+   * snapshot.
+   */
   static async begin(session: Session, position: Position): Promise<Snapshot> {
     const { database, settings } = session
     const lsn = await withReplication(session, async (exporter) => {
@@ -102,7 +106,10 @@ export class Snapshot {
     this.#tables = tables
   }
 
-  /** The server compares, because only it knows types and collations; the UNION gives both to the parameters. A row in doubt counts as copied. */
+  /**
+   * The server compares, because only it knows types and collations; the UNION gives both to the parameters. A row in
+   * doubt counts as copied.
+   */
   async isCopied(partial: PartialCopy, relation: Relation, row: Tuple): Promise<boolean> {
     const [table] = this.#tables
     if (!continues(table, partial)) return true
@@ -252,7 +259,10 @@ function sorted(table: CatalogTable & PublishedTable, request: SnapshotRequest |
   return { ...table, sortColumns, sortedBy, order, request }
 }
 
-/** A table that is rewritten after the start of a snapshot looks empty in it. The lock prevents that from now on; the file numbers show the past. */
+/**
+ * A table that is rewritten after the start of a snapshot looks empty in it. The lock prevents that from now on; the
+ * file numbers show the past.
+ */
 async function lock({ database }: Session, table: CatalogTable): Promise<void> {
   const changed = new RetriableError(`the table ${table.schema}.${table.name} was altered at the start of the snapshot`)
   await database.query(`SELECT FROM ${sqlName(table)} LIMIT 0`).catch((error) => {

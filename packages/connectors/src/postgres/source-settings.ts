@@ -25,7 +25,9 @@ type Table = { readonly schema: string; readonly name: string }
 
 export type SourceSettings = ReturnType<typeof readSourceSettings>
 
-/** `begun` is the format of the connector's offset. The bytes of keys choose partitions, so topics keep their format. */
+/**
+ * `begun` is the format of the connector's offset. The bytes of keys choose partitions, so topics keep their format.
+ */
 export function readSourceSettings(settings: Settings, begun?: Format, mayHaveRun = begun === 'odradek') {
   const format = chooseFormat(settings, begun)
   const read = reader(settings, format, mayHaveRun)
@@ -82,7 +84,10 @@ export function readSourceSettings(settings: Settings, begun?: Format, mayHaveRu
   }
 }
 
-/** The check before the start, when the offset is unknown. The task of a stored connector refuses what its offset does not excuse. */
+/**
+ * The check before the start, when the offset is unknown. The task of a stored connector refuses what its offset does
+ * not excuse.
+ */
 export function checkSourceSettings(settings: Settings, { isStored = false }: SettingsOrigin = {}): void {
   const [name] = readSourceSettings(settings, undefined, isStored).ineffective
   if (name !== undefined && !isStored)
@@ -130,7 +135,10 @@ function readAddress(read: Reader) {
   }
 }
 
-/** What the routers among the transforms make of a topic, to tell which tables share one. Their predicates are taken as true. */
+/**
+ * What the routers among the transforms make of a topic, to tell which tables share one. Their predicates are taken as
+ * true.
+ */
 function readRouters(settings: Settings): (topic: string) => string {
   const routers = list(settings.transforms ?? '').flatMap((alias) => {
     const own = withPrefix(settings, `transforms.${alias}.`)

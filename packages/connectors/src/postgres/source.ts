@@ -1,5 +1,6 @@
-// The PostgreSQL source: snapshots of tables, then their changes by logical replication. The first start, a restart in the middle of a
-// snapshot and a new table take the same steps: open a snapshot, stream up to its place, copy the missing rows, stream on.
+// The PostgreSQL source: snapshots of tables, then their changes by logical replication. The first start, a restart in
+// the middle of a snapshot and a new table take the same steps: open a snapshot, stream up to its place, copy the
+// missing rows, stream on.
 
 import { RetriableError, type SourceConnector, type SourceContext, type SourceRecord, sleep } from '@odradek/connect'
 import { exactBackoffMs, type World } from '@odradek/world'
@@ -148,7 +149,8 @@ async function* readSession(source: Source, reached: Position | undefined): Asyn
       position = { ...position, tables: '', partial: undefined, scope: '' }
     else if (position.tables === undefined)
       position = { ...position, tables: captured.map(({ mark }) => mark).join(), scope: await captureScope(session) }
-    // An old slot cannot be read before the creation of its publication, so a new connector's first offset is that of its snapshot.
+    // An old slot cannot be read before the creation of its publication, so a new connector's first offset is that of
+    // its snapshot.
     if (hasPast || !settings.hasSnapshots) yield { records: [], position }
     signals = SignalTopic.open(session, position)
     for (; !session.signal.aborted; hasPast = true) {
@@ -167,7 +169,10 @@ async function* readSession(source: Source, reached: Position | undefined): Asyn
   }
 }
 
-/** As in Debezium, a new table gets no snapshot when the stream has all its rows: a snapshot would repeat the events of an outbox. */
+/**
+ * As in Debezium, a new table gets no snapshot when the stream has all its rows: a snapshot would repeat the events of
+ * an outbox.
+ */
 async function withStreamedTables(
   session: Session,
   position: Position,
@@ -191,7 +196,10 @@ async function heartbeat(session: Session, position: Position): Promise<SourceRe
   return hasHeartbeatRecords ? [heartbeatRecord(session, toOffset(position))] : []
 }
 
-/** A table that is no longer captured counts too: the offset forgets it at the place of the snapshot, after its last changes. */
+/**
+ * A table that is no longer captured counts too: the offset forgets it at the place of the snapshot, after its last
+ * changes.
+ */
 function needsSnapshot(session: Session, position: Position, captured: readonly PublishedTable[]): boolean {
   if (position.requests.length > 0) return true
   if (position.tables === undefined) return false
@@ -202,7 +210,9 @@ function needsSnapshot(session: Session, position: Position, captured: readonly 
   )
 }
 
-/** The log has no deletes for the rows of a dropped table. The offset knows only its id, and so cannot name its topic. */
+/**
+ * The log has no deletes for the rows of a dropped table. The offset knows only its id, and so cannot name its topic.
+ */
 function reportGoneTables({ warn }: Session, copied: ReadonlySet<string>, captured: readonly PublishedTable[]): void {
   const copiedIds = Array.from(copied, (mark) => Number.parseInt(mark, 10))
   const goneIds = copiedIds.filter((id) => !captured.some((table) => table.id === id))

@@ -1,5 +1,5 @@
-// Dates and times as PostgreSQL's ISO text and as counts since 1970, over PostgreSQL's whole range: years before Christ, years beyond those
-// of JavaScript's Date, and both infinities.
+// Dates and times as PostgreSQL's ISO text and as counts since 1970, over PostgreSQL's whole range: years before
+// Christ, years beyond those of JavaScript's Date, and both infinities.
 
 const DAY_MS = 86_400_000
 const DAY_US = 86_400_000_000n

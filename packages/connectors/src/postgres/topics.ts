@@ -1,4 +1,5 @@
-// Refuses two tables whose different names give one topic, because their rows would overwrite each other under equal keys.
+// Refuses two tables whose different names give one topic, because their rows would overwrite each other under equal
+// keys.
 
 import type { Relation } from './pgoutput.ts'
 import type { Source } from './session.ts'

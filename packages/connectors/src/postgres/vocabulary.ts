@@ -1,4 +1,5 @@
-// Sorts the given settings of a connector into defined, accepted and refused ones, and finds the defined ones under their synonyms.
+// Sorts the given settings of a connector into defined, accepted and refused ones, and finds the defined ones under
+// their synonyms.
 
 import {
   ConfigError,

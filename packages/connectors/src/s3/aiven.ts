@@ -1,4 +1,5 @@
-// The S3 sink under the name of Aiven's connector: its settings, its names of objects, and its formats with chosen fields of a record.
+// The S3 sink under the name of Aiven's connector: its settings, its names of objects, and its formats with chosen
+// fields of a record.
 
 import { promisify } from 'node:util'
 import { gzip, zstdCompress } from 'node:zlib'

@@ -1,4 +1,5 @@
-// The files of keys and of headers (`store.kafka.keys`, `store.kafka.headers`). Row n of each belongs to row n of the file of values.
+// The files of keys and of headers (`store.kafka.keys`, `store.kafka.headers`). Row n of each belongs to row n of the
+// file of values.
 
 import { type ConnectValue, DataError, formatValue, type Schema, type SinkRecord } from '@odradek/connect'
 import type { Encoder, Format } from '../formats/format.ts'

@@ -1,5 +1,6 @@
-// `schema.compatibility`: a record of another version of the open file's schema is converted to that schema, or starts a new file.
-// As in Confluent's sink, a conversion leaves out the fields that the file's schema has not got. A renamed field is not among them.
+// `schema.compatibility`: a record of another version of the open file's schema is converted to that schema, or starts
+// a new file. As in Confluent's sink, a conversion leaves out the fields that the file's schema has not got. A renamed
+// field is not among them.
 
 import { isDeepStrictEqual } from 'node:util'
 import { type ConnectValue, DataError, type Field, findField, isObject, ownField, type Schema } from '@odradek/connect'
@@ -14,7 +15,10 @@ export interface Conversion {
   readonly leftOut: readonly string[]
 }
 
-/** The types that hold each value of another. Confluent's sink also converts large integers to floats, and so rounds them. */
+/**
+ * The types that hold each value of another. Confluent's sink also converts large integers to floats, and so rounds
+ * them.
+ */
 const WIDER: Readonly<Record<string, readonly string[]>> = {
   INT8: ['INT16', 'INT32', 'INT64', 'FLOAT32', 'FLOAT64'],
   INT16: ['INT32', 'INT64', 'FLOAT32', 'FLOAT64'],

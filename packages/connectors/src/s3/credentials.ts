@@ -1,4 +1,5 @@
-// The credentials of the sinks for S3 and Iceberg: the keys in their settings, or those that AWS's chain of providers finds; and a role that they assume.
+// The credentials of the sinks for S3 and Iceberg: the keys in their settings, or those that AWS's chain of providers
+// finds; and a role that they assume.
 
 import { type AwsCredentials, type AwsCredentialsOptions, AwsCredentialsSource } from '@odradek/aws'
 import { RetriableError, required, type Settings } from '@odradek/connect'
@@ -49,7 +50,9 @@ export class Credentials {
     return this.#await(this.#source.renew())
   }
 
-  /** A task that never had credentials is misconfigured, and fails. One that cannot renew them waits for their service. */
+  /**
+   * A task that never had credentials is misconfigured, and fails. One that cannot renew them waits for their service.
+   */
   async #await(search: Promise<AwsCredentials>): Promise<AwsCredentials> {
     try {
       const found = await search

@@ -1,9 +1,10 @@
 // The unfinished files of one partition, and the rules that store each record once.
 //
-// The files of a partition in one folder form a chain: a file is named after its first offset, its metadata has its last offset, and the
-// next file starts with the folder's next record. Objects are never replaced, so the first task that writes a name decides where that file
-// ends. Any other task (after a crash, a rebalance or a rewind) arrives at the same name, and skips the records that the file contains.
-// This only works from an offset that lies inside no file, and `heldFrom` lets the worker commit no other.
+// The files of a partition in one folder form a chain: a file is named after its first offset, its metadata has its
+// last offset, and the next file starts with the folder's next record. Objects are never replaced, so the first task
+// that writes a name decides where that file ends. Any other task (after a crash, a rebalance or a rewind) arrives at
+// the same name, and skips the records that the file contains. This only works from an offset that lies inside no file,
+// and `heldFrom` lets the worker commit no other.
 
 import { assert } from '@odradek/base'
 import type { Schema } from '@odradek/connect'

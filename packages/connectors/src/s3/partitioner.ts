@@ -1,4 +1,5 @@
-// The names of objects as Confluent's connector has them: a folder for the topic, and below it folders by partition, fields or time.
+// The names of objects as Confluent's connector has them: a folder for the topic, and below it folders by partition,
+// fields or time.
 
 import type { SinkPartition, SinkRecord } from '@odradek/connect'
 import {

@@ -1,4 +1,5 @@
-// The settings of the S3 sink. All but `aws.session.token`, `s3.buffer.bytes` and `max.retries` have the names of Confluent's connector.
+// The settings of the S3 sink. All but `aws.session.token`, `s3.buffer.bytes` and `max.retries` have the names of
+// Confluent's connector.
 
 import { definePluginSettings, oneOf, type Settings, setting } from '@odradek/connect'
 import { checkHeaderValue, checkHttpUrl, readProxy } from '../http-client.ts'
@@ -210,7 +211,8 @@ export const confluentClass: SinkClass = {
   ...common,
   name: 'io.confluent.connect.s3.S3SinkConnector',
   aliases: ['S3SinkConnector'],
-  // timestamp.extractor stays Record, because Confluent's Wallclock would move the records of running connectors to other folders.
+  // timestamp.extractor stays Record, because Confluent's Wallclock would move the records of running connectors to
+  // other folders.
   served: changeDefaults(definitions, {
     'odradek.avro.schemas': 'converter',
     'report.null.values.to.dlq': 'true',

@@ -1,5 +1,6 @@
-// Writes records to files in S3. A task collects the records of each partition in memory, up to `s3.buffer.bytes` for all partitions, and
-// decides when their files end. Files may end anywhere: partition-files.ts explains why each record is still stored once.
+// Writes records to files in S3. A task collects the records of each partition in memory, up to `s3.buffer.bytes` for
+// all partitions, and decides when their files end. Files may end anywhere: partition-files.ts explains why each record
+// is still stored once.
 
 import { isDeepStrictEqual } from 'node:util'
 import { needsProviders } from '@odradek/aws'
@@ -106,7 +107,10 @@ class S3Sink implements Sink {
   /** Confluent's schedule follows the clock of `timezone`, and starts again at midnight. */
   readonly #toScheduleTime: ((timeMs: number) => number) | undefined
   readonly #partitions = new Map<string, PartitionFiles>()
-  /** The records that were handled before a write failed, which its retry brings again. Offsets cannot tell, because they may go back. */
+  /**
+   * The records that were handled before a write failed, which its retry brings again. Offsets cannot tell, because
+   * they may go back.
+   */
   #handled = new Set<SinkRecord>()
   /** At least the bytes of all partitions. The exact sum is only computed when this number reaches the limit. */
   #bytesBound = 0
@@ -130,7 +134,8 @@ class S3Sink implements Sink {
 
   write(records: readonly SinkRecord[]): Promise<void> {
     return this.#retries.attempt(async () => {
-      // The files are looked up first: a partition that is released during an upload must not start again in the middle of these records.
+      // The files are looked up first: a partition that is released during an upload must not start again in the middle
+      // of these records.
       const targets = records.map((record) => this.#filesFor(record))
       let handled = 0
       try {
@@ -162,7 +167,8 @@ class S3Sink implements Sink {
     try {
       for (const files of this.#partitions.values()) await this.#upload(files)
     } catch (error) {
-      // The writes between two flushes succeed and reset the retries. The worker limits those of an error without a wait of its own.
+      // The writes between two flushes succeed and reset the retries. The worker limits those of an error without a
+      // wait of its own.
       throw error instanceof RetriableError ? new RetriableError(error.message, { cause: error }) : error
     }
   }
@@ -262,8 +268,8 @@ class S3Sink implements Sink {
     if (files.opened === undefined) return false
     if (timeMs - files.opened.timeMs >= this.#limits.spanMs) return true
     const open = files.openFile(folder)
-    // Files that are partitioned by the clock must have no offset gaps: a repeated record from a gap could fall into the file's folder and
-    // be skipped.
+    // Files that are partitioned by the clock must have no offset gaps: a repeated record from a gap could fall into
+    // the file's folder and be skipped.
     if (open === undefined) return this.#options.layout.usesClock
     return open.encoder !== encoder || (this.#compatibility !== 'NONE' && !isDeepStrictEqual(open.schema, schema))
   }

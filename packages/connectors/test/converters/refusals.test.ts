@@ -1,4 +1,5 @@
-// A value that does not fit is the fault of its record. A schema that is not served, or a registry that fails, never is.
+// A value that does not fit is the fault of its record. A schema that is not served, or a registry that fails, never
+// is.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import {

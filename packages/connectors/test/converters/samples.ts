@@ -1,5 +1,6 @@
-// Envelopes of the JsonConverter. `node packages/connectors/test/converters/samples.ts CLASS_PATH` records the results of Apicurio's AvroData, a fork of
-// Confluent's; the class path needs apicurio-registry-utils-converter with its dependencies, and connect-json.
+// Envelopes of the JsonConverter. `node packages/connectors/test/converters/samples.ts CLASS_PATH` records the results
+// of Apicurio's AvroData, a fork of Confluent's; the class path needs apicurio-registry-utils-converter with its
+// dependencies, and connect-json.
 import { execFileSync } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'

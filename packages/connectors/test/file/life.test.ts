@@ -1,5 +1,5 @@
-// The life of logs under the file source. Programs write lines and halves of lines, logs are rotated and deleted, and the
-// source stops and starts. Each of these moves one file operation at a time, between the source's own operations.
+// The life of logs under the file source. Programs write lines and halves of lines, logs are rotated and deleted, and
+// the source stops and starts. Each of these moves one file operation at a time, between the source's own operations.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { gzipSync } from 'node:zlib'
@@ -168,7 +168,9 @@ async function append(file: DiskFile, text: string): Promise<void> {
   await file.write((await file.stat()).size, [Buffer.from(text)])
 }
 
-/** A disk that calls `before` ahead of its operations. Compressed files are read ahead, at moments that no seed decides. */
+/**
+ * A disk that calls `before` ahead of its operations. Compressed files are read ahead, at moments that no seed decides.
+ */
 function interleaved(disk: Disk, before: () => Promise<void>): Disk {
   const withHook = <T extends object>(target: T, names: readonly string[]): T =>
     new Proxy(target, {

@@ -1,4 +1,5 @@
-// The sink against a fake server with transactions and savepoints. A value `!CODE` makes the server refuse its statement.
+// The sink against a fake server with transactions and savepoints. A value `!CODE` makes the server refuse its
+// statement.
 import assert from 'node:assert/strict'
 import { getEventListeners } from 'node:events'
 import { test } from 'node:test'

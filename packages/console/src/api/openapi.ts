@@ -1,4 +1,5 @@
-// The OpenAPI description of the HTTP interface, made from its table of routes, and the checks of requests against that table.
+// The OpenAPI description of the HTTP interface, made from its table of routes, and the checks of requests against that
+// table.
 import { closest } from '@odradek/base'
 import { type ConsoleRequest, HttpError } from '../http.ts'
 import type { Route } from '../router.ts'
@@ -81,7 +82,10 @@ export function openApi(operations: readonly Operation[]): object {
   return { openapi: '3.1.0', info: { title: 'Odradek console', version: '1' }, paths, components: { schemas } }
 }
 
-/** A misspelt `committed` would silently give other records. Other unknown parameters are ignored, because proxies and browsers add some. */
+/**
+ * A misspelt `committed` would silently give other records. Other unknown parameters are ignored, because proxies and
+ * browsers add some.
+ */
 export function refuseMisspelt({ query: known = {} }: Operation, query: URLSearchParams): void {
   for (const name of query.keys()) {
     const meant = Object.hasOwn(known, name) ? undefined : closest(name.toLowerCase(), Object.keys(known))

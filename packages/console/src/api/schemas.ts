@@ -1,5 +1,5 @@
-// JSON Schemas of the responses of the HTTP interface. The compiler checks that each has exactly the fields of its type, and the same
-// optional ones. Unknown values are left out of a response, and later releases may add fields.
+// JSON Schemas of the responses of the HTTP interface. The compiler checks that each has exactly the fields of its
+// type, and the same optional ones. Unknown values are left out of a response, and later releases may add fields.
 
 import type { AclBinding, ClientQuota, GroupListing, QuorumInfo } from '@odradek/client'
 import type {

@@ -1,4 +1,5 @@
-// Creates HTML from templates. Inserted texts are escaped, so that the content of a topic never becomes part of the page.
+// Creates HTML from templates. Inserted texts are escaped, so that the content of a topic never becomes part of the
+// page.
 
 /** Text that is already HTML. */
 export class Html {

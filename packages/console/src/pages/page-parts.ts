@@ -37,8 +37,9 @@ export interface Sorting {
 }
 
 /**
- * A `#` marks a column of numbers. A table with a nameless column of buttons, or a wide one, becomes a list of cards on a narrow screen.
- * The script sorts and filters a table that has all its rows; one page of a list has `sorting` instead.
+ * A `#` marks a column of numbers. A table with a nameless column of buttons, or a wide one, becomes a list of cards on
+ * a narrow screen. The script sorts and filters a table that has all its rows; one page of a list has `sorting`
+ * instead.
  */
 export function table(
   columns: readonly string[],

@@ -1,4 +1,5 @@
-// The pages. They are rendered on the server, so that a browser shows them immediately and without a script; forms return to a page.
+// The pages. They are rendered on the server, so that a browser shows them immediately and without a script; forms
+// return to a page.
 
 import type { Route } from '../router.ts'
 import { accessRoutes } from './access-page.ts'

@@ -100,7 +100,9 @@ async function sendPage({ clients, params: { topic } }: Call): Promise<Page> {
   }
 }
 
-/** The JSON of bytes that a form can write again. For Protobuf that is the first message, whose index follows the id. */
+/**
+ * The JSON of bytes that a form can write again. For Protobuf that is the first message, whose index follows the id.
+ */
 function decodedText(content: Content | null): string | undefined {
   if (!content?.decoded?.format.includes(', schema ')) return undefined
   return content.decoded.format.startsWith('Protobuf') && contentBytes(content)[5] !== 0
@@ -130,7 +132,9 @@ async function keepEncoding(
   return record
 }
 
-/** A form would change bytes that are no text, zero bytes such as those of a schema id, and headers with several lines. */
+/**
+ * A form would change bytes that are no text, zero bytes such as those of a schema id, and headers with several lines.
+ */
 function isEditable({ key, value, headers }: RecordView): boolean {
   const isText = (content: Content | null): boolean => content?.base64 === undefined && !content?.text?.includes('\0')
   const isLine = (content: Content | null): boolean => isText(content) && !/[\r\n]/.test(content?.text ?? '')
@@ -169,7 +173,9 @@ ${value}</textarea></label>
 ${headers}</textarea></label><button class="main">Send</button></form>`
 }
 
-/** A form has one kind of line end. An untouched text keeps its own, and an edited one keeps CR LF if it had no other. */
+/**
+ * A form has one kind of line end. An untouched text keeps its own, and an edited one keeps CR LF if it had no other.
+ */
 function withLineEnds(typed: string, original = ''): string {
   if (typed === original.replace(/\r\n?/g, '\n')) return original
   return original.includes('\r\n') && !/(?<!\r)\n/.test(original) ? typed.replaceAll('\n', '\r\n') : typed

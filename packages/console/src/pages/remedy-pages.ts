@@ -141,7 +141,8 @@ async function resetPage({ clients, params: { group }, query }: Call): Promise<P
     described.type === 'share'
       ? 'it would skip all unfinished records before them, and run all records from there on, also finished ones'
       : `it would skip ${counted(skipped, 'record')} and read ${number(repeated)} again`
-  // The form names the offset of a single partition, so that `end` does not skip the records that arrive in the meantime.
+  // The form names the offset of a single partition, so that `end` does not skip the records that arrive in the
+  // meantime.
   const to = wanted.partition === undefined ? wanted.to : number(targets[0].offset)
   return {
     title: `Reset ${group}`,

@@ -1,5 +1,5 @@
-// Draws a streams application as SVG from top to bottom. The coordinator knows the subtopologies with their input and internal topics,
-// but neither the processors nor the output topics.
+// Draws a streams application as SVG from top to bottom. The coordinator knows the subtopologies with their input and
+// internal topics, but neither the processors nor the output topics.
 import type { Subtopology } from '@odradek/operations'
 import { type Html, html, rooted } from './html.ts'
 import { address } from './page-parts.ts'

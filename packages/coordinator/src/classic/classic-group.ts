@@ -1,7 +1,8 @@
-// The membership of one classic group: its members, the requests that wait in a rebalance, and the votes for a protocol. This state is
-// lost with the coordinator, as the protocol intends; everything that must survive is in the GroupMetadata record, which the handlers
-// write when a generation is stable or empty. Handlers own all transitions and timers; this class has only the rules within one group.
-// Every step is O(1) in the number of members, except for those that end a phase of a rebalance.
+// The membership of one classic group: its members, the requests that wait in a rebalance, and the votes for a
+// protocol. This state is lost with the coordinator, as the protocol intends; everything that must survive is in the
+// GroupMetadata record, which the handlers write when a generation is stable or empty. Handlers own all transitions and
+// timers; this class has only the rules within one group. Every step is O(1) in the number of members, except for those
+// that end a phase of a rebalance.
 import { assert } from '@odradek/base'
 import type { GroupMetadataValue, JoinGroupResponse, SyncGroupResponse } from '@odradek/protocol'
 import {
@@ -33,7 +34,10 @@ export interface ClassicMember {
   protocols: readonly MemberProtocol[]
   /** The assignment from the group's leader, opaque to the coordinator. */
   assignment: Buffer
-  /** True for a member that joined after the last completed join phase: its session runs even while its JoinGroup is parked. */
+  /**
+   * True for a member that joined after the last completed join phase: its session runs even while its JoinGroup is
+   * parked.
+   */
   isNew: boolean
   awaitingJoin: ((response: JoinGroupResponse) => void) | undefined
   awaitingSync: ((response: SyncGroupResponse) => void) | undefined
@@ -231,7 +235,10 @@ export class ClassicGroup {
     member.awaitingJoin = update.awaitingJoin
   }
 
-  /** KIP-345: the same instance returns with a new member id and replaces the old member, whose waiting requests are fenced. */
+  /**
+   * KIP-345: the same instance returns with a new member id and replaces the old member, whose waiting requests are
+   * fenced.
+   */
   replaceStaticMember(groupInstanceId: string, oldMemberId: string, newMemberId: string): ClassicMember {
     const old = this.members.get(oldMemberId)
     assert(old !== undefined, 'a static member to replace is a member')

@@ -61,7 +61,10 @@ export class ClassicView implements Group {
     return this.#group.isSubscribedToTopic(topic)
   }
 
-  /** Offsets of an empty group expire after the time when it became empty, those of other groups after their commit (KIP-211). */
+  /**
+   * Offsets of an empty group expire after the time when it became empty, those of other groups after their commit
+   * (KIP-211).
+   */
   retentionStart({ commitTimestampMs }: CommittedOffset): number | undefined {
     const group = this.#group
     if (group.protocolType === undefined) return commitTimestampMs

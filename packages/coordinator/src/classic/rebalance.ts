@@ -52,7 +52,9 @@ export function completeJoinIfAllJoined(state: GroupState, group: ClassicGroup):
   return canComplete ? completeJoin(state, group) : DONE
 }
 
-/** Ends the join phase. Members that have not rejoined are removed, except static ones; the rest get a new generation. */
+/**
+ * Ends the join phase. Members that have not rejoined are removed, except static ones; the rest get a new generation.
+ */
 export function completeJoin(state: GroupState, group: ClassicGroup): GroupStep {
   const { timers } = state.environment
   timers.cancel(joinTimer(group.groupId))

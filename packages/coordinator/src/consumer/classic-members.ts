@@ -1,6 +1,6 @@
-// Members of the classic protocol in a consumer group: JoinGroup, SyncGroup, Heartbeat and LeaveGroup in terms of epochs. Such a member
-// gets a new assignment only when it joins, so the responses to its heartbeats request that (REBALANCE_IN_PROGRESS) whenever its assignment
-// changes.
+// Members of the classic protocol in a consumer group: JoinGroup, SyncGroup, Heartbeat and LeaveGroup in terms of
+// epochs. Such a member gets a new assignment only when it joins, so the responses to its heartbeats request that
+// (REBALANCE_IN_PROGRESS) whenever its assignment changes.
 
 import {
   ErrorCode,
@@ -117,8 +117,8 @@ export function joinConsumerGroup(
 }
 
 /**
- * A static member returns with the classic protocol. If it was the last one of the other, the group becomes a classic group, without a
- * rebalance when all members have their final partitions.
+ * A static member returns with the classic protocol. If it was the last one of the other, the group becomes a classic
+ * group, without a rebalance when all members have their final partitions.
  */
 function replaceLastConsumer(
   state: GroupState,
@@ -216,7 +216,10 @@ export function beatConsumerGroup(
   return respondWith(HeartbeatResponse.create({ errorCode: ErrorCode.REBALANCE_IN_PROGRESS }))
 }
 
-/** True when there is a newer epoch, when the member has to give up partitions, or when partitions for it have become free. */
+/**
+ * True when there is a newer epoch, when the member has to give up partitions, or when partitions for it have become
+ * free.
+ */
 function hasToJoin(state: GroupState, group: ConsumerGroup, member: ConsumerMember): boolean {
   // A JoinGroup within the assignment interval would bring the same epoch again.
   const nextEpoch = mayAssign(state, group) ? group.epoch : group.targetEpoch

@@ -25,8 +25,8 @@ export function decodeSubscription(metadata: Buffer, image: MetadataImage): Clas
 }
 
 /**
- * Undefined when the bytes are no assignment of a consumer, or contain data of a custom assignor, which a consumer group would lose. Empty
- * bytes are an empty assignment.
+ * Undefined when the bytes are no assignment of a consumer, or contain data of a custom assignor, which a consumer
+ * group would lose. Empty bytes are an empty assignment.
  */
 export function partitionsOfAssignment(assignment: Buffer, image: MetadataImage): Partitions | undefined {
   if (assignment.length === 0) return new Map()

@@ -1,6 +1,6 @@
-// The replicated state of a consumer group (KIP-848): members, the target assignment, and the owner of each partition, in timeline
-// collections that only replay changes. The state does not depend on an order of records that compaction may change: a partition has the
-// owner that claimed it last, and only that owner gives it up.
+// The replicated state of a consumer group (KIP-848): members, the target assignment, and the owner of each partition,
+// in timeline collections that only replay changes. The state does not depend on an order of records that compaction
+// may change: a partition has the owner that claimed it last, and only that owner gives it up.
 import type { SnapshotRegistry, Uuid } from '@odradek/base'
 import { TimelineCell, TimelineMap } from '@odradek/base'
 import { AssignedGroup } from '../group/assigned-group.ts'

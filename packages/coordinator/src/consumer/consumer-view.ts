@@ -1,4 +1,5 @@
-// The interface of a consumer group for requests that apply to all groups, with the newest state or the state at a committed offset.
+// The interface of a consumer group for requests that apply to all groups, with the newest state or the state at a
+// committed offset.
 
 import { ErrorCode } from '@odradek/protocol'
 import { type Committer, type Group, isBareTransaction } from '../group/group.ts'
@@ -45,7 +46,10 @@ export class ConsumerView implements Group {
     return generationId < 0 || generationId > member.epoch ? staleCode(isClassic) : ErrorCode.NONE
   }
 
-  /** A member that has not received its new epoch yet commits partitions with the old one, which it still owns (KIP-1251). */
+  /**
+   * A member that has not received its new epoch yet commits partitions with the old one, which it still owns
+   * (KIP-1251).
+   */
   checkPartitionCommit(
     { memberId, generationId, expectsGeneration }: Committer,
     topicId: string,

@@ -1,5 +1,5 @@
-// A consumer group becomes a classic group again when its last member with the new protocol leaves (KIP-848). The other members keep
-// their partitions.
+// A consumer group becomes a classic group again when its last member with the new protocol leaves (KIP-848). The other
+// members keep their partitions.
 import { ErrorCode } from '@odradek/protocol'
 import { prepareRebalance } from '../classic/rebalance.ts'
 import type { GroupState } from '../group/group-state.ts'
@@ -10,7 +10,9 @@ import { assignmentBytes } from './classic-protocol.ts'
 import type { ConsumerGroup } from './consumer-group.ts'
 import type { ConsumerMember } from './member.ts'
 
-/** Converts the consumer group to a classic one when only classic members are left; undefined when that is impossible. */
+/**
+ * Converts the consumer group to a classic one when only classic members are left; undefined when that is impossible.
+ */
 export function downgrade(
   state: GroupState,
   group: ConsumerGroup,

@@ -1,5 +1,6 @@
-// The progress of a consumer group: a new epoch when subscriptions or topics have changed, its target assignment, and the removal of
-// members. Only reproducible state is kept outside of the log, such as the time of the last metadata check.
+// The progress of a consumer group: a new epoch when subscriptions or topics have changed, its target assignment, and
+// the removal of members. Only reproducible state is kept outside of the log, such as the time of the last metadata
+// check.
 
 import type { MetadataImage } from '@odradek/metadata'
 import { ConsumerGroupMetadataValue, ErrorCode } from '@odradek/protocol'
@@ -80,8 +81,8 @@ export function mayAssign(state: GroupState, group: ConsumerGroup): boolean {
 }
 
 /**
- * Expressions are matched again when topics or ACLs were created or deleted. A result that takes longer than one turn is used by a later
- * heartbeat.
+ * Expressions are matched again when topics or ACLs were created or deleted. A result that takes longer than one turn
+ * is used by a later heartbeat.
  */
 export function resolveTopics(
   state: GroupState,
@@ -140,8 +141,8 @@ function isSame(a: readonly string[] | undefined, b: readonly string[]): boolean
 }
 
 /**
- * Removes members and starts a new epoch for the others. The sessions continue until the removal is written, because the log may refuse
- * it.
+ * Removes members and starts a new epoch for the others. The sessions continue until the removal is written, because
+ * the log may refuse it.
  */
 export function removeMembers(state: GroupState, group: ConsumerGroup, leaving: readonly ConsumerMember[]): GroupStep {
   const { groupId } = group
@@ -194,7 +195,9 @@ export function scheduleSession(state: GroupState, groupId: string, { memberId, 
   )
 }
 
-/** A member that does not revoke its partitions within its rebalance timeout is removed, because it blocks the others. */
+/**
+ * A member that does not revoke its partitions within its rebalance timeout is removed, because it blocks the others.
+ */
 export function scheduleRevocation(state: GroupState, groupId: string, member: ConsumerMember): void {
   const { timers } = state.environment
   const key = revocationTimer(groupId, member.memberId)

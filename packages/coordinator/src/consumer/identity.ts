@@ -86,8 +86,8 @@ export function memberTombstones(groupId: string, memberId: string): ConsumerGro
 }
 
 /**
- * A member may join again at any time. It may send its previous epoch if it owns no partitions beyond its assignment: the response with the
- * new epoch was lost.
+ * A member may join again at any time. It may send its previous epoch if it owns no partitions beyond its assignment:
+ * the response with the new epoch was lost.
  */
 function epochProblem(member: ConsumerMember, { memberEpoch, owned }: Identity): Refusal | undefined {
   if (memberEpoch === 0 || memberEpoch === member.epoch) return undefined

@@ -1,5 +1,5 @@
-// A classic group becomes a consumer group when the first member with the new protocol joins (KIP-848). The other members keep their
-// partitions.
+// A classic group becomes a consumer group when the first member with the new protocol joins (KIP-848). The other
+// members keep their partitions.
 import { SnapshotRegistry } from '@odradek/base'
 import { ConsumerGroupTargetAssignmentMetadataValue, ErrorCode } from '@odradek/protocol'
 import type { GroupState } from '../group/group-state.ts'

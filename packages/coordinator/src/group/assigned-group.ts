@@ -1,5 +1,5 @@
-// The common part of groups whose members get their assignment from the coordinator: members, target assignment, and the epochs of both.
-// They are timeline collections that only replay changes.
+// The common part of groups whose members get their assignment from the coordinator: members, target assignment, and
+// the epochs of both. They are timeline collections that only replay changes.
 import { type SnapshotRegistry, TimelineCell, TimelineMap } from '@odradek/base'
 
 /** Epochs begin at 1, because a joining member sends 0. */

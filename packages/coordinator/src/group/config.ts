@@ -90,9 +90,9 @@ export interface StreamsGroupSettings {
 export const NEW_MEMBER_JOIN_TIMEOUT_MS = 5 * 60 * 1000
 
 /**
- * Odradek's own limits, far above the needs of a working group. A group whose subscriptions exceed max.message.bytes can never be stored,
- * so larger ones can only be an attack. Exceeding the limits of a group gives GROUP_MAX_SIZE_REACHED; exceeding those of all groups
- * together gives COORDINATOR_NOT_AVAILABLE, which clients retry.
+ * Odradek's own limits, far above the needs of a working group. A group whose subscriptions exceed max.message.bytes
+ * can never be stored, so larger ones can only be an attack. Exceeding the limits of a group gives
+ * GROUP_MAX_SIZE_REACHED; exceeding those of all groups together gives COORDINATOR_NOT_AVAILABLE, which clients retry.
  */
 export const GROUP_METADATA_BYTES_MAX = 64 * 1024 * 1024
 export const ALL_METADATA_BYTES_MAX = 256 * 1024 * 1024

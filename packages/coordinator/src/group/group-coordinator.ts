@@ -1,7 +1,7 @@
-// The group coordinator of a node: classic consumer groups and committed offsets, kept in `__consumer_offsets`. It converts request data to
-// response data of the same version, without access to sockets, the authorizer or metadata: topics in requests have both name and id (zero
-// if unknown). A response without a wait is a plain value instead of a promise. The transaction coordinator uses the methods for
-// transactional commits.
+// The group coordinator of a node: classic consumer groups and committed offsets, kept in `__consumer_offsets`. It
+// converts request data to response data of the same version, without access to sockets, the authorizer or metadata:
+// topics in requests have both name and id (zero if unknown). A response without a wait is a plain value instead of a
+// promise. The transaction coordinator uses the methods for transactional commits.
 import { coordinatorPartition, GROUP_METADATA_TOPIC } from '@odradek/base'
 import { MetadataImage } from '@odradek/metadata'
 import type {
@@ -207,7 +207,8 @@ export class GroupCoordinator {
         'SyncGroup',
         this.partitionFor(request.groupId),
         ({ state }) => syncGroup(state, request, reply.send),
-        // Clients do not expect COORDINATOR_LOAD_IN_PROGRESS here, and an unfinished rebalance is lost with its coordinator.
+        // Clients do not expect COORDINATOR_LOAD_IN_PROGRESS here, and an unfinished rebalance is lost with its
+        // coordinator.
         (errorCode) =>
           refuse(
             errorCode === ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
@@ -329,12 +330,17 @@ export class GroupCoordinator {
     )
   }
 
-  /** Writes the marker of a producer's transaction into a partition of `__consumer_offsets`, and returns the log's error code. */
+  /**
+   * Writes the marker of a producer's transaction into a partition of `__consumer_offsets`, and returns the log's error
+   * code.
+   */
   completeTransaction(partition: number, marker: EndTransactionMarker): number | Promise<number> {
     return this.#runtime.completeTransaction(partition, marker)
   }
 
-  /** Topics have their names; with `requireStable` the response waits for the writes before and flags open transactions. */
+  /**
+   * Topics have their names; with `requireStable` the response waits for the writes before and flags open transactions.
+   */
   fetchOffsets(
     context: GroupRequestContext,
     request: OffsetFetchRequestGroup,

@@ -55,7 +55,8 @@ export class GroupShard implements CoordinatorShard<GroupRecord> {
       // The sessions of its members start again, because the times of their last heartbeats are unknown.
       const group = state.classicGroup(groupId)
       if (group === undefined || group.members.size <= state.config.groupMembersMax) continue
-      // The limit was lowered: the last members of the rebalance are removed. Nothing has to be written before members rejoin.
+      // The limit was lowered: the last members of the rebalance are removed. Nothing has to be written before members
+      // rejoin.
       prepareRebalance(state, group, `its ${group.members.size} members are more than group.max.size`)
     }
     scheduleExpiration(state)

@@ -1,6 +1,7 @@
-// The state of one shard of the group coordinator, as its handlers use it: the replayed state (`groups`, `offsets`), which is reverted
-// with a failed append, and the membership of active classic groups, which is only in memory. A classic group exists exactly while
-// `groups` has it. Its ClassicGroup is created from the record on first use, and dropped when it contains nothing more than the record.
+// The state of one shard of the group coordinator, as its handlers use it: the replayed state (`groups`, `offsets`),
+// which is reverted with a failed append, and the membership of active classic groups, which is only in memory. A
+// classic group exists exactly while `groups` has it. Its ClassicGroup is created from the record on first use, and
+// dropped when it contains nothing more than the record.
 // In Apache Kafka: GroupMetadataManager.
 import { assert, shorten } from '@odradek/base'
 import { CONFIG_RESOURCE_GROUP, type MetadataImage } from '@odradek/metadata'
@@ -103,7 +104,10 @@ export class GroupState {
     return this.metrics.memberMetadataBytes + this.#memberBytes()
   }
 
-  /** The limit of `allMetadataBytes` for a group. Owners of little get a reserve, so that one owner cannot keep all others out. */
+  /**
+   * The limit of `allMetadataBytes` for a group. Owners of little get a reserve, so that one owner cannot keep all
+   * others out.
+   */
   allMetadataBytesMax(groupId: string): number {
     const owner = this.memory.owner(groupId)
     const isSmall = owner !== '' && (this.#nodeMemory?.ownerBytes(owner) ?? Infinity) < METADATA_RESERVE_BYTES

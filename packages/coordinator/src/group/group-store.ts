@@ -1,5 +1,5 @@
-// The groups of a shard as the log contains them: the last GroupMetadata of each classic group, and the newer kinds of groups as their
-// records define them. Timeline collections, changed only by replay.
+// The groups of a shard as the log contains them: the last GroupMetadata of each classic group, and the newer kinds of
+// groups as their records define them. Timeline collections, changed only by replay.
 import type { SnapshotRegistry } from '@odradek/base'
 import { TimelineCell, TimelineMap } from '@odradek/base'
 import { GroupMetadataValue } from '@odradek/protocol'
@@ -35,7 +35,10 @@ export class GroupStore {
     this.#memberBytes = new TimelineCell(registry, 0)
   }
 
-  /** The approximate memory for the data of members of consumer, share and streams groups, which is kept as long as the members exist. */
+  /**
+   * The approximate memory for the data of members of consumer, share and streams groups, which is kept as long as the
+   * members exist.
+   */
   get memberBytes(): number {
     return this.#memberBytes.get()
   }
@@ -115,7 +118,10 @@ export class GroupStore {
 
 const STRING_BYTES = 24
 
-/** The size of strings and bytes in a value. Assignments are in maps and not counted: the number of partitions and tasks limits them. */
+/**
+ * The size of strings and bytes in a value. Assignments are in maps and not counted: the number of partitions and tasks
+ * limits them.
+ */
 export function estimateBytes(value: unknown): number {
   if (typeof value === 'string') return STRING_BYTES + value.length
   if (typeof value !== 'object' || value === null || value instanceof Map) return 0

@@ -1,5 +1,5 @@
-// The interface that requests for any kind of group use; classic, consumer, share and streams groups implement it. A `Group` is a view of
-// one group at one moment, created by `GroupState.group` and not kept.
+// The interface that requests for any kind of group use; classic, consumer, share and streams groups implement it. A
+// `Group` is a view of one group at one moment, created by `GroupState.group` and not kept.
 import type { CommittedOffset } from '../offsets/offset-store.ts'
 import type { GroupRecord } from './records.ts'
 

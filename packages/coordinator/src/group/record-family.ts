@@ -1,5 +1,5 @@
-// The records of one kind of group in `__consumer_offsets`. Each record contains one part of the group (its epoch, a member, an
-// assignment). Its key is the group id, with the member id for records of a member.
+// The records of one kind of group in `__consumer_offsets`. Each record contains one part of the group (its epoch, a
+// member, an assignment). Its key is the group id, with the member id for records of a member.
 import { decodeVersioned, encodeRecordKey, encodeVersioned, type MessageCodec } from '@odradek/protocol'
 
 /** `of` is the member id or the expression, and empty for records of the whole group. */

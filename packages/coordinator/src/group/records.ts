@@ -1,5 +1,5 @@
-// Encodes and decodes the records of `__consumer_offsets` (key = int16 type + key message, value = int16 version + value message, null =
-// tombstone), with the versions that Apache Kafka 4.3 writes.
+// Encodes and decodes the records of `__consumer_offsets` (key = int16 type + key message, value = int16 version +
+// value message, null = tombstone), with the versions that Apache Kafka 4.3 writes.
 
 import type { Input } from '@odradek/protocol'
 import {

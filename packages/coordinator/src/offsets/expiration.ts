@@ -1,6 +1,6 @@
-// Expires committed offsets, and then empty groups (offsets.retention.minutes, KIP-211). The retention counts from the time when the group
-// became empty. In a stable group of consumers it applies to topics without subscribers, and in a group that never had members to all
-// offsets; there it counts from the commit.
+// Expires committed offsets, and then empty groups (offsets.retention.minutes, KIP-211). The retention counts from the
+// time when the group became empty. In a stable group of consumers it applies to topics without subscribers, and in a
+// group that never had members to all offsets; there it counts from the commit.
 import type { GroupState } from '../group/group-state.ts'
 import type { GroupRecord } from '../group/records.ts'
 import { offsetTombstone } from '../group/records.ts'

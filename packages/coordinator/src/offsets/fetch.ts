@@ -19,8 +19,8 @@ const NO_LEADER_EPOCH = -1
 const TOP_LEVEL_ERROR_VERSION = 2
 
 /**
- * `committedOffset` undefined asks for the newest state and flags partitions that wait for the end of a transaction (`require_stable`);
- * otherwise it is the state as of that offset. Topics are given by name.
+ * `committedOffset` undefined asks for the newest state and flags partitions that wait for the end of a transaction
+ * (`require_stable`); otherwise it is the state as of that offset. Topics are given by name.
  */
 export function fetchOffsets(
   state: GroupState,

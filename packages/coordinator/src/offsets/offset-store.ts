@@ -1,4 +1,5 @@
-// Committed offsets of a shard's groups, and those of open transactions, in timeline collections that only replay changes.
+// Committed offsets of a shard's groups, and those of open transactions, in timeline collections that only replay
+// changes.
 // In Apache Kafka: OffsetMetadataManager.
 import type { SnapshotRegistry, Uuid } from '@odradek/base'
 import { TimelineCell, TimelineMap, TimelineSet } from '@odradek/base'

@@ -1,5 +1,6 @@
-// Keyed deadlines of one shard in a heap. Moving a deadline later, as every heartbeat does, does not change the heap: the entry is
-// inserted again when its old place reaches the top. The owner passes the time and asks for the next deadline.
+// Keyed deadlines of one shard in a heap. Moving a deadline later, as every heartbeat does, does not change the heap:
+// the entry is inserted again when its old place reaches the top. The owner passes the time and asks for the next
+// deadline.
 import { Heap } from '@odradek/base'
 
 interface Entry<T> {

@@ -1,6 +1,7 @@
 /**
- * The runtime's interface to the partitions of one record topic; the broker implements it with its replicas. Methods are called from one
- * event loop and never re-enter the runtime before they return, except for the listener, which may run inside `append`.
+ * The runtime's interface to the partitions of one record topic; the broker implements it with its replicas. Methods
+ * are called from one event loop and never re-enter the runtime before they return, except for the listener, which may
+ * run inside `append`.
  */
 export interface CoordinatorLog {
   /** Appends one whole batch as leader of `leaderEpoch` with all acks; offsets are assigned by the log. */

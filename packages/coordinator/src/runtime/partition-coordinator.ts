@@ -1,9 +1,10 @@
-// One partition of the record topic: its shard, the current batch, the responses that wait for the high watermark, and its timers. States:
-// loading → active → closed, or failed from the first two. Only replay changes the shard; after a failed append the shard returns to the
-// snapshot before the batch. The runtime owns it. Methods never block: a response that is not ready is returned as a promise.
+// One partition of the record topic: its shard, the current batch, the responses that wait for the high watermark, and
+// its timers. States: loading → active → closed, or failed from the first two. Only replay changes the shard; after a
+// failed append the shard returns to the snapshot before the batch. The runtime owns it. Methods never block: a
+// response that is not ready is returned as a promise.
 //
-// Limits: at most `maxPendingWrites` answers wait, and further requests get COORDINATOR_NOT_AVAILABLE; a batch never exceeds the topic's
-// max.message.bytes; a write waits at most `writeTimeoutMs`.
+// Limits: at most `maxPendingWrites` answers wait, and further requests get COORDINATOR_NOT_AVAILABLE; a batch never
+// exceeds the topic's max.message.bytes; a write waits at most `writeTimeoutMs`.
 import { SnapshotRegistry } from '@odradek/base'
 import type { MetadataDelta, MetadataImage } from '@odradek/metadata'
 import type { CompressionType } from '@odradek/protocol'
@@ -180,8 +181,8 @@ export class PartitionCoordinator<Shard extends CoordinatorShard<Rec>, Rec> {
   }
 
   /**
-   * The previous leader may have acknowledged records that this one does not know to be committed. Until then a read would miss them, and
-   * a decision based on them could be lost.
+   * The previous leader may have acknowledged records that this one does not know to be committed. Until then a read
+   * would miss them, and a decision based on them could be lost.
    */
   #awaitCommit(offset: number, done: (error?: LoadError) => void): void {
     const { log } = this.#parts
@@ -292,8 +293,8 @@ export class PartitionCoordinator<Shard extends CoordinatorShard<Rec>, Rec> {
   }
 
   /**
-   * Returns the result as a plain value if `start` calls the completion immediately, otherwise as a promise. `start` returns the error code
-   * of an immediate failure, or NONE.
+   * Returns the result as a plain value if `start` calls the completion immediately, otherwise as a promise. `start`
+   * returns the error code of an immediate failure, or NONE.
    */
   #settle<Response>(
     onAppended: Completion | undefined,

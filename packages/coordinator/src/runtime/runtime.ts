@@ -1,7 +1,8 @@
-// Runs log-replicated state machines: one shard for each partition of a record topic that this node leads. Handlers return records, only
-// replay changes a shard, and responses are sent when the high watermark has passed the records (see PartitionCoordinator). Groups,
-// transactions and share groups differ only in their shard and record serde. Responses are plain values if possible, otherwise promises that
-// never reject: `fail` converts an error code to a response.
+// Runs log-replicated state machines: one shard for each partition of a record topic that this node leads. Handlers
+// return records, only replay changes a shard, and responses are sent when the high watermark has passed the records
+// (see PartitionCoordinator). Groups, transactions and share groups differ only in their shard and record serde.
+// Responses are plain values if possible, otherwise promises that never reject: `fail` converts an error code to a
+// response.
 
 import type { MetadataDelta, MetadataImage } from '@odradek/metadata'
 import { ErrorCode } from '@odradek/protocol'
@@ -28,8 +29,8 @@ export class CoordinatorRuntime<Shard extends CoordinatorShard<Rec>, Rec> {
   }
 
   /**
-   * This node leads the partition in `epoch`. A loading or active coordinator continues in the newer epoch: the leader kept its log, and
-   * only its followers have changed. `onLoaded` is called when a load that this call began has ended.
+   * This node leads the partition in `epoch`. A loading or active coordinator continues in the newer epoch: the leader
+   * kept its log, and only its followers have changed. `onLoaded` is called when a load that this call began has ended.
    */
   load(partition: number, epoch: number, onLoaded?: (error?: LoadError) => void): void {
     const current = this.#partitions.get(partition)

@@ -3,8 +3,8 @@ import type { MetadataDelta, MetadataImage } from '@odradek/metadata'
 import type { Logger, World } from '@odradek/world'
 
 /**
- * The result of a handler: the runtime appends `records`, replays them into the shard at once, and returns `response` when the high
- * watermark has passed them. Without records the response waits for the writes before it.
+ * The result of a handler: the runtime appends `records`, replays them into the shard at once, and returns `response`
+ * when the high watermark has passed them. Without records the response waits for the writes before it.
  */
 export interface CoordinatorResult<Response, Rec> {
   readonly records: readonly Rec[]
@@ -18,8 +18,8 @@ export interface CoordinatorResult<Response, Rec> {
 export type CoordinatorOperation<Shard, Response, Rec> = (shard: Shard) => CoordinatorResult<Response, Rec>
 
 /**
- * The state of one partition of the record topic. All replicated state is in timeline collections of the environment's registry, and only
- * `replay` changes it, so that `state === fold(replay, records)`.
+ * The state of one partition of the record topic. All replicated state is in timeline collections of the environment's
+ * registry, and only `replay` changes it, so that `state === fold(replay, records)`.
  */
 export interface CoordinatorShard<Rec> {
   /** `producerId` is -1 outside a transaction. */
@@ -27,7 +27,10 @@ export interface CoordinatorShard<Rec> {
   replayEndTransactionMarker(producerId: number, producerEpoch: number, isCommit: boolean): void
   /** The partition is loaded and this node serves it now: start timers. */
   onLoaded(): void
-  /** The metadata of the cluster has changed. Only loaded shards are called: `onLoaded` begins with the image of that time. */
+  /**
+   * The metadata of the cluster has changed. Only loaded shards are called: `onLoaded` begins with the image of that
+   * time.
+   */
   onMetadata?(delta: MetadataDelta, image: MetadataImage): void
   /** This node no longer serves the partition: answers waiting requests. The timers are already removed. */
   onUnloaded(): void
@@ -42,8 +45,8 @@ export interface ShardTimers<Rec> {
 }
 
 /**
- * Long work of one shard: assignments of large groups, requests to other nodes. It runs beside the shard and ends with a write, which has
- * to check whether its initial state is still valid.
+ * Long work of one shard: assignments of large groups, requests to other nodes. It runs beside the shard and ends with
+ * a write, which has to check whether its initial state is still valid.
  */
 export interface ShardTasks<Rec> {
   /** Replaces a task with the same key: its outcome is dropped, as are all outcomes after the shard was unloaded. */
@@ -72,7 +75,9 @@ export interface ShardEnvironment<Rec> {
 /** Encodes and decodes the records of one kind of shard. */
 export interface RecordSerde<Rec> {
   encode(record: Rec): { key: Buffer; value: Buffer | null }
-  /** Undefined for a record type that this version does not know (it stays in the log). Throws DecodeError on bad bytes. */
+  /**
+   * Undefined for a record type that this version does not know (it stays in the log). Throws DecodeError on bad bytes.
+   */
   decode(key: Buffer, value: Buffer | null): Rec | undefined
 }
 

@@ -1,9 +1,11 @@
-// The memory that groups and transactional ids take on a node, and the shares of their owners. The owner of an id is the principal whose
-// request created it. The log does not contain owners: a loaded group gets the first principal that enlarges it, and until then it
-// makes all shares smaller, so that a restart gives no principal the room of the others. Sizes are estimates.
+// The memory that groups and transactional ids take on a node, and the shares of their owners. The owner of an id is
+// the principal whose request created it. The log does not contain owners: a loaded group gets the first principal that
+// enlarges it, and until then it makes all shares smaller, so that a restart gives no principal the room of the others.
+// Sizes are estimates.
 //
-// New ids are refused earlier than the growth of existing ones, and one owner earlier than the others, so that a client that invents ids
-// stops neither running applications nor other principals. Requests that need no more memory are never refused.
+// New ids are refused earlier than the growth of existing ones, and one owner earlier than the others, so that a client
+// that invents ids stops neither running applications nor other principals. Requests that need no more memory are never
+// refused.
 import { type SnapshotRegistry, TimelineCell, TimelineMap } from '@odradek/base'
 import type { CoordinatorWorld } from './shard.ts'
 
@@ -144,7 +146,10 @@ export class NodeMemory {
     return shortage === undefined || this.#refuse(shortage.owner ?? 'all clients', shortage.bytes)
   }
 
-  /** The owner that has to make room for the id: its own beyond its share, or else the largest. Undefined while there is room. */
+  /**
+   * The owner that has to make room for the id: its own beyond its share, or else the largest. Undefined while there is
+   * room.
+   */
   ownerToShrink(shard: ShardMemory, id: string): string | undefined {
     const shortage = this.#shortage(shard, id)
     if (shortage === undefined || shortage.owner !== undefined) return shortage?.owner

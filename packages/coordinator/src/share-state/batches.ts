@@ -1,4 +1,7 @@
-/** Ranges of delivered offsets in the state of a share partition: sorted, without overlap, and joined if neighbours have the same state. */
+/**
+ * Ranges of delivered offsets in the state of a share partition: sorted, without overlap, and joined if neighbours have
+ * the same state.
+ */
 export interface StateBatch {
   readonly firstOffset: number
   readonly lastOffset: number

@@ -1,5 +1,5 @@
-// The share coordinator of a node: the progress of share groups in their partitions, stored in `__share_group_state`. The leaders of
-// partitions read and write it; the group coordinator creates and deletes it.
+// The share coordinator of a node: the progress of share groups in their partitions, stored in `__share_group_state`.
+// The leaders of partitions read and write it; the group coordinator creates and deletes it.
 import { coordinatorPartition, SHARE_STATE_TOPIC } from '@odradek/base'
 import type { MetadataDelta, MetadataImage } from '@odradek/metadata'
 import { ErrorCode } from '@odradek/protocol'
@@ -44,7 +44,10 @@ export interface ShareCoordinatorOptions {
   readonly world: CoordinatorWorld
   readonly config: ShareCoordinatorConfig
   readonly log: CoordinatorLog
-  /** The number of partitions of `__share_group_state`, or share.coordinator.state.topic.num.partitions before the topic exists. */
+  /**
+   * The number of partitions of `__share_group_state`, or share.coordinator.state.topic.num.partitions before the topic
+   * exists.
+   */
   readonly partitions: () => number
   readonly image: () => MetadataImage
   /** Deletes the records of the partition before `offset`. */

@@ -1,5 +1,5 @@
-// One partition of `__share_group_state`: the progress of share groups in their partitions. The topic is not compacted. A state that has
-// not changed for long is written again, so that all records before the oldest state can be deleted.
+// One partition of `__share_group_state`: the progress of share groups in their partitions. The topic is not compacted.
+// A state that has not changed for long is written again, so that all records before the oldest state can be deleted.
 import { TimelineMap } from '@odradek/base'
 import type { MetadataDelta, MetadataImage } from '@odradek/metadata'
 import { ErrorCode, ShareSnapshotValue, ShareUpdateValue } from '@odradek/protocol'

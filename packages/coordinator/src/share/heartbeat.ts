@@ -1,5 +1,5 @@
-// ShareGroupHeartbeat (KIP-932): the only request of a member. The state of a new partition is first created at the share coordinator; a
-// later heartbeat assigns the partition.
+// ShareGroupHeartbeat (KIP-932): the only request of a member. The state of a new partition is first created at the
+// share coordinator; a later heartbeat assigns the partition.
 import { SnapshotRegistry, type Uuid } from '@odradek/base'
 import type { MetadataImage } from '@odradek/metadata'
 import {
@@ -131,7 +131,8 @@ function beat(
   const member = isWorker ? assignToWorker(group, reconciled, image) : reconciled
   if (member !== subscribed) records.push(heldRecord(groupId, member))
   scheduleSession(state, groupId, memberId)
-  // A member with its previous epoch has missed a response. It cannot know that when a heartbeat that it had given up arrived late.
+  // A member with its previous epoch has missed a response. It cannot know that when a heartbeat that it had given up
+  // arrived late.
   const isFull = memberEpoch === 0 || memberEpoch !== before.epoch || request.subscribedTopicNames !== null
   const response = ShareGroupHeartbeatResponse.create({
     memberId,

@@ -1,5 +1,5 @@
-// The offsets of a share group, and their changes by an administrator while the group has no members. The group coordinator knows which
-// partitions have a state; the share coordinator stores the state itself.
+// The offsets of a share group, and their changes by an administrator while the group has no members. The group
+// coordinator knows which partitions have a state; the share coordinator stores the state itself.
 import { SnapshotRegistry, type Uuid, ZERO_UUID } from '@odradek/base'
 import {
   type AlterShareGroupOffsetsRequest,

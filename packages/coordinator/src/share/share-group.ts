@@ -1,5 +1,5 @@
-// A share group (KIP-932) as stored in the log. All members can read the same partitions, so nothing has to be revoked before another
-// member gets it.
+// A share group (KIP-932) as stored in the log. All members can read the same partitions, so nothing has to be revoked
+// before another member gets it.
 import { type SnapshotRegistry, TimelineCell, type Uuid } from '@odradek/base'
 import { ShareGroupCurrentMemberAssignmentValue, ShareGroupMemberMetadataValue } from '@odradek/protocol'
 import type { Partitions } from '../consumer/member.ts'

@@ -1,5 +1,6 @@
-// The requests for share groups in a node's group coordinator. Requests that change the offsets of a group write a record before and after
-// the request to the share coordinator, so that the request is repeated if the node fails in between.
+// The requests for share groups in a node's group coordinator. Requests that change the offsets of a group write a
+// record before and after the request to the share coordinator, so that the request is repeated if the node fails in
+// between.
 import type { Uuid } from '@odradek/base'
 import type { MetadataImage } from '@odradek/metadata'
 import {

@@ -1,6 +1,6 @@
-// The `simple` assignor of share groups. The number of members per partition, rounded up, is the number of readers of each partition, and
-// all members get equal parts. Members keep their partitions. Among several equally good assignments it returns that of Apache Kafka, which
-// depends on the order of Java's hash maps.
+// The `simple` assignor of share groups. The number of members per partition, rounded up, is the number of readers of
+// each partition, and all members get equal parts. Members keep their partitions. Among several equally good
+// assignments it returns that of Apache Kafka, which depends on the order of Java's hash maps.
 import { type Uuid, uuidHash } from '@odradek/base'
 import { inHashOrder } from '@odradek/java'
 import { type AssignedMember, type Assignor, isHomogeneous } from '../consumer/assignors/assignor.ts'
@@ -36,7 +36,8 @@ export const simpleAssignor: Assignor = {
       const partitions = all.filter(({ topicId, partition }) => isAssignable?.(topicId, partition) !== false)
       if (partitions.length > 0) shareOut(readers, partitions, { assignment, hash })
     }
-    // Members with different topics are assigned topic by topic, because no member can read a topic without a subscription.
+    // Members with different topics are assigned topic by topic, because no member can read a topic without a
+    // subscription.
     if (isHomogeneous(members)) share(members, members[0].topicIds, hashPartition)
     else
       for (const topicId of new Set(members.flatMap((member) => member.topicIds)))

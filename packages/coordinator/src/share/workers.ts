@@ -20,7 +20,9 @@ export function assignToWorker(group: ShareGroup, member: ShareMember, image: Me
   return holdsSame(assigned, member.assigned) ? member : { ...member, assigned }
 }
 
-/** The heartbeat interval. It is short while a topic or the state of a partition is missing, and grows if that lasts. */
+/**
+ * The heartbeat interval. It is short while a topic or the state of a partition is missing, and grows if that lasts.
+ */
 export function workerIntervalMs(state: GroupState, group: ShareGroup, member: ShareMember): number {
   const { heartbeatIntervalMs } = state.shareSettings(group.groupId)
   const hasAllPartitions = member.topics.every((name) => {

@@ -53,7 +53,9 @@ export function streamsGroupError(
   return group
 }
 
-/** Internal topics with their actual partitions, if the topology is ready; otherwise as the application configured them. */
+/**
+ * Internal topics with their actual partitions, if the topology is ready; otherwise as the application configured them.
+ */
 function describeTopology(
   { epoch, subtopologies }: StreamsGroupTopologyValue,
   { problem, partitionCount }: ConfiguredTopology

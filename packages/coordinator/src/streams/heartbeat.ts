@@ -1,6 +1,6 @@
-// StreamsGroupHeartbeat (KIP-1071): the only request of a member. The first one contains the application's topology. Each has up to four
-// steps: store the member and the topology, start an epoch if these, their topics or the settings have changed, assign the tasks for that
-// epoch, and move the member one step towards its assignment.
+// StreamsGroupHeartbeat (KIP-1071): the only request of a member. The first one contains the application's topology.
+// Each has up to four steps: store the member and the topology, start an epoch if these, their topics or the settings
+// have changed, assign the tasks for that epoch, and move the member one step towards its assignment.
 
 import { SnapshotRegistry } from '@odradek/base'
 import {

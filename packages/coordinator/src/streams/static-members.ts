@@ -1,5 +1,5 @@
-// Static members of streams groups. One that leaves with epoch -2 keeps its tasks for its session, and the next member with its instance id
-// takes them over without a rebalance.
+// Static members of streams groups. One that leaves with epoch -2 keeps its tasks for its session, and the next member
+// with its instance id takes them over without a rebalance.
 import { ErrorCode, type StreamsGroupHeartbeatRequest } from '@odradek/protocol'
 import { heldSince, STATIC_LEAVE_EPOCH } from '../consumer/member.ts'
 import { targetValue } from './epochs.ts'

@@ -1,6 +1,6 @@
-// Kafka's `sticky` assignor of tasks. A task stays on its member, otherwise it moves to a member with a copy of its state, otherwise to the
-// process with the lowest load for its number of members. Standbys are on other processes than the active task. No member gets more than
-// its share while another has less.
+// Kafka's `sticky` assignor of tasks. A task stays on its member, otherwise it moves to a member with a copy of its
+// state, otherwise to the process with the lowest load for its number of members. Standbys are on other processes than
+// the active task. No member gets more than its share while another has less.
 import type { Partitions } from '../consumer/member.ts'
 import { byTask, type TaskOffset } from './task-offsets.ts'
 import { keyOfTasks, kindOfTasks, subtopologyOfTasks, type TaskKind } from './tasks.ts'
@@ -68,7 +68,10 @@ interface Process {
   load: number
 }
 
-/** The tasks that a member may get. A member with a full share leaves the rest to the others, whose shares may be smaller then. */
+/**
+ * The tasks that a member may get. A member with a full share leaves the rest to the others, whose shares may be
+ * smaller then.
+ */
 class Share {
   #tasks: number
   #members: number

@@ -1,5 +1,5 @@
-// A streams group (KIP-1071) as stored in the log: the topology of the application, its members, and the owners of the tasks. Timeline
-// collections, changed only by replay.
+// A streams group (KIP-1071) as stored in the log: the topology of the application, its members, and the owners of the
+// tasks. Timeline collections, changed only by replay.
 import { type SnapshotRegistry, TimelineCell, TimelineMap } from '@odradek/base'
 import type { StreamsGroupMetadataValue, StreamsGroupTopologyValue } from '@odradek/protocol'
 import {
@@ -22,7 +22,10 @@ interface Basis {
   /** The epoch of the topology whose topics exist; -1 while some are missing. */
   readonly validatedTopologyEpoch: number
   readonly assignmentConfigs: AssignmentConfigs
-  /** Apache Kafka's plug-in for topology descriptions finds its stored data by these, so each new record of the group keeps them. */
+  /**
+   * Apache Kafka's plug-in for topology descriptions finds its stored data by these, so each new record of the group
+   * keeps them.
+   */
   readonly descriptionEpochs: Partial<
     Pick<StreamsGroupMetadataValue, 'storedDescriptionTopologyEpoch' | 'failedDescriptionTopologyEpoch'>
   >
@@ -84,8 +87,8 @@ export class StreamsGroup extends AssignedGroup<StreamsMember, Partitions> {
   }
 
   /**
-   * An active task has one member at a time, and a process has one copy of a task's state: the previous owner of the task, of any kind,
-   * has to release it first.
+   * An active task has one member at a time, and a process has one copy of a task's state: the previous owner of the
+   * task, of any kind, has to release it first.
    */
   isTaken(key: string, partition: number, processId: string): boolean {
     const subtopologyId = subtopologyOfTasks(key)

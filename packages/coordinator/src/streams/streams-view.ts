@@ -1,4 +1,5 @@
-// The interface of a streams group for requests that apply to all groups, with the newest state or the state at a committed offset.
+// The interface of a streams group for requests that apply to all groups, with the newest state or the state at a
+// committed offset.
 
 import { ErrorCode } from '@odradek/protocol'
 import { type Committer, type Group, isBareTransaction } from '../group/group.ts'

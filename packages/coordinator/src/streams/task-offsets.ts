@@ -1,5 +1,5 @@
-// How far members have restored the state of tasks, as they report it. The assignor prefers members that have a task's state. The reports
-// are only in memory, and members repeat them to a new coordinator.
+// How far members have restored the state of tasks, as they report it. The assignor prefers members that have a task's
+// state. The reports are only in memory, and members repeat them to a new coordinator.
 import type { StreamsGroupHeartbeatRequest } from '@odradek/protocol'
 
 export type TaskOffset = NonNullable<StreamsGroupHeartbeatRequest['taskOffsets']>[number]

@@ -1,5 +1,6 @@
-// Tasks of streams members. A task is a subtopology and a partition, and a member has it as an active task, a standby or a warm-up. They
-// are stored by type and subtopology like the partitions of a consumer, so that both use the same reconciliation.
+// Tasks of streams members. A task is a subtopology and a partition, and a member has it as an active task, a standby
+// or a warm-up. They are stored by type and subtopology like the partitions of a consumer, so that both use the same
+// reconciliation.
 import type { HeldPartitions, Partitions } from '../consumer/member.ts'
 
 export const TASK_KINDS = ['active', 'standby', 'warmup'] as const

@@ -1,5 +1,6 @@
-// Resolves the topology of a streams application against the topics of the cluster: how many tasks each subtopology has, and which internal
-// topics (repartition topics and changelogs) the broker has to create, with how many partitions.
+// Resolves the topology of a streams application against the topics of the cluster: how many tasks each subtopology
+// has, and which internal topics (repartition topics and changelogs) the broker has to create, with how many
+// partitions.
 import { shorten } from '@odradek/base'
 import type { MetadataImage } from '@odradek/metadata'
 import type { CreateTopicsRequest, Input, StreamsGroupTopologyValue } from '@odradek/protocol'
@@ -163,8 +164,9 @@ function unfit(statusCode: number, statusDetail: string): ConfiguredTopology {
 }
 
 /**
- * A repartition topic has the number of partitions that the application sets, or that of the largest source of the subtopology that writes
- * to it. That source may be a repartition topic too; undefined when some number remains unknown.
+ * A repartition topic has the number of partitions that the application sets, or that of the largest source of the
+ * subtopology that writes to it. That source may be a repartition topic too; undefined when some number remains
+ * unknown.
  */
 function repartitionCounts(
   subtopologies: readonly Subtopology[],
@@ -207,7 +209,10 @@ function fixedCounts(subtopologies: readonly Subtopology[]): Map<string, number>
   return new Map(topics.filter(({ partitions }) => partitions !== 0).map(({ name, partitions }) => [name, partitions]))
 }
 
-/** Joined topics need equal numbers of partitions, and repartition topics follow the others. Returns the reason when that is impossible. */
+/**
+ * Joined topics need equal numbers of partitions, and repartition topics follow the others. Returns the reason when
+ * that is impossible.
+ */
 function copartition(
   names: readonly string[],
   fixed: ReadonlyMap<string, number>,

@@ -1,5 +1,6 @@
-// State of streams groups that is only in memory. It is lost with the coordinator and determined again: the check of the topology against
-// the newest metadata, the member that requested a shutdown, and the endpoints for interactive queries.
+// State of streams groups that is only in memory. It is lost with the coordinator and determined again: the check of
+// the topology against the newest metadata, the member that requested a shutdown, and the endpoints for interactive
+// queries.
 import type { MetadataImage } from '@odradek/metadata'
 import type { messages, StreamsGroupTopologyValue } from '@odradek/protocol'
 import type { StreamsMember } from './member.ts'

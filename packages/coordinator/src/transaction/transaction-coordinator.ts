@@ -51,7 +51,9 @@ import {
 export interface TransactionCoordinatorOptions extends TransactionShardOptions {
   readonly world: CoordinatorWorld
   readonly log: CoordinatorLog
-  /** The number of partitions of `__transaction_state`, or transaction.state.log.num.partitions before the topic exists. */
+  /**
+   * The number of partitions of `__transaction_state`, or transaction.state.log.num.partitions before the topic exists.
+   */
   readonly partitions: () => number
 }
 
@@ -144,7 +146,8 @@ export class TransactionCoordinator {
     return this.#write<Input<InitProducerIdResponse>>(context, transactionalId, refuse, (shard, newProducerId) => {
       const current = shard.transactions.get(transactionalId)
 
-      // A new id needs memory. If that is short, idle ids expire first, and CONCURRENT_TRANSACTIONS repeats the request.
+      // A new id needs memory. If that is short, idle ids expire first, and CONCURRENT_TRANSACTIONS repeats the
+      // request.
       shard.memory.sender = context.identity?.owner ?? ''
       const owner = current === undefined ? this.#memory.ownerToShrink(shard.memory, transactionalId) : undefined
       const tombstones = owner === undefined ? [] : shard.expireEarly(owner)

@@ -32,7 +32,9 @@ export interface TransactionMetadata {
   readonly producerId: number
   /** The producer id before the newest change. It differs from `producerId` only after all epochs are used. */
   readonly previousProducerId: number
-  /** The id that replaces `producerId` when the transaction completes, because its epochs have run out; otherwise -1. */
+  /**
+   * The id that replaces `producerId` when the transaction completes, because its epochs have run out; otherwise -1.
+   */
   readonly nextProducerId: number
   readonly producerEpoch: number
   /** The epoch in the request that led to the current one, which the producer may repeat. -1 after a load. */

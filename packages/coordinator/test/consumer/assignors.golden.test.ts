@@ -1,5 +1,5 @@
-// The responses of Apache Kafka 4.3.1's server-side assignors. Where Java's response depends on the order of a hash map, the response here must
-// be as even, and must not move more partitions.
+// The responses of Apache Kafka 4.3.1's server-side assignors. Where Java's response depends on the order of a hash
+// map, the response here must be as even, and must not move more partitions.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { openGoldens } from '@odradek/testkit'

@@ -1,6 +1,6 @@
-// G1: two members never consume the same partition, whatever happens to members, topics, the log and the coordinator. In the end every
-// partition has a consumer. A coordinator that loads the log describes the group like the previous one. After each step
-// the group equals a replay of the log.
+// G1: two members never consume the same partition, whatever happens to members, topics, the log and the coordinator.
+// In the end every partition has a consumer. A coordinator that loads the log describes the group like the previous
+// one. After each step the group equals a replay of the log.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

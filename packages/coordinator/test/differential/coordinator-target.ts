@@ -1,5 +1,5 @@
-// The group coordinator as the target of scripts, in virtual time. Requests and responses pass the codecs, and topics are
-// looked up as a broker does that has the topic `t` with three partitions.
+// The group coordinator as the target of scripts, in virtual time. Requests and responses pass the codecs, and topics
+// are looked up as a broker does that has the topic `t` with three partitions.
 import {
   ErrorCode,
   type OffsetCommitRequest,

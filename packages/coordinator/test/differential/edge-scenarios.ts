@@ -1,4 +1,5 @@
-// More scripts for the broker of scenarios.ts: pending members, commits from outside, fenced instances, leaders that leave.
+// More scripts for the broker of scenarios.ts: pending members, commits from outside, fenced instances, leaders that
+// leave.
 import type { Scenario, Step } from './scenario.ts'
 import { beat, commit, describe, fetch, G, join, leave, remove, SETTLED_MS, subscription, sync } from './scenarios.ts'
 

@@ -1,5 +1,5 @@
-// Requests to a broker with group.min.session.timeout.ms=1000, group.initial.rebalance.delay.ms=400, group.max.size=4 and a topic `t` of three
-// partitions. Waits keep away from the deadlines, so that real time gives the same responses.
+// Requests to a broker with group.min.session.timeout.ms=1000, group.initial.rebalance.delay.ms=400, group.max.size=4
+// and a topic `t` of three partitions. Waits keep away from the deadlines, so that real time gives the same responses.
 import { encodeConsumerSubscription } from '@odradek/protocol'
 import type { Scenario, Step } from './scenario.ts'
 

@@ -1,5 +1,5 @@
-// Thousands of members of the newer group types, also with large metadata: they cost the coordinator little, and never exceed the memory
-// limit.
+// Thousands of members of the newer group types, also with large metadata: they cost the coordinator little, and never
+// exceed the memory limit.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ErrorCode, encodeConsumerSubscription, type messages, ShareGroupHeartbeatRequest } from '@odradek/protocol'

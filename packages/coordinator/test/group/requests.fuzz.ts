@@ -1,5 +1,5 @@
-// Random requests: each is answered with an error code, none affects another group, nothing throws and memory does not grow. FUZZ_SECONDS
-// is the duration (default 2).
+// Random requests: each is answered with an error code, none affects another group, nothing throws and memory does not
+// grow. FUZZ_SECONDS is the duration (default 2).
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { createPrng, type Prng } from '@odradek/base'

@@ -1,5 +1,5 @@
-// The rule of log-replicated state: the state of a shard is the fold of replay over the records of its log, at the newest offset and at the
-// committed one, whatever was written, refused, lost, rolled back or loaded again in between.
+// The rule of log-replicated state: the state of a shard is the fold of replay over the records of its log, at the
+// newest offset and at the committed one, whatever was written, refused, lost, rolled back or loaded again in between.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

@@ -1,5 +1,6 @@
-// After each step, coordinators that load the logs have the state of the running ones: the share group in `__consumer_offsets`, and its
-// progress in `__share_group_state`, from which the deleted records are missing. Acknowledged progress is never lost (G3).
+// After each step, coordinators that load the logs have the state of the running ones: the share group in
+// `__consumer_offsets`, and its progress in `__share_group_state`, from which the deleted records are missing.
+// Acknowledged progress is never lost (G3).
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

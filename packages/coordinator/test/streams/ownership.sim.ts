@@ -1,6 +1,6 @@
-// G1: two members never work on the same active task, and no process has the state of a task twice, whatever happens to members, topics,
-// the log and the coordinator. In the end every task has a member. A coordinator that loads the log describes the group like the previous
-// one. After each step the group equals a replay of the log.
+// G1: two members never work on the same active task, and no process has the state of a task twice, whatever happens to
+// members, topics, the log and the coordinator. In the end every task has a member. A coordinator that loads the log
+// describes the group like the previous one. After each step the group equals a replay of the log.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

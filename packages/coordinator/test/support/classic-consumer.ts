@@ -1,4 +1,5 @@
-// A minimal consumer of the classic protocol. It is cooperative: it keeps consuming its remaining partitions while it joins again.
+// A minimal consumer of the classic protocol. It is cooperative: it keeps consuming its remaining partitions while it
+// joins again.
 import {
   decodeConsumerAssignment,
   ErrorCode,

@@ -1,5 +1,6 @@
-// The rule `state === fold(replay, records)` for consumer groups and streams groups. The comparison has the stored groups, not their
-// descriptions, because those omit fields such as previous epochs, resolved regexes and the hash of the topics.
+// The rule `state === fold(replay, records)` for consumer groups and streams groups. The comparison has the stored
+// groups, not their descriptions, because those omit fields such as previous epochs, resolved regexes and the hash of
+// the topics.
 import assert from 'node:assert/strict'
 import type { TestContext } from 'node:test'
 import { SnapshotRegistry } from '@odradek/base'
@@ -9,7 +10,9 @@ import { GroupStore, type StoredGroup } from '../../src/group/group-store.ts'
 import { groupRecordSerde } from '../../src/group/records.ts'
 import type { MemoryLog } from './memory-log.ts'
 
-/** Returns the check for the log of one run, which compares the shard that was loaded last with the records up to now. */
+/**
+ * Returns the check for the log of one run, which compares the shard that was loaded last with the records up to now.
+ */
 export type ReplayLaw = (log: MemoryLog) => (when: string) => void
 
 export function createReplayLaw(t: TestContext): ReplayLaw {

@@ -1,5 +1,5 @@
-// A simulated consumer for the coordinator: it joins, syncs, sends heartbeats, commits and leaves, and does all of it late, twice or not at
-// all. It assigns partitions when it leads.
+// A simulated consumer for the coordinator: it joins, syncs, sends heartbeats, commits and leaves, and does all of it
+// late, twice or not at all. It assigns partitions when it leads.
 import type { Prng } from '@odradek/base'
 import { ErrorCode } from '@odradek/protocol'
 import type { GroupBench, GroupDsl } from './group-bench.ts'

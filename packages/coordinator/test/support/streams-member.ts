@@ -12,7 +12,9 @@ type Fields = Input<StreamsGroupHeartbeatRequest>
 type Kind = 'active' | 'standby'
 type TaskIds = NonNullable<StreamsGroupHeartbeatResponse['activeTasks']>
 
-/** Words are counted: `lines` is split by word into a repartition topic, and the counts are in a store with a changelog. */
+/**
+ * Words are counted: `lines` is split by word into a repartition topic, and the counts are in a store with a changelog.
+ */
 export const WORD_COUNT: NonNullable<Fields['topology']> = {
   epoch: 0,
   subtopologies: [

@@ -1,6 +1,7 @@
-// The transaction coordinator under random requests of good, late and fenced producers, with a log that fails and loses records, markers
-// that take their time and coordinators that move. After each step its state is the fold of its log, no producer acts that another has
-// taken over from, an epoch ends one way only, and the markers contain the promised result.
+// The transaction coordinator under random requests of good, late and fenced producers, with a log that fails and loses
+// records, markers that take their time and coordinators that move. After each step its state is the fold of its log,
+// no producer acts that another has taken over from, an epoch ends one way only, and the markers contain the promised
+// result.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

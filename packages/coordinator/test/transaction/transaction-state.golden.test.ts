@@ -1,4 +1,5 @@
-// The `__transaction_state` partitions that Apache Kafka 4.3.1 left in a log directory: read, written again, and carried on.
+// The `__transaction_state` partitions that Apache Kafka 4.3.1 left in a log directory: read, written again, and
+// carried on.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { decodeRecords, iterateBatches } from '@odradek/protocol'

@@ -1,7 +1,7 @@
-// An immutable hash map with structural sharing (a bitmap trie with 32-way nodes, Bagwell's HAMT). `set` and `delete` return a new map and
-// copy only the path to the key: changing an image of 10,000 topics costs the same as one of ten, and an older image does not change. Keys
-// are strings or whole numbers. The order of iteration follows the hash: it depends only on the keys, not on their history (except for
-// keys with an equal full hash), and it is not sorted.
+// An immutable hash map with structural sharing (a bitmap trie with 32-way nodes, Bagwell's HAMT). `set` and `delete`
+// return a new map and copy only the path to the key: changing an image of 10,000 topics costs the same as one of ten,
+// and an older image does not change. Keys are strings or whole numbers. The order of iteration follows the hash: it
+// depends only on the keys, not on their history (except for keys with an equal full hash), and it is not sorted.
 
 export type PersistentKey = string | number
 
@@ -135,7 +135,10 @@ function split<K, V>(slot: Leaf<K, V> | Collision<K, V>, shift: number, leaf: Le
   return { bitmap: (1 << slotBits) | (1 << leafBits), slots: slotBits < leafBits ? [slot, leaf] : [leaf, slot] }
 }
 
-/** `key` must exist. A branch with only one leaf is replaced by the leaf, so that the structure depends only on the keys. */
+/**
+ * `key` must exist. A branch with only one leaf is replaced by the leaf, so that the structure depends only on the
+ * keys.
+ */
 function withoutKey<K, V>(branch: Branch<K, V>, shift: number, hash: number, key: K): Branch<K, V> {
   const bit = 1 << ((hash >>> shift) & 31)
   const index = countBits(branch.bitmap & (bit - 1))

@@ -1,5 +1,5 @@
-// The first records of a new leader: the bootstrap records for an empty log, and an abort of an unfinished transaction of the previous
-// leader.
+// The first records of a new leader: the bootstrap records for an empty log, and an abort of an unfinished transaction
+// of the previous leader.
 import { OdradekError } from '@odradek/base'
 import {
   METADATA_VERSION_FEATURE,

@@ -1,6 +1,6 @@
-// The sessions of brokers, with the last heartbeat and the metadata offset of each. They are only in memory: a new leader gives every
-// unfenced broker a new session. A broker that has shut down has none, so another incarnation of it may register at once; one that is
-// fenced while it recovers its logs has one. Times are monotonic ms.
+// The sessions of brokers, with the last heartbeat and the metadata offset of each. They are only in memory: a new
+// leader gives every unfenced broker a new session. A broker that has shut down has none, so another incarnation of it
+// may register at once; one that is fenced while it recovers its logs has one. Times are monotonic ms.
 // In Apache Kafka: BrokerHeartbeatManager.
 
 interface BrokerSession {

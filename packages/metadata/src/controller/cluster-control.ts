@@ -84,8 +84,8 @@ function registrationProblem(
       `Expected cluster ID ${clusterId}, but got cluster ID ${request.clusterId}`
     )
   }
-  // The broker has marked a clean stop with its registered epoch. That incarnation has ended although its session is still valid: the
-  // whole cluster was stopped, and no controller was left to record it.
+  // The broker has marked a clean stop with its registered epoch. That incarnation has ended although its session is
+  // still valid: the whole cluster was stopped, and no controller was left to record it.
   const hasEnded = existing === undefined || existing.epoch === request.previousBrokerEpoch
   if (
     !hasEnded &&
@@ -143,8 +143,9 @@ function featureProblem(state: ControllerState, request: BrokerRegistrationReque
 }
 
 /**
- * The changes to the broker's partitions when its previous incarnation has ended. After an unclean end (KIP-966) it has lost its unsynced
- * records. After a clean one it has still lost the replicas of a directory that was taken out of log.dirs.
+ * The changes to the broker's partitions when its previous incarnation has ended. After an unclean end (KIP-966) it has
+ * lost its unsynced records. After a clean one it has still lost the replicas of a directory that was taken out of
+ * log.dirs.
  */
 function shutdownRecords(
   state: ControllerState,
@@ -381,7 +382,10 @@ function failedDirectories(
   return broker.directories.filter((directory) => request.offlineLogDirs.includes(directory) && directory !== ZERO_UUID)
 }
 
-/** The state of a broker that reports failed directories and may be unfenced with the same heartbeat: it leads nothing in them. */
+/**
+ * The state of a broker that reports failed directories and may be unfenced with the same heartbeat: it leads nothing
+ * in them.
+ */
 function withoutDirectories(
   state: ControllerState,
   broker: BrokerRegistration,

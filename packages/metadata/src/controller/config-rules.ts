@@ -1,5 +1,5 @@
-// The controller's rules for settings: their validation, and the effective values of a topic. Dynamic settings of brokers are read from the
-// image that the decision is based on, because the broker's own copy is older.
+// The controller's rules for settings: their validation, and the effective values of a topic. Dynamic settings of
+// brokers are read from the image that the decision is based on, because the broker's own copy is older.
 import {
   BrokerConfig,
   describeTopicConfig,
@@ -51,7 +51,10 @@ export class ConfigRules {
     return this.#static.get('min.insync.replicas')
   }
 
-  /** The overrides of a new topic. Tiered storage is one of them, not a default, so that Apache Kafka and later starts see it too. */
+  /**
+   * The overrides of a new topic. Tiered storage is one of them, not a default, so that Apache Kafka and later starts
+   * see it too.
+   */
   newTopicOverrides(name: string, given: Texts, image: MetadataImage): Texts {
     const isWanted = this.#static.get('odradek.remote.new.topics.enable') && !name.startsWith('_')
     if (!isWanted || given.has('remote.storage.enable')) return given

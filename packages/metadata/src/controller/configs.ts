@@ -98,8 +98,9 @@ function alterEach<Change>(
 }
 
 /**
- * Partitions without a leader get their eligible leaders back after a ClearElrRecord. They commit nothing under any minimum, and would
- * otherwise stay offline when their brokers return. These records are safe in a later batch too, so they do not count for the limit.
+ * Partitions without a leader get their eligible leaders back after a ClearElrRecord. They commit nothing under any
+ * minimum, and would otherwise stay offline when their brokers return. These records are safe in a later batch too, so
+ * they do not count for the limit.
  */
 function keptElrRecords(image: MetadataImage, records: readonly MetadataRecord[]): MetadataRecord[] {
   const cleared = new Set(
@@ -154,8 +155,8 @@ function incrementalChanges(
 }
 
 /**
- * The records that set (or, with null, delete) settings of a resource, or the error in them. Unchanged settings get no record, except for
- * brokers, which read a password file again when it is set again.
+ * The records that set (or, with null, delete) settings of a resource, or the error in them. Unchanged settings get no
+ * record, except for brokers, which read a password file again when it is set again.
  */
 export function changedConfigRecords(
   state: ControllerState,
@@ -250,8 +251,8 @@ function absenceProblem(state: ControllerState, { type, name }: ConfigResource):
 }
 
 /**
- * Turning ELR on fixes its minimum: min.insync.replicas is set for the cluster (from this node's value), and removed from single brokers.
- * Does nothing if that has already happened.
+ * Turning ELR on fixes its minimum: min.insync.replicas is set for the cluster (from this node's value), and removed
+ * from single brokers. Does nothing if that has already happened.
  */
 export function elrSafetyRecords(state: ControllerState): MetadataRecord[] {
   const records: MetadataRecord[] = []

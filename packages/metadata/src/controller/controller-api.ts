@@ -99,7 +99,10 @@ export type ControllerApi = keyof ControllerCalls
 export type ControllerRequest<K extends ControllerApi> = ControllerCalls[K]['request']
 export type ControllerResponse<K extends ControllerApi> = ControllerCalls[K]['response']
 
-/** Requests whose timeout Apache Kafka checks: it does not start those that arrive too late, and finishes those that it has started. */
+/**
+ * Requests whose timeout Apache Kafka checks: it does not start those that arrive too late, and finishes those that it
+ * has started.
+ */
 export const apisWithDeadline: ReadonlySet<ControllerApi> = new Set<ControllerApi>([
   'createTopics',
   'createPartitions',

@@ -1,5 +1,6 @@
-// The input and output of the controller's handlers. A handler reads the newest image (including uncommitted records) and returns records.
-// It changes nothing except the sessions of brokers and their reports for unclean recovery, which are only in memory.
+// The input and output of the controller's handlers. A handler reads the newest image (including uncommitted records)
+// and returns records. It changes nothing except the sessions of brokers and their reports for unclean recovery, which
+// are only in memory.
 
 import type { SupportedRange } from '../features.ts'
 import type { MetadataImage } from '../image/metadata-image.ts'

@@ -1,5 +1,5 @@
-// Delegation tokens (KIP-48): an authenticated user gets a temporary secret, with which other programs can authenticate as that user. The
-// secret is derived from the token's id with a key that all nodes have; no record contains it.
+// Delegation tokens (KIP-48): an authenticated user gets a temporary secret, with which other programs can authenticate
+// as that user. The secret is derived from the token's id with a key that all nodes have; no record contains it.
 import { createHmac, timingSafeEqual } from 'node:crypto'
 import {
   type CreateDelegationTokenRequest,

@@ -1,8 +1,8 @@
 // A new cluster that begins with controller.quorum.voters, and makes its quorum dynamic as soon as all voters run.
 //
-// All nodes of a chart or a compose file format an empty disk by one fixed command. With --standalone a wiped first node
-// would found a second cluster, and with --initial-controllers a wiped disk would pass for the old one. The wish is one
-// of the cluster's first records, so the same settings leave an existing cluster as it is.
+// All nodes of a chart or a compose file format an empty disk by one fixed command. With --standalone a wiped first
+// node would found a second cluster, and with --initial-controllers a wiped disk would pass for the old one. The wish
+// is one of the cluster's first records, so the same settings leave an existing cluster as it is.
 import type { BrokerConfig } from '@odradek/config'
 import { UpdateFeaturesRequest } from '@odradek/protocol'
 import { KRAFT_VERSION_FEATURE } from '../features.ts'

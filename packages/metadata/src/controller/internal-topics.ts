@@ -1,4 +1,5 @@
-// Refuses changes of the internal topics that lose the state in them. Apache Kafka accepts these changes, and loses the state silently.
+// Refuses changes of the internal topics that lose the state in them. Apache Kafka accepts these changes, and loses the
+// state silently.
 import {
   GROUP_METADATA_TOPIC,
   holdsBrokerState,

@@ -1,5 +1,5 @@
-// AlterPartition, by which leaders change their in-sync replicas, and AssignReplicasToDirs, by which brokers report the directories of
-// replicas.
+// AlterPartition, by which leaders change their in-sync replicas, and AssignReplicasToDirs, by which brokers report the
+// directories of replicas.
 // In Apache Kafka: the ISR changes of ReplicationControlManager.
 import { type Uuid, ZERO_UUID } from '@odradek/base'
 import {
@@ -166,7 +166,10 @@ export function assignReplicasToDirs(
   return { records: records.concat(moves), response: { throttleTimeMs: 0, errorCode: ErrorCode.NONE, directories } }
 }
 
-/** A broker that lacks the directory of a replica has an empty or damaged log in another one, and that log must not lead. */
+/**
+ * A broker that lacks the directory of a replica has an empty or damaged log in another one, and that log must not
+ * lead.
+ */
 function changeOfEmptiedReplica(
   state: ControllerState,
   at: PartitionAt,

@@ -26,7 +26,10 @@ export interface PartitionChange {
   readonly partition: PartitionRegistration
   readonly metadataVersion: MetadataVersionLevel
   readonly isElrEnabled: boolean
-  /** min.insync.replicas of the topic. It may exceed the number of replicas: a complete ISR leaves no replica for the ELR. */
+  /**
+   * min.insync.replicas of the topic. It may exceed the number of replicas: a complete ISR leaves no replica for the
+   * ELR.
+   */
   readonly minIsr: number
   readonly election?: Election
   isAcceptableLeader(replica: number): boolean
@@ -217,7 +220,9 @@ function setAssignment(change: PartitionChange, targets: Targets, fields: Change
   if (!isSame(targets.adding, partition.addingReplicas)) fields.addingReplicas = targets.adding
 }
 
-/** The changes for a reassignment to `target`: replicas to add and to remove, and all of them together while it runs. */
+/**
+ * The changes for a reassignment to `target`: replicas to add and to remove, and all of them together while it runs.
+ */
 export function reassignmentTo(
   partition: PartitionRegistration,
   target: readonly number[]

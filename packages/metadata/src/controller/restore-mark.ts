@@ -1,5 +1,5 @@
-// Keeps the mark of a topic that is being restored: without it, half a topic would pass for a whole one. A broker checks
-// this too before it forwards a request, because its controller may be one of Apache Kafka.
+// Keeps the mark of a topic that is being restored: without it, half a topic would pass for a whole one. A broker
+// checks this too before it forwards a request, because its controller may be one of Apache Kafka.
 
 import type { AlterOp } from '@odradek/config'
 import { isRestoreMark, RELEASED_SETTINGS } from '@odradek/protocol'

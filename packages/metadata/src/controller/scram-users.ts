@@ -1,5 +1,5 @@
-// Users of SCRAM (AlterUserScramCredentials). The request contains the salted password. Only the keys derived from it are stored: they can
-// verify a client, but cannot be used to log in.
+// Users of SCRAM (AlterUserScramCredentials). The request contains the salted password. Only the keys derived from it
+// are stored: they can verify a client, but cannot be used to log in.
 import type { AlterUserScramCredentialsRequest, AlterUserScramCredentialsResponse } from '@odradek/protocol'
 import { scramCredentialKey } from '../image/metadata-image.ts'
 import { type MetadataRecord, metadataRecord } from '../records.ts'

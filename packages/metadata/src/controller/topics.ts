@@ -236,10 +236,12 @@ function placePartitions(
   partitions: number,
   replicationFactor: number
 ): PartitionRegistration[] | ApiError {
-  // A stopped broker keeps the mark of its controlled shutdown until it registers again, and counts like any other fenced broker.
+  // A stopped broker keeps the mark of its controlled shutdown until it registers again, and counts like any other
+  // fenced broker.
   const usable = [...state.image.brokers.values()].filter((broker) => broker.fenced || !broker.inControlledShutdown)
   const brokers = usable.filter(hasUncordonedDirectory)
-  // A broker that is cordoned only because its disks are full or hang counts like a fenced one, when the others are too few.
+  // A broker that is cordoned only because its disks are full or hang counts like a fenced one, when the others are too
+  // few.
   if (countMachines(brokers) < replicationFactor)
     for (const broker of usable)
       if (!hasUncordonedDirectory(broker) && broker.cordonedDirectories?.includes(DIRECTORY_LOST))
@@ -272,7 +274,10 @@ function placePartitions(
   return placed
 }
 
-/** Refuses new replicas on a broker whose operator has cordoned all directories. A full or hanging disk is no such decision. */
+/**
+ * Refuses new replicas on a broker whose operator has cordoned all directories. A full or hanging disk is no such
+ * decision.
+ */
 export function cordonedError({ image }: ControllerState, brokerIds: readonly number[]): ApiError | undefined {
   if (!image.hasKafka44Rules) return undefined
   const cordoned = brokerIds.find((brokerId) => {
@@ -312,7 +317,8 @@ export function createPartitions(
   state: ControllerState,
   request: CreatePartitionsRequest
 ): ControllerOutcome<CreatePartitionsResponse> {
-  // The count comes first: placing the partitions of many topics would take the controller's time and memory before the refusal.
+  // The count comes first: placing the partitions of many topics would take the controller's time and memory before the
+  // refusal.
   if (additionalPartitionCount(state, request) > MAX_RECORDS_PER_OPERATION)
     return apiError('POLICY_VIOLATION', 'Excessively large number of additional partitions per request.')
   const records: MetadataRecord[] = []
@@ -385,7 +391,8 @@ function additionalPartitions(
 }
 
 /**
- * A topic is given by name, by id, or (up to version 5) in a list of names. A topic that is given twice, in any of these ways, is refused.
+ * A topic is given by name, by id, or (up to version 5) in a list of names. A topic that is given twice, in any of
+ * these ways, is refused.
  */
 export function deleteTopics(
   state: ControllerState,

@@ -1,7 +1,8 @@
-// Elects leaders for partitions whose in-sync and eligible replicas have all stopped uncleanly or lost their directories (KIP-966). The
-// replica with the most complete log leads. The controller waits for the logs of all replicas; after the timeout it goes on without absent
-// ones, but only if the last leader is back with its directory, and min.insync.replicas replicas are known to have been eligible. It never
-// guesses: a partition that stays without a leader has a cause, which the caller logs.
+// Elects leaders for partitions whose in-sync and eligible replicas have all stopped uncleanly or lost their
+// directories (KIP-966). The replica with the most complete log leads. The controller waits for the logs of all
+// replicas; after the timeout it goes on without absent ones, but only if the last leader is back with its directory,
+// and min.insync.replicas replicas are known to have been eligible. It never guesses: a partition that stays without a
+// leader has a cause, which the caller logs.
 //
 // The reports of brokers and the times are only in memory. A new controller gets the reports with the next heartbeats.
 
@@ -19,9 +20,9 @@ import { partitionChangeRecord } from './partition-change.ts'
 /** The reason why a partition has no leader. */
 export interface LeaderlessCause {
   /**
-   * `eligible`: the brokers have all committed records and cannot lead now. `awaited`: their logs are unknown, and the wait ends with the
-   * timeout. `required`: the same without an end. `best`: they have the most complete log and cannot lead now. `silent`: they run, but do
-   * not report their logs.
+   * `eligible`: the brokers have all committed records and cannot lead now. `awaited`: their logs are unknown, and the
+   * wait ends with the timeout. `required`: the same without an end. `best`: they have the most complete log and cannot
+   * lead now. `silent`: they run, but do not report their logs.
    */
   readonly kind: 'eligible' | 'awaited' | 'required' | 'best' | 'silent'
   readonly brokers: readonly number[]
@@ -62,7 +63,10 @@ interface Survey {
   readonly knowsEligible: boolean
 }
 
-/** Replicas that have stopped being eligible beside a leader. Until the partition changes again, its high watermark cannot have moved. */
+/**
+ * Replicas that have stopped being eligible beside a leader. Until the partition changes again, its high watermark
+ * cannot have moved.
+ */
 interface EarlyReturns {
   readonly topicId: Uuid
   readonly partitionId: number
@@ -100,7 +104,10 @@ export class UncleanRecovery {
     this.#reports.set(brokerId, { ...heartbeat, logEnds: new Map(entries) })
   }
 
-  /** Called before the records of a registration or a new directory, for a partition that has no leader or loses it with them. */
+  /**
+   * Called before the records of a registration or a new directory, for a partition that has no leader or loses it with
+   * them.
+   */
   onReturned(at: PartitionAt, brokerId: number, { isEmptied }: { readonly isEmptied: boolean }): void {
     const { leader, leaderEpoch, isr, elr } = at.partition
     const { formerlyEligible, emptied } = this.#outage(at, leader === NO_LEADER ? leaderEpoch : leaderEpoch + 1)
@@ -110,7 +117,10 @@ export class UncleanRecovery {
     } else if (isr.includes(brokerId) || elr.includes(brokerId)) formerlyEligible.add(brokerId)
   }
 
-  /** Called before the record that takes an eligible replica out of the ELR of a partition with a leader, after an unclean stop. */
+  /**
+   * Called before the record that takes an eligible replica out of the ELR of a partition with a leader, after an
+   * unclean stop.
+   */
   onReturnedEarly(at: PartitionAt, brokerId: number): void {
     const { topic, partitionId, partition } = at
     this.#earlyReturns.set(partitionKey(topic.id, partitionId), {
@@ -170,7 +180,10 @@ export class UncleanRecovery {
     return round
   }
 
-  /** The choice for an unclean election, which does not wait: a log with records, then an unknown one, then an empty one. */
+  /**
+   * The choice for an unclean election, which does not wait: a log with records, then an unknown one, then an empty
+   * one.
+   */
   bestAvailable(state: ControllerState, at: PartitionAt): number | undefined {
     const survey = this.#survey(state, at)
     const logs = new Map([...survey.logs].filter(([replica]) => survey.canLead(replica)))
@@ -253,8 +266,8 @@ function chooseLeader(survey: Survey, isOverdue: boolean): number | LeaderlessCa
 }
 
 /**
- * The replicas with the most complete log. A replica that was out of sync can have uncommitted records of a later epoch than the last
- * committed one, so it counts only when it continues the log of the best replica that was eligible.
+ * The replicas with the most complete log. A replica that was out of sync can have uncommitted records of a later epoch
+ * than the last committed one, so it counts only when it continues the log of the best replica that was eligible.
  */
 function mostComplete({ logs, wasEligible }: Survey): number[] {
   const bestAmong = (all: readonly LogExtent[]): LogExtent | undefined =>

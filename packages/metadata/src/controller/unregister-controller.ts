@@ -1,4 +1,5 @@
-// UnregisterController: removes the registration of a controller that will not return, whose features would otherwise prevent upgrades.
+// UnregisterController: removes the registration of a controller that will not return, whose features would otherwise
+// prevent upgrades.
 import type { UnregisterControllerRequest, UnregisterControllerResponse } from '@odradek/protocol'
 import { CONTROLLER_UNREGISTRATION_LEVEL } from '../features.ts'
 import { metadataRecord } from '../records.ts'

@@ -1,5 +1,6 @@
-// The log directories of a registering broker that it has used before. The controller knows only those of the last registration, and
-// would take one that returns for the replacement of one that is missing. An Apache controller skips the tagged field.
+// The log directories of a registering broker that it has used before. The controller knows only those of the last
+// registration, and would take one that returns for the replacement of one that is missing. An Apache controller skips
+// the tagged field.
 import { readUuid, type Uuid, writeUuid } from '@odradek/base'
 import { type BrokerRegistrationRequest, ExtensionTag, type UnknownTaggedField } from '@odradek/protocol'
 

@@ -1,4 +1,5 @@
-// The log of the active controller: a line for each committed decision. Beyond a limit for each type, lines are counted instead.
+// The log of the active controller: a line for each committed decision. Beyond a limit for each type, lines are counted
+// instead.
 import type { TimerHandle, World } from '@odradek/world'
 import type { MetadataDelta } from '../image/metadata-delta.ts'
 import type { MetadataImage } from '../image/metadata-image.ts'

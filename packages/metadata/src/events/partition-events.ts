@@ -1,5 +1,6 @@
-// The changes of partitions in words. Records do not contain their cause, so it is read from the brokers that the same decision changes.
-// Partitions with the same change share one event, because one failed broker changes thousands of them.
+// The changes of partitions in words. Records do not contain their cause, so it is read from the brokers that the same
+// decision changes. Partitions with the same change share one event, because one failed broker changes thousands of
+// them.
 import type { MetadataDelta } from '../image/metadata-delta.ts'
 import type { MetadataImage } from '../image/metadata-image.ts'
 import { isReassigning, NO_LEADER, type PartitionRegistration, RECOVERING } from '../image/partition-registration.ts'

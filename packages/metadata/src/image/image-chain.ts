@@ -1,6 +1,6 @@
-// The images between the committed and the newest metadata. Each batch makes the next image, in the order of the log. When the high
-// watermark passes them, they are returned as publications in the same order. To drop uncommitted images, create a new chain from the
-// published image; a base image never changes.
+// The images between the committed and the newest metadata. Each batch makes the next image, in the order of the log.
+// When the high watermark passes them, they are returned as publications in the same order. To drop uncommitted images,
+// create a new chain from the published image; a base image never changes.
 //
 // A metadata transaction (KIP-866) is one publication, made when its end is committed; an aborted one has no effect.
 import { assert, OdradekError } from '@odradek/base'
@@ -28,7 +28,10 @@ export class ImageChain {
   #newest: MetadataImage
   /** Complete publications that are not committed yet. */
   #pending: Publication[] = []
-  /** Adds the records of batches that are not complete publications yet: an open transaction, or a sequence that is being loaded. */
+  /**
+   * Adds the records of batches that are not complete publications yet: an open transaction, or a sequence that is
+   * being loaded.
+   */
   #open: MetadataDelta | undefined
   /** The image from before the open transaction. */
   #beforeTransaction: MetadataImage | undefined
@@ -52,13 +55,17 @@ export class ImageChain {
     return this.#beforeTransaction !== undefined
   }
 
-  /** The cluster needs its bootstrap records. Those of an open transaction do not count, because a new leader aborts it. */
+  /**
+   * The cluster needs its bootstrap records. Those of an open transaction do not count, because a new leader aborts it.
+   */
   get isEmpty(): boolean {
     const { featureLevels, brokers, topicIds } = this.#beforeTransaction ?? this.#newest
     return featureLevels.size + brokers.size + topicIds.size === 0
   }
 
-  /** With `more`, this batch and the following ones make one publication, which is used while the metadata is loaded. */
+  /**
+   * With `more`, this batch and the following ones make one publication, which is used while the metadata is loaded.
+   */
   append(batch: MetadataBatch, options: { more?: boolean } = {}): void {
     const { records, epoch, timestampMs } = batch
     for (const [index, record] of records.entries()) {

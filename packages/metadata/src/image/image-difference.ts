@@ -1,5 +1,5 @@
-// The delta between two images without the records in between: after a snapshot of the leader, or after the log was read again. Publishers
-// get it like any other change.
+// The delta between two images without the records in between: after a snapshot of the leader, or after the log was
+// read again. Publishers get it like any other change.
 import { encodeMetadataRecord, metadataRecord } from '../records.ts'
 import { imageToRecords } from './image-writer.ts'
 import { MetadataDelta } from './metadata-delta.ts'
@@ -8,7 +8,8 @@ import type { MetadataImage } from './metadata-image.ts'
 export function deltaBetween(base: MetadataImage, image: MetadataImage): MetadataDelta {
   const delta = new MetadataDelta(base)
   remove(delta, base, image)
-  // A deletion may remove more than its resource, for example a topic's settings. Records are therefore compared after the deletions.
+  // A deletion may remove more than its resource, for example a topic's settings. Records are therefore compared after
+  // the deletions.
   const known = new Set<string>()
   for (const record of imageToRecords(delta.apply(base.provenance)))
     known.add(encodeMetadataRecord(record).toString('latin1'))

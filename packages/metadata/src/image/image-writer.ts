@@ -1,5 +1,5 @@
-// Converts an image to the records of a snapshot. The order is Kafka's by kind (features first, so that a reader knows the
-// metadata.version) and sorted within a kind, so that an image always gives the same records.
+// Converts an image to the records of a snapshot. The order is Kafka's by kind (features first, so that a reader knows
+// the metadata.version) and sorted within a kind, so that an image always gives the same records.
 import { createHash } from 'node:crypto'
 import type { Uuid } from '@odradek/base'
 import { METADATA_VERSION_FEATURE } from '@odradek/protocol'

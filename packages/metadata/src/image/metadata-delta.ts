@@ -1,6 +1,6 @@
-// The changes of a series of records: these are replayed over a base image and then applied to make the next image. The delta also lists
-// the changed parts for publishers. A record that does not fit the current state is an error (METADATA_RECORD_INVALID), because the log
-// and the image differ and later records would spread the error.
+// The changes of a series of records: these are replayed over a base image and then applied to make the next image. The
+// delta also lists the changed parts for publishers. A record that does not fit the current state is an error
+// (METADATA_RECORD_INVALID), because the log and the image differ and later records would spread the error.
 
 import { OdradekError, type Uuid } from '@odradek/base'
 import { METADATA_VERSION_FEATURE, metadataVersionByLevel } from '@odradek/protocol'

@@ -1,5 +1,5 @@
-// The cluster's metadata at one offset of its log: immutable, and cheap to change into the next one (see collections/). metadata-delta.ts
-// creates the next image from records, image-writer.ts creates records from an image.
+// The cluster's metadata at one offset of its log: immutable, and cheap to change into the next one (see collections/).
+// metadata-delta.ts creates the next image from records, image-writer.ts creates records from an image.
 // In Apache Kafka: MetadataImage, which also serves as the broker's MetadataCache.
 import type { Uuid } from '@odradek/base'
 import {

@@ -63,7 +63,10 @@ export function partitionFromRecord(record: PartitionRecord): PartitionRegistrat
   }
 }
 
-/** Records that change replicas without their directories only exist from versions before directory assignment (3.7-IV2). */
+/**
+ * Records that change replicas without their directories only exist from versions before directory assignment
+ * (3.7-IV2).
+ */
 function mergedDirectories(partition: PartitionRegistration, record: PartitionChangeRecord): readonly Uuid[] {
   if (record.directories !== null) return record.directories
   if (record.replicas === null) return partition.directories

@@ -1,5 +1,6 @@
-// Makes a stopped node the only voter of its cluster, by replacing its metadata log with one snapshot in Kafka's format.
-// The recovery is decided when that snapshot is on disk under its pending name. Every later step may be repeated.
+// Makes a stopped node the only voter of its cluster, by replacing its metadata log with one snapshot in Kafka's
+// format. The recovery is decided when that snapshot is on disk under its pending name. Every later step may be
+// repeated.
 
 import { parseSnapshotFileName, snapshotFileName } from '@odradek/raft'
 import { RECOVERING_SUFFIX } from '@odradek/storage'

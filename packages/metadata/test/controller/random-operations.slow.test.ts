@@ -1,5 +1,5 @@
-// Sends random valid and invalid requests to a controller whose brokers register, stop and miss heartbeats. The invariants are checked
-// after each request, and sometimes also that a replay of all records gives the same state.
+// Sends random valid and invalid requests to a controller whose brokers register, stop and miss heartbeats. The
+// invariants are checked after each request, and sometimes also that a replay of all records gives the same state.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

@@ -1,5 +1,5 @@
-// The controller without quorum and disk: calls are handled, their records replayed and committed at once. Every record is kept, so that a
-// test can check that a replay gives the same state.
+// The controller without quorum and disk: calls are handled, their records replayed and committed at once. Every record
+// is kept, so that a test can check that a replay gives the same state.
 import assert from 'node:assert/strict'
 import { createPrng, type Uuid } from '@odradek/base'
 import type { BrokerConfig } from '@odradek/config'

@@ -1,4 +1,5 @@
-// Random clusters through deaths, returns, failed disks, new brokers and new controllers, also in the middle of a round.
+// Random clusters through deaths, returns, failed disks, new brokers and new controllers, also in the middle of a
+// round.
 import assert from 'node:assert/strict'
 import { createPrng, type Prng } from '@odradek/base'
 import { coreBrokerId } from '@odradek/placement'

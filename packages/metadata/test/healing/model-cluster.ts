@@ -1,5 +1,6 @@
-// The real controller, healer and planner, with brokers that are only numbers: they report, copy at a fixed rate, and join
-// the ISR when they have caught up. A tick is ten seconds. The rules that hold for every decision are checked here.
+// The real controller, healer and planner, with brokers that are only numbers: they report, copy at a fixed rate, and
+// join the ISR when they have caught up. A tick is ten seconds. The rules that hold for every decision are checked
+// here.
 import assert from 'node:assert/strict'
 import { runAtOnce } from '@odradek/placement'
 import { AlterPartitionRequest, BrokerHeartbeatRequest, CreateTopicsRequest } from '@odradek/protocol'

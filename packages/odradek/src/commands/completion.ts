@@ -1,5 +1,6 @@
-// odradek completion SHELL prints a script for the shell, which then calls `odradek __complete WORDS…` for suggestions: commands, options
-// and their values, names of topics and groups. Names are left out when the cluster does not respond within a second.
+// odradek completion SHELL prints a script for the shell, which then calls `odradek __complete WORDS…` for suggestions:
+// commands, options and their values, names of topics and groups. Names are left out when the cluster does not respond
+// within a second.
 import { readdirSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { resolve } from 'node:path'
@@ -7,8 +8,8 @@ import { Arguments, type CommandSpec, type OptionSpec, sharedOptions, usageError
 import { adminSettings, withKafka } from './support/connect.ts'
 import type { CommandIo } from './support/io.ts'
 
-// Bash also splits words at = and :. Its last word is then only the end of the real one, and the responses must be shortened in the same
-// way.
+// Bash also splits words at = and :. Its last word is then only the end of the real one, and the responses must be
+// shortened in the same way.
 const scripts: Readonly<Record<string, string>> = {
   bash: `_odradek() {
   local line="\${COMP_LINE:0:COMP_POINT}" IFS=$' \\t' words=() typed=

@@ -1,4 +1,5 @@
-// odradek migrate zookeeper: converts a stopped cluster of Kafka 2 or 3 to one without ZooKeeper, on the same log directories.
+// odradek migrate zookeeper: converts a stopped cluster of Kafka 2 or 3 to one without ZooKeeper, on the same log
+// directories.
 import { resolve } from 'node:path'
 import { type BrokerConfig, loadBrokerConfig, settingsFromEnvironment } from '@odradek/config'
 import { readProperties } from '@odradek/server/properties-file'

@@ -1,4 +1,5 @@
-// odradek topic replicas and odradek cluster replicas. Their work is loaded late, because `topic ls` should start quickly.
+// odradek topic replicas and odradek cluster replicas. Their work is loaded late, because `topic ls` should start
+// quickly.
 import { type Arguments, outputOption, type Verb } from './support/arguments.ts'
 import type { CommandIo } from './support/io.ts'
 import { wholeNumber } from './support/positions.ts'

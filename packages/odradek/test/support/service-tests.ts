@@ -1,4 +1,5 @@
-// The tests of a service, as users write them: run by fixtures.test.ts in its own process. The service is left running by the last.
+// The tests of a service, as users write them: run by fixtures.test.ts in its own process. The service is left running
+// by the last.
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
 import { Kafka, type Producer, string, topic } from '@odradek/client'

@@ -15,8 +15,8 @@ const FREE_BYTES = 20 * GIB
 const CONNECT_MS = 5000
 
 /**
- * The brokers that accept no connection. The metadata lists a killed broker until its session ends, and a request to it is retried for so
- * long that a restart would hide the failure.
+ * The brokers that accept no connection. The metadata lists a killed broker until its session ends, and a request to it
+ * is retried for so long that a restart would hide the failure.
  */
 export async function unreachableBrokers({ world }: Pick<Clients, 'world'>, nodes: readonly Node[]): Promise<number[]> {
   const tried = await Promise.allSettled(

@@ -1,4 +1,5 @@
-// Checks a cluster, of Odradek or of Apache Kafka, and returns all problems with advice. A healthy cluster has no findings.
+// Checks a cluster, of Odradek or of Apache Kafka, and returns all problems with advice. A healthy cluster has no
+// findings.
 
 import type { PartitionInfo } from '@odradek/client'
 import type { Clients } from '../cluster/clients.ts'

@@ -130,7 +130,8 @@ export async function giveUpRecords(admin: Admin, ranges: readonly string[], pau
       'USAGE',
       `No broker reports ${unknown} as damaged and without a copy. odradek doctor names the ranges that can be given up`
     )
-  // Each replica gives up the same offsets, and learns from a shorter range of another where that one has records again.
+  // Each replica gives up the same offsets, and learns from a shorter range of another where that one has records
+  // again.
   const overlaps = lost
     .filter((range) => ranges.includes(rangeName(range)))
     .flatMap((named) =>

@@ -1,7 +1,7 @@
-// Finds stuck groups and the reason: no consumer runs, no member has the partition, an open transaction blocks it, or the member does not
-// progress. Offsets alone do not show the last one, because transaction markers have offsets too, and every working group has some lag.
-// Therefore a record must exist and have waited for a long time, and the committed offset must not change for longer than the usual commit
-// interval.
+// Finds stuck groups and the reason: no consumer runs, no member has the partition, an open transaction blocks it, or
+// the member does not progress. Offsets alone do not show the last one, because transaction markers have offsets too,
+// and every working group has some lag. Therefore a record must exist and have waited for a long time, and the
+// committed offset must not change for longer than the usual commit interval.
 import { topicPartitionKey } from '@odradek/base'
 import type { CallOptions, GroupListing } from '@odradek/client'
 import type { Clients, Partition } from '../cluster/clients.ts'
@@ -116,7 +116,10 @@ function passingFindings(rebalancing: readonly Standing[], waiting: readonly Wai
   ]
 }
 
-/** Groups that read topics. Clients that assign partitions themselves leave only offsets, and console consumers leave unused groups. */
+/**
+ * Groups that read topics. Clients that assign partitions themselves leave only offsets, and console consumers leave
+ * unused groups.
+ */
 const isChecked = ({ groupId, protocol, type = 'classic', isSimpleConsumerGroup }: GroupListing): boolean =>
   (type !== 'classic' || protocol === 'consumer') &&
   !isSimpleConsumerGroup &&

@@ -1,4 +1,5 @@
-// Partitions that cannot be reached or that have too few replicas. Replicas that a reassignment is still copying are not missing.
+// Partitions that cannot be reached or that have too few replicas. Replicas that a reassignment is still copying are
+// not missing.
 import { samplePartitions, topicPartitionKey } from '@odradek/base'
 import type { Node, PartitionInfo } from '@odradek/client'
 import { countMachines } from '@odradek/placement'
@@ -109,7 +110,9 @@ async function belowMinimum(admin: Clients['admin'], reduced: readonly Partition
   }))
 }
 
-/** In a cluster of several brokers, internal topics with one replica lose groups or transactions when a broker fails. */
+/**
+ * In a cluster of several brokers, internal topics with one replica lose groups or transactions when a broker fails.
+ */
 function aloneInternal(partitions: readonly PartitionInfo[]): Finding[] {
   const machines = countMachines(partitions.flatMap(({ replicas }) => replicas))
   const alone = partitions.filter(({ topic, replicas }) => INTERNAL_TOPICS.has(topic) && replicas.length === 1)

@@ -1,4 +1,5 @@
-// Checks the metadata quorum: missing or lagging voters, and the clock of the active controller compared with the local one.
+// Checks the metadata quorum: missing or lagging voters, and the clock of the active controller compared with the local
+// one.
 import type { QuorumInfo } from '@odradek/client'
 import type { Clients } from '../cluster/clients.ts'
 import { counted, createFinding, type Finding } from './finding.ts'

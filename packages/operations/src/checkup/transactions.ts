@@ -1,4 +1,5 @@
-// Transactions that block read_committed consumers: those beyond their timeout, and those in a partition that no coordinator knows.
+// Transactions that block read_committed consumers: those beyond their timeout, and those in a partition that no
+// coordinator knows.
 import { TRANSACTION_STATE_TOPIC, topicPartitionKey } from '@odradek/base'
 import type { PartitionInfo, ProducerState } from '@odradek/client'
 import type { Clients } from '../cluster/clients.ts'

@@ -63,8 +63,8 @@ async function encodeRecord(
 }
 
 /**
- * The producer learns a new number of partitions only after minutes, and would put a key into the wrong one until then. While it knows
- * the number, the choice is left to it.
+ * The producer learns a new number of partitions only after minutes, and would put a key into the wrong one until then.
+ * While it knows the number, the choice is left to it.
  */
 export async function createPartitioner(
   { producer }: Clients,
@@ -77,8 +77,8 @@ export async function createPartitioner(
 }
 
 /**
- * The bytes of a record that was read whole. In its own topic it keeps its partition, because its producer may have another partitioner
- * than the console, and the records of a key must stay together.
+ * The bytes of a record that was read whole. In its own topic it keeps its partition, because its producer may have
+ * another partitioner than the console, and the records of a key must stay together.
  */
 export function copyRecord({ key, value, headers }: RecordView, partition?: number): RecordToSend {
   const copies = headers.map((one) => ({ key: one.key, value: one.value && contentBytes(one.value) }))

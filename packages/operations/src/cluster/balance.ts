@@ -107,7 +107,10 @@ function describeRoom(directories: readonly LogDirDescription[]): Omit<BalancedB
   return { disks: open.slice(0, 1), isShedding: open.length > 1 }
 }
 
-/** With a mistyped id the command would report success, and the broker that is then stopped would still have its replicas. */
+/**
+ * With a mistyped id the command would report success, and the broker that is then stopped would still have its
+ * replicas.
+ */
 async function checkRegistered(admin: Admin, id: number): Promise<void> {
   const ids = (await admin.describeCluster({ includeFencedBrokers: true })).nodes
     .map((node) => node.id)

@@ -1,5 +1,6 @@
-// A summary of all topics. Kafka's protocol lists topics only together with all their partitions, which is slow for a large cluster. The
-// pages of such a cluster therefore show the previous summary with its time, and the next one is read after they have been sent.
+// A summary of all topics. Kafka's protocol lists topics only together with all their partitions, which is slow for a
+// large cluster. The pages of such a cluster therefore show the previous summary with its time, and the next one is
+// read after they have been sent.
 import type { PartitionInfo } from '@odradek/client'
 import type { Finding } from '../checkup/finding.ts'
 import { replicaFindings } from '../checkup/partitions.ts'

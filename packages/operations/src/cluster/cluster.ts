@@ -51,7 +51,10 @@ const UNLISTED_GROUPS: Finding = {
   examples: []
 }
 
-/** A part that the cluster refuses or delays is left out, because the overview matters most while the cluster is in trouble. */
+/**
+ * A part that the cluster refuses or delays is left out, because the overview matters most while the cluster is in
+ * trouble.
+ */
 export async function readCluster(clients: Clients, options: SummaryQuery): Promise<ClusterView> {
   const { admin } = clients
   const cluster = await admin.describeCluster()
@@ -130,7 +133,10 @@ interface Overview extends Pick<Counts, 'topics' | 'internalTopics' | 'partition
   readonly isHealthy: boolean
 }
 
-/** A broker of Odradek counts its partitions far faster than a client lists them. The listing is needed to name those with a problem. */
+/**
+ * A broker of Odradek counts its partitions far faster than a client lists them. The listing is needed to name those
+ * with a problem.
+ */
 async function clusterCounts(
   { admin, catalog }: Clients,
   broker: number | undefined,

@@ -1,4 +1,5 @@
-// Sends dead letters back to the partition where they failed, and records that a group cannot handle to a dead letter topic.
+// Sends dead letters back to the partition where they failed, and records that a group cannot handle to a dead letter
+// topic.
 
 import { topicPartitionKey } from '@odradek/base'
 import { checkShareMove, requireNoQueueTopic } from '../queues/guards.ts'
@@ -46,8 +47,8 @@ export interface Replayed {
 }
 
 /**
- * Sends back the committed letters that the topic has now and that no earlier call has sent. A group keeps the progress, so that a second
- * call, also after a failure, goes on and repeats at most the letters of the last moment.
+ * Sends back the committed letters that the topic has now and that no earlier call has sent. A group keeps the
+ * progress, so that a second call, also after a failure, goes on and repeats at most the letters of the last moment.
  */
 export async function replayAll(
   clients: Clients,

@@ -1,5 +1,5 @@
-// Throughput, latency and lag of the last day, one point a minute. Each broker of Odradek keeps its own part, and the parts are joined here.
-// The console's samples stand in where the brokers have no metrics.
+// Throughput, latency and lag of the last day, one point a minute. Each broker of Odradek keeps its own part, and the
+// parts are joined here. The console's samples stand in where the brokers have no metrics.
 import { DAY_MINUTES, MINUTE_MS } from '@odradek/base'
 import { readClusterMetric } from './broker-metrics.ts'
 import type { Clients } from './clients.ts'
@@ -53,7 +53,8 @@ export async function readSeries(
     return { endMs, stepMs: MINUTE_MS, values, source: 'brokers', missingBrokers: slow, silentBrokers: slow }
   }
 
-  // The samples are taken with the console's own permissions, so a user gets them only after a broker has accepted the request.
+  // The samples are taken with the console's own permissions, so a user gets them only after a broker has accepted the
+  // request.
   if (user !== undefined && byBroker.size === 0) return undefined
   const parts = new Map([...byBroker].flatMap(([id, points]) => (points === undefined ? [] : [[id, points] as const])))
   if (parts.size === 0) {

@@ -1,4 +1,5 @@
-// The lag of all groups, with a few requests for all of them together. Trend and standstill come from comparing two looks.
+// The lag of all groups, with a few requests for all of them together. Trend and standstill come from comparing two
+// looks.
 import { topicPartitionKey } from '@odradek/base'
 import type { GroupListing } from '@odradek/client'
 import { BRIEFLY, type Clients, type Partition } from './clients.ts'
@@ -12,7 +13,10 @@ export interface GroupLag extends GroupListing {
   readonly ageMs: number
   /** Undefined at the first look. */
   readonly trend: 'rising' | 'falling' | 'steady' | undefined
-  /** The partitions in which a record has waited for 5 minutes although the group has members, and the offset does not move. */
+  /**
+   * The partitions in which a record has waited for 5 minutes although the group has members, and the offset does not
+   * move.
+   */
   readonly stuck: readonly string[]
 }
 

@@ -18,8 +18,9 @@ export interface BackupSettingChange {
 const ASK_TIMEOUT_MS = 2000
 
 /**
- * False when a broker does not know the setting, and the cluster then stays unchanged. Apache Kafka and earlier releases
- * would hide its value, so the next backup would report a secret, or a lost mark. Rejects when no broker responds.
+ * False when a broker does not know the setting, and the cluster then stays unchanged. Apache Kafka and earlier
+ * releases would hide its value, so the next backup would report a secret, or a lost mark. Rejects when no broker
+ * responds.
  */
 export async function recordBackup(
   admin: Pick<Admin, 'describeCluster' | 'describeConfigs' | 'incrementalAlterConfigs'>,

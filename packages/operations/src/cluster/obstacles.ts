@@ -10,7 +10,9 @@ import { listTransactions, type TransactionRow } from './transactions.ts'
 
 export interface Obstacle extends GroupPartition {
   readonly record: RecordView | undefined
-  /** True when an open transaction hides the remaining records; `transaction` is missing when no coordinator names it. */
+  /**
+   * True when an open transaction hides the remaining records; `transaction` is missing when no coordinator names it.
+   */
   readonly isBlocked: boolean
   readonly transaction: TransactionRow | undefined
 }

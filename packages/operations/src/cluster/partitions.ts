@@ -1,4 +1,5 @@
-// The partitions of one topic, always from the cluster: the metadata of a client is minutes old, and lacks the changes of other tools.
+// The partitions of one topic, always from the cluster: the metadata of a client is minutes old, and lacks the changes
+// of other tools.
 import type { Admin, TopicPartitionInfo } from '@odradek/client'
 import { Refusal } from '../refusal.ts'
 import type { Clients, Partition } from './clients.ts'

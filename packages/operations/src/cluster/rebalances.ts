@@ -1,5 +1,6 @@
-// The rebalances of a group and their causes, from the records of its coordinator in __consumer_offsets. The log is the same in Apache
-// Kafka and outlives restarts. It shows that a member is gone, but not whether the member left or its session ended.
+// The rebalances of a group and their causes, from the records of its coordinator in __consumer_offsets. The log is the
+// same in Apache Kafka and outlives restarts. It shows that a member is gone, but not whether the member left or its
+// session ended.
 import { javaStringHash, topicPartitionKey } from '@odradek/base'
 import { type CoordinatorRecord, coordinatorRecordReader, decodeConsumerSubscription } from '@odradek/protocol'
 import type { Clients } from './clients.ts'

@@ -1,5 +1,6 @@
-// Metrics for the charts that the console measures itself, once a minute: all metrics of Apache Kafka, whose brokers keep none, and the lag
-// that Odradek's brokers cannot know. Each sample costs a few requests, so the samples end as soon as the brokers' metrics are complete.
+// Metrics for the charts that the console measures itself, once a minute: all metrics of Apache Kafka, whose brokers
+// keep none, and the lag that Odradek's brokers cannot know. Each sample costs a few requests, so the samples end as
+// soon as the brokers' metrics are complete.
 import { DaySeries, MINUTE_MS, type MinuteMetrics, topicPartitionKey } from '@odradek/base'
 import type { TimerHandle } from '@odradek/world'
 import type { Clients, Partition } from './clients.ts'
@@ -8,7 +9,10 @@ import { hasWholeHistory, type Points, type SampleKind } from './history.ts'
 
 /** The shortest pause between two samples, as a multiple of their duration. */
 const PAUSES_MIN = 50
-/** Without visitors, each minute between two samples pays for this many partitions and groups, so that the cost does not grow with the cluster. */
+/**
+ * Without visitors, each minute between two samples pays for this many partitions and groups, so that the cost does not
+ * grow with the cluster.
+ */
 const IDLE_ITEMS_PER_MINUTE = 250
 /** The time after the last read of a series in which the console counts as visited. */
 const VISIT_MS = 10 * MINUTE_MS

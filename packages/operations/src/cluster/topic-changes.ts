@@ -1,4 +1,5 @@
-// Changes of a topic that can lose records. Each can say beforehand how many, and none touches the topics in which the cluster keeps its state.
+// Changes of a topic that can lose records. Each can say beforehand how many, and none touches the topics in which the
+// cluster keeps its state.
 import { isInternalTopic, REMOTE_LOG_METADATA_TOPIC, topicPartitionKey } from '@odradek/base'
 import type { ConfigEntry } from '@odradek/client'
 import { Refusal } from '../refusal.ts'
@@ -83,7 +84,10 @@ function isSameValue(shown: string, given: string): boolean {
 }
 
 export interface Loss {
-  /** The records that the new retention releases for deletion and the present one does not. Unknown when a partition does not respond. */
+  /**
+   * The records that the new retention releases for deletion and the present one does not. Unknown when a partition
+   * does not respond.
+   */
   readonly deleted: number | undefined
   /** The records among which compaction will keep only the last one of each key. */
   readonly compacted: number

@@ -1,5 +1,5 @@
-// Connect, Streams, MirrorMaker and registries keep their state in ordinary topics, which only a name or a key gives away.
-// A guess may be wrong, and such topics are deleted on purpose too, so the pages ask and do not refuse.
+// Connect, Streams, MirrorMaker and registries keep their state in ordinary topics, which only a name or a key gives
+// away. A guess may be wrong, and such topics are deleted on purpose too, so the pages ask and do not refuse.
 import { readAll } from '../records/read.ts'
 import type { Clients } from './clients.ts'
 import type { TopicView } from './topics.ts'

@@ -48,7 +48,10 @@ export async function abortTransaction({ admin }: Clients, transactionalId: stri
 
 export type ProducerRow = ProducerState & { readonly partition: number }
 
-/** The idempotent and transactional producers that the partitions of a topic remember, those with an open transaction first. */
+/**
+ * The idempotent and transactional producers that the partitions of a topic remember, those with an open transaction
+ * first.
+ */
 export async function listProducers({ admin }: Clients, topic: string): Promise<ProducerRow[]> {
   const partitions = (await readPartitions(admin, topic)).map(({ partition }) => ({ topic, partition }))
   const found = await admin.describeProducers(partitions)
@@ -61,7 +64,10 @@ export async function listProducers({ admin }: Clients, topic: string): Promise<
     .slice(0, LISTED_MAX)
 }
 
-/** Aborts a transaction in one partition. One that a coordinator knows is refused, because its other partitions could still commit. */
+/**
+ * Aborts a transaction in one partition. One that a coordinator knows is refused, because its other partitions could
+ * still commit.
+ */
 export async function abortHanging({ admin }: Clients, at: Partition & { readonly offset: number }): Promise<void> {
   const one = { topic: at.topic, partition: at.partition }
   const producer = (await admin.describeProducers([one]))

@@ -44,7 +44,9 @@ export async function findTopicGap(admin: Admin, listed: Iterable<string>): Prom
   return { hidden, why: `This user does not see every topic, and needs the right Describe on ${named}` }
 }
 
-/** All topics, whatever their ACLs say. Undefined before Apache Kafka 4.1, and without DescribeConfigs on the cluster. */
+/**
+ * All topics, whatever their ACLs say. Undefined before Apache Kafka 4.1, and without DescribeConfigs on the cluster.
+ */
 async function listUnfiltered(admin: Admin): Promise<string[] | undefined> {
   try {
     return (await admin.listConfigResources(['TOPIC'])).map(({ name }) => name)

@@ -1,5 +1,6 @@
 // How far a share group is. It has no position: it finishes records in any order, and the start offset that its
-// coordinator reports may lie far before the first unfinished one. A change of that offset forgets all finished records.
+// coordinator reports may lie far before the first unfinished one. A change of that offset forgets all finished
+// records.
 import { topicPartitionKey } from '@odradek/base'
 import type { Admin, Backlog, TopicPartition } from '@odradek/client'
 

@@ -1,4 +1,5 @@
-// Keys, values and headers as people read them: text where the bytes are text, else base64. Long ones are shortened in lists.
+// Keys, values and headers as people read them: text where the bytes are text, else base64. Long ones are shortened in
+// lists.
 import { isUtf8 } from 'node:buffer'
 import type { ConsumerRecord } from '@odradek/client'
 import { coordinatorRecordReader, type JsonValue } from '@odradek/protocol'
@@ -54,7 +55,9 @@ export function toContent(bytes: Uint8Array | null, bytesMax = Number.POSITIVE_I
   return { text: new TextDecoder('utf-8', { ignoreBOM: true }).decode(shown, { stream: true }), size, isCut }
 }
 
-/** Decodes bytes that begin as a serializer of a schema registry writes them. It rejects with the reason when it cannot. */
+/**
+ * Decodes bytes that begin as a serializer of a schema registry writes them. It rejects with the reason when it cannot.
+ */
 export type Decoder = (
   bytes: Buffer,
   subject: string,

@@ -8,7 +8,9 @@ export interface DeadLetter {
   readonly reason: string | undefined
   /** The record without the headers about its failure. */
   readonly record: RecordView
-  /** The offset of the original, for letters of share groups: those lack its headers, and by default its key and value. */
+  /**
+   * The offset of the original, for letters of share groups: those lack its headers, and by default its key and value.
+   */
   readonly originalOffset?: number | undefined
 }
 

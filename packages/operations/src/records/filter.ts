@@ -1,4 +1,5 @@
-// The search of records: plain text, or conditions such as `key = o-1 and value.total > 3 or header.source = web`. Text in quotes is always text.
+// The search of records: plain text, or conditions such as `key = o-1 and value.total > 3 or header.source = web`. Text
+// in quotes is always text.
 import { isExactNumber, parseExactly } from '@odradek/base'
 import type { ConsumerRecord } from '@odradek/client'
 import { fieldsAt, parsePath } from '../json-paths.ts'
@@ -38,7 +39,10 @@ const LONG_NUMBER = /\d[\d.]{15}/
 const BACKSLASH = 92
 const SEARCH_LENGTH_MAX = 4096
 
-/** An empty search matches every record. A search that does not begin with a condition matches as text in the key, the value or a header. */
+/**
+ * An empty search matches every record. A search that does not begin with a condition matches as text in the key, the
+ * value or a header.
+ */
 export function compileFilter(search: string | undefined): Test {
   if (search === undefined || search.trim() === '') return () => true
   if (search.length > SEARCH_LENGTH_MAX)

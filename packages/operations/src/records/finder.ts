@@ -13,7 +13,10 @@ import type { LiveQuery } from './read.ts'
 
 export type Finder = (record: ConsumerRecord) => RecordView | undefined | Promise<RecordView | undefined>
 
-/** Gives the view of a record that passes the search. Decoded keys and values are searched as they are shown, and by their schema. */
+/**
+ * Gives the view of a record that passes the search. Decoded keys and values are searched as they are shown, and by
+ * their schema.
+ */
 export function createFinder({ topic, search }: LiveQuery, decoder: Decoder | undefined): Finder {
   const isWanted = compileFilter(search)
   const toRecordView = createViewer(topic, decoder, { isSearched: true })

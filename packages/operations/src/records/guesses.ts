@@ -1,5 +1,5 @@
-// Readings of bytes that come without a schema: the integers of Kafka's serializers, and the fields of Protobuf by their numbers. Other
-// bytes may fit by chance, so the name of each format says that it is a guess.
+// Readings of bytes that come without a schema: the integers of Kafka's serializers, and the fields of Protobuf by
+// their numbers. Other bytes may fit by chance, so the name of each format says that it is a guess.
 import { isUtf8 } from 'node:buffer'
 import type { Decoded } from './contents.ts'
 

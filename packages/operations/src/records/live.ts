@@ -18,7 +18,10 @@ export interface LiveEvent {
   readonly silent?: readonly number[]
 }
 
-/** A consumer waits for a dead broker without an error, so the leaders are asked beside it. The result gives each change once. */
+/**
+ * A consumer waits for a dead broker without an error, so the leaders are asked beside it. The result gives each change
+ * once.
+ */
 function watchLeaders(
   { admin, world }: Clients,
   topic: string
@@ -44,8 +47,8 @@ function watchLeaders(
 }
 
 /**
- * Events with each record from a position on. The id of an event contains the offset in each partition, so that a client
- * that reconnects misses nothing. Records are fetched as fast as the client reads the events.
+ * Events with each record from a position on. The id of an event contains the offset in each partition, so that a
+ * client that reconnects misses nothing. Records are fetched as fast as the client reads the events.
  */
 export async function* liveRecords(clients: Clients, query: LiveQuery, signal: AbortSignal): AsyncGenerator<LiveEvent> {
   const { openConsumer, decoder } = clients

@@ -1,4 +1,5 @@
-// Reads records of a topic without a group: the offsets at which a query begins, one record, or all of them up to the present end.
+// Reads records of a topic without a group: the offsets at which a query begins, one record, or all of them up to the
+// present end.
 import { topicPartitionKey } from '@odradek/base'
 import type { Consumer, ConsumerRecord } from '@odradek/client'
 import type { Clients, Partition } from '../cluster/clients.ts'

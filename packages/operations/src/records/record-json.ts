@@ -1,6 +1,6 @@
-// Converts a record to one line of JSON and back: `produce -i json` reads exactly what `consume -o json` writes. Bytes that are not UTF-8
-// are written as base64 in another field (`valueBase64`), so that nothing is lost. Fields that cannot be read are refused, because a
-// record sent without them could not be restored.
+// Converts a record to one line of JSON and back: `produce -i json` reads exactly what `consume -o json` writes. Bytes
+// that are not UTF-8 are written as base64 in another field (`valueBase64`), so that nothing is lost. Fields that
+// cannot be read are refused, because a record sent without them could not be restored.
 
 import { isUtf8 } from 'node:buffer'
 import { closest, OdradekError, parseExactly } from '@odradek/base'
@@ -72,8 +72,8 @@ function withOwnNames(line: Fields): Fields {
 }
 
 /**
- * Reads lines, numbered from 1. An object without any field of a record is the value itself. `report` reports unknown fields once, and
- * `parseTime` throws for a text that is no time.
+ * Reads lines, numbered from 1. An object without any field of a record is the value itself. `report` reports unknown
+ * fields once, and `parseTime` throws for a text that is no time.
  */
 export function createJsonReader(
   report: (message: string) => void,

@@ -1,5 +1,5 @@
-// One page of the records of a topic: the newest ones, or those from a position on. The id of the next page lets a reader go through the
-// whole topic. A search goes on for a limited time, and says how much is left.
+// One page of the records of a topic: the newest ones, or those from a position on. The id of the next page lets a
+// reader go through the whole topic. A search goes on for a limited time, and says how much is left.
 import type { Consumer } from '@odradek/client'
 import type { Clients } from '../cluster/clients.ts'
 import type { RecordView } from './contents.ts'
@@ -85,7 +85,8 @@ export async function readRecords(clients: Clients, query: RecordQuery, signal: 
     1,
     Math.min(Math.floor(ROUND_OFFSETS / all.length), query.search === undefined ? query.limit : ROUND_OFFSETS)
   )
-  // Transaction markers and compaction leave offsets without records, so a page without a search may need several rounds too.
+  // Transaction markers and compaction leave offsets without records, so a page without a search may need several
+  // rounds too.
   for (
     const endMs = clock.monotonicMs() + (query.search === undefined ? PAGE_MS : SEARCH_MS);
     left() > 0 && records.length < query.limit;
@@ -146,7 +147,10 @@ async function fill({ clients, consumer, query, find, signal }: Reading, windows
   return scanned
 }
 
-/** Takes records out of the windows by time. Each partition keeps its order, so that one offset tells where it continues. */
+/**
+ * Takes records out of the windows by time. Each partition keeps its order, so that one offset tells where it
+ * continues.
+ */
 function takeInOrder(windows: readonly Window[], { from, limit, search }: RecordQuery): RecordView[] {
   const isNewest = from === 'newest'
   const head = ({ found }: Window): RecordView => found.at(isNewest ? -1 : 0) as RecordView

@@ -123,8 +123,8 @@ export async function readInheritance(
 }
 
 /**
- * Machines that join at the same time see the same free id. Only one can create a topic of a given name, so an empty topic
- * holds the id until the node has registered.
+ * Machines that join at the same time see the same free id. Only one can create a topic of a given name, so an empty
+ * topic holds the id until the node has registered.
  */
 export async function claimNodeId(clients: TaskClients, first: number): Promise<number> {
   const { admin } = clients
@@ -145,7 +145,9 @@ export interface JoinedNode {
   readonly endpoints: readonly RaftVoterEndpoint[]
 }
 
-/** Returns whether the node has a vote. May be repeated. The vote of an earlier disk with this node's id is replaced. */
+/**
+ * Returns whether the node has a vote. May be repeated. The vote of an earlier disk with this node's id is replaced.
+ */
 export async function completeJoin(clients: TaskClients, { id, directoryId, endpoints }: JoinedNode): Promise<boolean> {
   const { admin } = clients
   await admin.deleteTopics([claimTopic(id)]).outcomes()

@@ -1,5 +1,5 @@
-// A task of an operator is planned from the state of the cluster, shown, and then run step by step. It keeps no state of
-// its own, so planning it again continues after an interruption.
+// A task of an operator is planned from the state of the cluster, shown, and then run step by step. It keeps no state
+// of its own, so planning it again continues after an interruption.
 import { OdradekError, samplePartitions, topicPartitionKey } from '@odradek/base'
 import type { Admin, TopicPartition } from '@odradek/client'
 import type { Move as PlannedMove } from '@odradek/placement'

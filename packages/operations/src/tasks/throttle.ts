@@ -1,5 +1,6 @@
-// Kafka's replication throttle for the moves that run now, so that brokers of Apache Kafka obey it too. The traffic of a
-// throttled replica counts even when it is in sync, so the lists of replicas are derived from the running reassignments.
+// Kafka's replication throttle for the moves that run now, so that brokers of Apache Kafka obey it too. The traffic of
+// a throttled replica counts even when it is in sync, so the lists of replicas are derived from the running
+// reassignments.
 //
 // A broker of Odradek keeps its earlier rates in a setting. By that the controller ends the throttle of a killed task.
 

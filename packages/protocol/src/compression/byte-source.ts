@@ -1,9 +1,12 @@
 /**
- * The interface of decompressors: the reader provides space and the source fills it. A source keeps at most one window of its format. Its
- * memory depends on the compressed data, never on a claimed size.
+ * The interface of decompressors: the reader provides space and the source fills it. A source keeps at most one window
+ * of its format. Its memory depends on the compressed data, never on a claimed size.
  */
 export interface ByteSource {
-  /** Writes up to `length` bytes into `target` at `offset` and returns how many; 0 only at the end. Throws {@link RecordDecodeError}. */
+  /**
+   * Writes up to `length` bytes into `target` at `offset` and returns how many; 0 only at the end. Throws {@link
+   * RecordDecodeError}.
+   */
   read(target: Buffer, offset: number, length: number): number
   /** Releases native memory. Can be called twice. */
   close(): void

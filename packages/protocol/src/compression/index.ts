@@ -1,5 +1,5 @@
-// The codecs of record batches. They are synchronous. The memory for decompression is limited by the caller, by one window of the format,
-// and by the size of the input, never by a size that the input claims.
+// The codecs of record batches. They are synchronous. The memory for decompression is limited by the caller, by one
+// window of the format, and by the size of the input, never by a size that the input claims.
 import type { CompressionType } from '../records/types.ts'
 import type { ByteSource } from './byte-source.ts'
 import { BufferSource } from './byte-source.ts'
@@ -22,7 +22,9 @@ export interface CompressOptions {
 export interface DecompressOptions {
   /** The largest decompressed size; more is an error with code CORRUPT_MESSAGE. */
   outputBytesMax: number
-  /** The output limit of zstd frames with a window above 8 MiB, because the window takes native memory. Default 8 MiB. */
+  /**
+   * The output limit of zstd frames with a window above 8 MiB, because the window takes native memory. Default 8 MiB.
+   */
   largeWindowBytesMax?: number
   /** Magic of the batch: 0 has LZ4 frames with a wrong header checksum. */
   magic?: number

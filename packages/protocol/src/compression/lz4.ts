@@ -1,6 +1,6 @@
-// LZ4 in its frame format as Kafka's Java client reads and writes it: independent blocks of 64 KiB, with a checksum only in the header.
-// When reading, bytes after the first frame are ignored, and block checksums are checked, but not a content checksum. Decoding needs memory
-// for one block (at most 4 MiB), whatever size the frame claims.
+// LZ4 in its frame format as Kafka's Java client reads and writes it: independent blocks of 64 KiB, with a checksum
+// only in the header. When reading, bytes after the first frame are ignored, and block checksums are checked, but not a
+// content checksum. Decoding needs memory for one block (at most 4 MiB), whatever size the frame claims.
 import type { ByteSource } from './byte-source.ts'
 import { undecodable } from './errors.ts'
 import { compressLz4Block, lz4BlockSizeMax } from './lz4-block.ts'
@@ -244,7 +244,10 @@ class BlockDecoder {
   }
 }
 
-/** Compresses `input` to one frame, after `reserve` free bytes. As in Kafka, levels are 1 to 17, and the default 9 selects the fast encoder. */
+/**
+ * Compresses `input` to one frame, after `reserve` free bytes. As in Kafka, levels are 1 to 17, and the default 9
+ * selects the fast encoder.
+ */
 export function compressLz4(input: Buffer, reserve: number, level = LZ4_DEFAULT_LEVEL): Buffer {
   const blocks = Math.ceil(input.length / BLOCK_BYTES)
   const out = Buffer.allocUnsafe(reserve + 7 + blocks * 4 + lz4BlockSizeMax(input.length) + blocks * 16 + 4)

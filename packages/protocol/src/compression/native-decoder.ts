@@ -1,6 +1,6 @@
-// Synchronous zlib and zstd decoders that write into the caller's buffer, which bounds their memory; Node's public synchronous functions
-// hold the whole output. They use the internal handle of Node's zlib streams. If a Node release removes it, `openNativeDecoder` falls back
-// to the public functions, which are bounded by `outputBytesMax` only.
+// Synchronous zlib and zstd decoders that write into the caller's buffer, which bounds their memory; Node's public
+// synchronous functions hold the whole output. They use the internal handle of Node's zlib streams. If a Node release
+// removes it, `openNativeDecoder` falls back to the public functions, which are bounded by `outputBytesMax` only.
 import { constants, createInflateRaw, createZstdDecompress, inflateRawSync, zstdDecompressSync } from 'node:zlib'
 import { tooLarge, undecodable } from './errors.ts'
 
@@ -53,8 +53,8 @@ export interface NativeDecoderOptions {
 export const ZSTD_WINDOW_LOG_MAX = 27
 
 /**
- * One unused context of each kind is kept, because creating one costs more than decoding a small batch. It is reset before use, so no data
- * remains from earlier batches. Its memory is limited to one window (see `keepsForReuse`).
+ * One unused context of each kind is kept, because creating one costs more than decoding a small batch. It is reset
+ * before use, so no data remains from earlier batches. Its memory is limited to one window (see `keepsForReuse`).
  */
 const idle = new Map<NativeKind, HandleDecoder>()
 

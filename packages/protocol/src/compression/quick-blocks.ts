@@ -1,6 +1,6 @@
-// Quick decoders of whole LZ4 and Snappy blocks, in WebAssembly. They handle usual blocks; the decoders in TypeScript handle the others,
-// and report the error in damaged ones. All blocks are decoded into the same memory, so that a block has to be read before the next one of
-// any source is decoded.
+// Quick decoders of whole LZ4 and Snappy blocks, in WebAssembly. They handle usual blocks; the decoders in TypeScript
+// handle the others, and report the error in damaged ones. All blocks are decoded into the same memory, so that a block
+// has to be read before the next one of any source is decoded.
 import { moduleText } from '../generated/quick-blocks.ts'
 import { openModule } from '../wasm-module.ts'
 

@@ -1,6 +1,6 @@
-// Snappy as used by Kafka. Output is written in the framing of snappy-java ("xerial": a header, then chunks of a big-endian length and one
-// raw block of up to 32 KiB). Input may have that framing or be one raw block, which some clients send. The decoder keeps at most {@link
-// WINDOW_BYTES_MAX} of output, whatever size a block claims.
+// Snappy as used by Kafka. Output is written in the framing of snappy-java ("xerial": a header, then chunks of a
+// big-endian length and one raw block of up to 32 KiB). Input may have that framing or be one raw block, which some
+// clients send. The decoder keeps at most {@link WINDOW_BYTES_MAX} of output, whatever size a block claims.
 import { readInt32, writeInt32 } from '../records/wire.ts'
 import type { ByteSource } from './byte-source.ts'
 import { undecodable } from './errors.ts'

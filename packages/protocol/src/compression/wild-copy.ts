@@ -1,5 +1,5 @@
-// Copies that may write up to 15 bytes more than requested, in steps of 16 bytes and without a loop for common lengths. They make decoders
-// of short matches fast in JavaScript. The extra bytes are later overwritten or never read.
+// Copies that may write up to 15 bytes more than requested, in steps of 16 bytes and without a loop for common lengths.
+// They make decoders of short matches fast in JavaScript. The extra bytes are later overwritten or never read.
 
 /** The number of bytes after the end of a wild copy that must be readable and writable. */
 export const WILD_BYTES = 16
@@ -28,7 +28,8 @@ export function copyMatch(bytes: DataView, at: number, offset: number, length: n
     copyWild(bytes, from, bytes, at, length)
     return
   }
-  // A pattern of one to three bytes also repeats every four or six bytes. Once that many are written, `copyWild` can copy the rest.
+  // A pattern of one to three bytes also repeats every four or six bytes. Once that many are written, `copyWild` can
+  // copy the rest.
   const distance = offset === 1 ? 4 : offset * 2
   for (let i = offset; i < distance; i++) bytes.setUint8(from + i, bytes.getUint8(from + i - offset))
   copyWild(bytes, from, bytes, from + distance, Math.max(1, length + offset - distance))

@@ -1,5 +1,5 @@
-// Decodes zstd with Node's decoder, frame by frame. Headers and block sizes are checked first, so that a truncated frame, trailing garbage
-// and an oversized window are found before anything is allocated.
+// Decodes zstd with Node's decoder, frame by frame. Headers and block sizes are checked first, so that a truncated
+// frame, trailing garbage and an oversized window are found before anything is allocated.
 import { constants, zstdCompressSync } from 'node:zlib'
 import { RecordDecodeError } from '../records/types.ts'
 import type { ByteSource } from './byte-source.ts'
@@ -13,7 +13,10 @@ const SKIPPABLE_MAGIC_MAX = 0x184d2a5f
 const BLOCK_BYTES_MAX = 128 * 1024
 /** Writers create one frame for each batch; a stream of many empty ones would only cost time. */
 const FRAMES_MAX = 1024
-/** The decoder's window is native memory that grows with the output, so frames with a larger window than this get an output limit. */
+/**
+ * The decoder's window is native memory that grows with the output, so frames with a larger window than this get an
+ * output limit.
+ */
 const WINDOW_BYTES_UNLIMITED = 8 * 1024 * 1024
 /** The window of zstd's default level, which an idle decoder may keep. */
 const WINDOW_BYTES_KEPT = 2 * 1024 * 1024

@@ -1,6 +1,7 @@
-// Validates all records of batches on the leader and assigns offsets, like Apache Kafka's log validator. Batches are patched in place if
-// possible (base offset, leader epoch, and if necessary max timestamp and CRC), and built again when codec or format differ. Uncompressed
-// records are checked without allocations, compressed ones during decompression, in a window.
+// Validates all records of batches on the leader and assigns offsets, like Apache Kafka's log validator. Batches are
+// patched in place if possible (base offset, leader epoch, and if necessary max timestamp and CRC), and built again
+// when codec or format differ. Uncompressed records are checked without allocations, compressed ones during
+// decompression, in a window.
 //
 // The CRC is not checked here. Throws {@link Rejection} or {@link RecordDecodeError}.
 
@@ -161,7 +162,10 @@ function walkCompressed(batch: RecordBatch, checks: RecordChecks, options: Assig
   }
 }
 
-/** Encodes the records with another codec. The records of a compressed batch were checked before, and have `outputBytes` bytes. */
+/**
+ * Encodes the records with another codec. The records of a compressed batch were checked before, and have `outputBytes`
+ * bytes.
+ */
 function rebuild(
   batch: RecordBatch,
   target: CompressionType,

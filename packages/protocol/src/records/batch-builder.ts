@@ -1,6 +1,6 @@
-// Writes v2 batches. A builder appends records to one growing buffer. `close` returns the bytes of the batch, which then belong to the
-// caller. Field values follow Kafka's own builder: the base timestamp is the first record's (or the delete horizon), the max timestamp the
-// greatest (or the log append time).
+// Writes v2 batches. A builder appends records to one growing buffer. `close` returns the bytes of the batch, which
+// then belong to the caller. Field values follow Kafka's own builder: the base timestamp is the first record's (or the
+// delete horizon), the max timestamp the greatest (or the log append time).
 import { compress } from '../compression/index.ts'
 import { foldedCrc32c } from './folded-crc.ts'
 import { BatchLayout, batchAttributes, LOG_OVERHEAD, RECORD_BATCH_OVERHEAD } from './record-batch.ts'
@@ -62,12 +62,16 @@ export class RecordBatchBuilder {
     return this.#position
   }
 
-  /** True while a record of these parts surely keeps the uncompressed batch within `bytesMax`. The first always fits. */
+  /**
+   * True while a record of these parts surely keeps the uncompressed batch within `bytesMax`. The first always fits.
+   */
   hasRoomFor(bytesMax: number, key: Bytes, value: Bytes, headers?: Headers): boolean {
     return this.count === 0 || this.#position + recordSizeUpperBound(key, value, headers) <= bytesMax
   }
 
-  /** Appends a record and returns its offset delta. `offsetDelta` must increase; its default is the previous one plus 1. */
+  /**
+   * Appends a record and returns its offset delta. `offsetDelta` must increase; its default is the previous one plus 1.
+   */
   append(
     timestamp: number | bigint,
     key: Bytes,
@@ -103,7 +107,10 @@ export class RecordBatchBuilder {
     return offsetDelta
   }
 
-  /** Appends a record from `source[start, end)`, which contains its encoding from the key length on, for recompression and compaction. */
+  /**
+   * Appends a record from `source[start, end)`, which contains its encoding from the key length on, for recompression
+   * and compaction.
+   */
   appendTail(timestamp: number, offsetDelta: number, source: Buffer, start: number, end: number): void {
     this.#baseTimestamp ??= timestamp
     const timestampDelta = difference(timestamp, this.#baseTimestamp)
@@ -120,8 +127,8 @@ export class RecordBatchBuilder {
   }
 
   /**
-   * Returns the bytes of the batch. `lastOffsetDelta` and `maxTimestamp` override those of the records (compaction keeps the last offset,
-   * and an empty batch has neither).
+   * Returns the bytes of the batch. `lastOffsetDelta` and `maxTimestamp` override those of the records (compaction
+   * keeps the last offset, and an empty batch has neither).
    */
   close(overrides: { lastOffsetDelta?: number; maxTimestamp?: number | bigint } = {}): Buffer {
     if (this.#isClosed) throw new Error('a batch is built once')

@@ -13,7 +13,9 @@ export interface DecodeOptions {
   outputBytesMax?: number
 }
 
-/** The limit for readers that set none: the possible size of a batch of `max.message.bytes` (1 MiB) after decompression. */
+/**
+ * The limit for readers that set none: the possible size of a batch of `max.message.bytes` (1 MiB) after decompression.
+ */
 export const DEFAULT_OUTPUT_BYTES_MAX = 32 * 1024 * 1024
 
 /** All records of a batch. The CRC is not checked here. Throws {@link RecordDecodeError}. */
@@ -24,8 +26,8 @@ export function decodeRecords(batch: RecordBatch, options: DecodeOptions = {}): 
 }
 
 /**
- * Calls `visit` with one record after the other. An uncompressed batch is checked during the iteration, so the records before a damaged one
- * are visited; a compressed batch is checked completely first.
+ * Calls `visit` with one record after the other. An uncompressed batch is checked during the iteration, so the records
+ * before a damaged one are visited; a compressed batch is checked completely first.
  */
 export function forEachRecord(
   batch: RecordBatch,

@@ -1,6 +1,6 @@
-// CRC-32C of large batches. Its polynomial divides y^5275 + y^4508 + y^2751 + 1 with y = x^8, so a byte may be dropped from the front of a
-// message when it is added (XOR) to the bytes 767, 2524 and 5275 positions later: the CRC stays the same. WebAssembly does that for 16 bytes
-// at a time, and the ordinary CRC gets only the last few KB.
+// CRC-32C of large batches. Its polynomial divides y^5275 + y^4508 + y^2751 + 1 with y = x^8, so a byte may be dropped
+// from the front of a message when it is added (XOR) to the bytes 767, 2524 and 5275 positions later: the CRC stays the
+// same. WebAssembly does that for 16 bytes at a time, and the ordinary CRC gets only the last few KB.
 import { crc32c } from '@odradek/base'
 import { moduleText } from '../generated/quick-fold.ts'
 import { openModule } from '../wasm-module.ts'

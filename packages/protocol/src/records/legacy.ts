@@ -1,6 +1,6 @@
-// Reads message sets of magic 0 and 1, which exist in old logs. No client writes them any more. A message is its own batch unless it is
-// compressed; then it wraps a message set whose offsets are absolute (0) or relative (1), and with LogAppendTime its timestamp is that of
-// all messages within.
+// Reads message sets of magic 0 and 1, which exist in old logs. No client writes them any more. A message is its own
+// batch unless it is compressed; then it wraps a message set whose offsets are absolute (0) or relative (1), and with
+// LogAppendTime its timestamp is that of all messages within.
 import { crc32 } from 'node:zlib'
 import { decompress } from '../compression/index.ts'
 import { ErrorCode } from '../errors.ts'
@@ -75,7 +75,10 @@ function sizeDelimited(bytes: Buffer, position: number): Buffer | null {
   return bytes.subarray(position + 4, position + 4 + size)
 }
 
-/** The messages of a batch of magic 0 or 1, with absolute offsets. CRCs within are not checked. Throws {@link RecordDecodeError}. */
+/**
+ * The messages of a batch of magic 0 or 1, with absolute offsets. CRCs within are not checked. Throws {@link
+ * RecordDecodeError}.
+ */
 export function decodeLegacyRecords(batch: RecordBatch, outputBytesMax: number): LegacyRecord[] {
   const outer = new LegacyRecord(batch.baseOffset, batch.buffer.subarray(batch.position + LOG_OVERHEAD, batch.end))
   const id = outer.compressionId

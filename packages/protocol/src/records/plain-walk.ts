@@ -1,6 +1,6 @@
-// A fast check of the records of an uncompressed v2 batch, for the produce path. Usual records (varints of one or two bytes, timestamps
-// within range, no headers) are checked in one loop. RecordReader and RecordChecks check all others, and create the errors. A test compares
-// both on all goldens.
+// A fast check of the records of an uncompressed v2 batch, for the produce path. Usual records (varints of one or two
+// bytes, timestamps within range, no headers) are checked in one loop. RecordReader and RecordChecks check all others,
+// and create the errors. A test compares both on all goldens.
 import type { RecordBatch } from './record-batch.ts'
 import { BatchLayout } from './record-batch.ts'
 import type { RecordChecks } from './record-checks.ts'

@@ -1,5 +1,5 @@
-// Rewrites batches that lose some of their records, or move to other offsets. Producer, sequence and offsets stay, so that the log remains
-// complete for producers and for readers that count offsets.
+// Rewrites batches that lose some of their records, or move to other offsets. Producer, sequence and offsets stay, so
+// that the log remains complete for producers and for readers that count offsets.
 import { decompress } from '../compression/index.ts'
 import type { BatchOptions } from './batch-builder.ts'
 import { MAX_RECORD_OVERHEAD, RecordBatchBuilder } from './batch-builder.ts'
@@ -16,7 +16,10 @@ export interface RecordPart {
   readonly offsetDelta: number
 }
 
-/** A reader at the first record of a batch, which is decompressed where necessary: into `room`, if it is given and large enough. */
+/**
+ * A reader at the first record of a batch, which is decompressed where necessary: into `room`, if it is given and large
+ * enough.
+ */
 export function openRecords(batch: RecordBatch, outputBytesMax: number, room?: Buffer): RecordReader {
   const start = batch.position + BatchLayout.records
   if (!batch.isCompressed) return new RecordReader(batch.buffer, start, batch.end)
@@ -34,7 +37,10 @@ export function recordPart(batch: RecordBatch, reader: RecordReader): RecordPart
   }
 }
 
-/** The batch with only the records of `parts`. Without any it is an empty batch, which still has the offsets and the producer's sequence. */
+/**
+ * The batch with only the records of `parts`. Without any it is an empty batch, which still has the offsets and the
+ * producer's sequence.
+ */
 export function rebuildBatch(
   batch: RecordBatch,
   source: Buffer,

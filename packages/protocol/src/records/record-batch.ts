@@ -1,6 +1,6 @@
-// The header of a record batch (magic 2) or a legacy message (magic 0, 1), read and changed in place. Nothing is copied: a RecordBatch is
-// a view of a buffer that its caller owns. Reading a header allocates one object and no records. Only lengths and magic are checked here;
-// `ensureValid` checks the CRC.
+// The header of a record batch (magic 2) or a legacy message (magic 0, 1), read and changed in place. Nothing is
+// copied: a RecordBatch is a view of a buffer that its caller owns. Reading a header allocates one object and no
+// records. Only lengths and magic are checked here; `ensureValid` checks the CRC.
 
 import { crc32 } from 'node:zlib'
 import { ErrorCode } from '../errors.ts'
@@ -71,7 +71,10 @@ export class RecordBatch {
   readonly producerId: number
   readonly producerEpoch: number
   readonly baseSequence: number
-  /** The number of records in the batch; -1 for legacy messages, which do not contain it. May be wrong until the records were read. */
+  /**
+   * The number of records in the batch; -1 for legacy messages, which do not contain it. May be wrong until the records
+   * were read.
+   */
   readonly count: number
 
   constructor(buffer: Buffer, position: number) {
@@ -138,7 +141,10 @@ export class RecordBatch {
   get isCompressed(): boolean {
     return (this.attributes & COMPRESSION_MASK) !== 0
   }
-  /** The time after which compaction may remove the batch's tombstones and markers. It is stored in the base timestamp field. */
+  /**
+   * The time after which compaction may remove the batch's tombstones and markers. It is stored in the base timestamp
+   * field.
+   */
   get deleteHorizonMs(): number | undefined {
     return this.magic >= 2 && (this.attributes & DELETE_HORIZON_BIT) !== 0 ? this.baseTimestamp : undefined
   }
@@ -168,8 +174,8 @@ export class RecordBatch {
   }
 
   /**
-   * Throws CORRUPT_MESSAGE unless the size includes a complete header and the stored CRC matches the bytes. The whole batch must be
-   * present.
+   * Throws CORRUPT_MESSAGE unless the size includes a complete header and the stored CRC matches the bytes. The whole
+   * batch must be present.
    */
   ensureValid(): void {
     const minimum = minimumSize(this.magic)
@@ -194,8 +200,8 @@ const minimumSize = (magic: number): number =>
   magic >= 2 ? RECORD_BATCH_OVERHEAD : magic === 1 ? LOG_OVERHEAD + 22 : LOG_OVERHEAD + LENGTH_MIN
 
 /**
- * Reads the header at `position`. Only the bytes of the header must be present (61, or 26 or 34 for legacy messages). Throws {@link
- * RecordDecodeError} when they are missing, or for an impossible length or magic.
+ * Reads the header at `position`. Only the bytes of the header must be present (61, or 26 or 34 for legacy messages).
+ * Throws {@link RecordDecodeError} when they are missing, or for an impossible length or magic.
  */
 export function readBatchHeader(buffer: Buffer, position = 0): RecordBatch {
   const size = batchSizeAt(buffer, position, buffer.length)
@@ -224,8 +230,8 @@ export function batchSizeAt(buffer: Buffer, position: number, end: number): numb
 }
 
 /**
- * The complete batch at `position`, or undefined when it is incomplete or there is none. Throws for a corrupt length or magic. A batch
- * whose size is too small for its header is returned with its existing fields; `ensureValid` refuses it.
+ * The complete batch at `position`, or undefined when it is incomplete or there is none. Throws for a corrupt length or
+ * magic. A batch whose size is too small for its header is returned with its existing fields; `ensureValid` refuses it.
  */
 export function nextBatch(buffer: Buffer, position = 0, end = buffer.length): RecordBatch | undefined {
   const size = batchSizeAt(buffer, position, end)
@@ -233,7 +239,10 @@ export function nextBatch(buffer: Buffer, position = 0, end = buffer.length): Re
   return new RecordBatch(buffer, position)
 }
 
-/** All whole batches in `buffer[start, end)`; a truncated one at the end is left out. Throws for a corrupt length or magic. */
+/**
+ * All whole batches in `buffer[start, end)`; a truncated one at the end is left out. Throws for a corrupt length or
+ * magic.
+ */
 export function iterateBatches(buffer: Buffer, start = 0, end = buffer.length): RecordBatch[] {
   const batches: RecordBatch[] = []
   for (let position = start; ; ) {
@@ -272,8 +281,8 @@ export function setLastOffset(buffer: Buffer, position: number, lastOffset: numb
 }
 
 /**
- * Sets the timestamp type and the max timestamp of a v2 batch and updates its CRC; does nothing when both are already right. Clears
- * attribute bits without a meaning, and keeps the delete horizon.
+ * Sets the timestamp type and the max timestamp of a v2 batch and updates its CRC; does nothing when both are already
+ * right. Clears attribute bits without a meaning, and keeps the delete horizon.
  */
 export function setMaxTimestamp(
   buffer: Buffer,

@@ -1,5 +1,6 @@
-// Iterates over the records of a v2 batch. `next` reads one record into the reader's fields without allocations. It checks all lengths like
-// Apache Kafka's reader, with the same errors: a field must end within the bytes, and a record must end where its length says.
+// Iterates over the records of a v2 batch. `next` reads one record into the reader's fields without allocations. It
+// checks all lengths like Apache Kafka's reader, with the same errors: a field must end within the bytes, and a record
+// must end where its length says.
 import { ErrorCode } from '../errors.ts'
 import { invalid, RecordDecodeError } from './types.ts'
 

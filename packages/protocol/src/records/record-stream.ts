@@ -1,5 +1,6 @@
-// Iterates over the records of a compressed batch during decompression, in one window: a batch with a large output costs time (up to a
-// limit) but no memory. A record that does not fit into the window is skipped field by field; validation needs only its lengths.
+// Iterates over the records of a compressed batch during decompression, in one window: a batch with a large output
+// costs time (up to a limit) but no memory. A record that does not fit into the window is skipped field by field;
+// validation needs only its lengths.
 
 import { tooLarge } from '../compression/errors.ts'
 import type { ByteSource } from '../compression/index.ts'
@@ -8,7 +9,10 @@ import { invalid } from './types.ts'
 
 const WINDOW_BYTES = 64 * 1024
 
-/** A new window for each batch would keep V8's collector busy, so a stream must be read to its end before the next one is made. */
+/**
+ * A new window for each batch would keep V8's collector busy, so a stream must be read to its end before the next one
+ * is made.
+ */
 let sharedWindow: Buffer | undefined
 
 export class RecordStream {
@@ -31,7 +35,10 @@ export class RecordStream {
     this.reader = new RecordReader(this.#window, 0, 0)
   }
 
-  /** Reads one record. `keyStart` and similar fields are positions in the window, and valid only for records that fit into it. */
+  /**
+   * Reads one record. `keyStart` and similar fields are positions in the window, and valid only for records that fit
+   * into it.
+   */
   next(): void {
     const { reader } = this
     if (reader.end - reader.position < 5) this.#fill(5)

@@ -1,5 +1,6 @@
-// Validates a client's batch before its append, so that another thread can do the work of gzip and zstd. Only valid and ordinary batches
-// get a result. All others are left to `validateAndAssign` at their append, so that errors have one source.
+// Validates a client's batch before its append, so that another thread can do the work of gzip and zstd. Only valid and
+// ordinary batches get a result. All others are left to `validateAndAssign` at their append, so that errors have one
+// source.
 import { readSoleMember } from '../compression/gzip.ts'
 import { COMPRESSION_LEVELS } from '../compression/index.ts'
 import { isSoleFrame } from '../compression/zstd.ts'

@@ -3,8 +3,8 @@ import type { CompressionType, TimestampType } from './types.ts'
 import { RecordDecodeError } from './types.ts'
 
 /**
- * The origin of an append. Records of `client` and `coordinator` get their offsets here; those of `raft` (the leader of the metadata log)
- * and `replication` already have them.
+ * The origin of an append. Records of `client` and `coordinator` get their offsets here; those of `raft` (the leader of
+ * the metadata log) and `replication` already have them.
  */
 export type AppendOrigin = 'client' | 'coordinator' | 'raft' | 'replication'
 
@@ -42,7 +42,10 @@ export interface AssignOptions {
   config: RecordsConfig
   /** The records of the only batch, when they were decompressed before. */
   decompressed?: Buffer
-  /** A batch that needs another codec is built without compression and without a check of its size, because the caller does both. */
+  /**
+   * A batch that needs another codec is built without compression and without a check of its size, because the caller
+   * does both.
+   */
   leavesPlain?: boolean
 }
 
@@ -56,7 +59,9 @@ export interface RecordError {
 export type RejectionReason = 'magic' | 'crc' | 'offset-or-sequence' | 'no-key'
 
 export interface ValidatedRecords {
-  /** ErrorCode.NONE, or the error for the producer. With an error only `message`, `recordErrors` and `reason` are valid. */
+  /**
+   * ErrorCode.NONE, or the error for the producer. With an error only `message`, `recordErrors` and `reason` are valid.
+   */
   errorCode: number
   message: string | null
   recordErrors: readonly RecordError[]
@@ -70,7 +75,10 @@ export interface ValidatedRecords {
   /** -1 without a batch. */
   lastOffset: number
   maxTimestampMs: number
-  /** The offset that Kafka stores with it in the time index: the last one of the batch that contains it. -1 without a timestamp. */
+  /**
+   * The offset that Kafka stores with it in the time index: the last one of the batch that contains it. -1 without a
+   * timestamp.
+   */
   offsetOfMaxTimestamp: number
   /** The broker's time for LogAppendTime, -1 for CreateTime, as in a produce response. */
   logAppendTimeMs: number

@@ -1,8 +1,9 @@
-// Validates records before a log appends them. `validateAndAssign` checks sizes, the CRC (once) and the batches. For client and
-// coordinator records it then checks each record and assigns offsets (assign-offsets.ts); records that already have offsets (followers,
-// the raft leader) are only analysed. Results are values; nothing is thrown.
+// Validates records before a log appends them. `validateAndAssign` checks sizes, the CRC (once) and the batches. For
+// client and coordinator records it then checks each record and assigns offsets (assign-offsets.ts); records that
+// already have offsets (followers, the raft leader) are only analysed. Results are values; nothing is thrown.
 //
-// The caller's buffer is changed in place where the bytes can stay the same; after an error its content is undefined. Nothing is kept.
+// The caller's buffer is changed in place where the bytes can stay the same; after an error its content is undefined.
+// Nothing is kept.
 import { TooLargeToDecompress } from '../compression/errors.ts'
 import { ErrorCode } from '../errors.ts'
 import { assignOffsets } from './assign-offsets.ts'
@@ -39,7 +40,9 @@ interface Analysis {
   isMonotonic: boolean
 }
 
-/** Checks the size and CRC of every complete batch, and the base offset of a client's batch. Throws at the first error. */
+/**
+ * Checks the size and CRC of every complete batch, and the base offset of a client's batch. Throws at the first error.
+ */
 function analyze(options: ValidateOptions): Analysis {
   const { records, origin, config, topicPartition } = options
   const batches: RecordBatch[] = []

@@ -1,5 +1,6 @@
-// Big-endian integers and zigzag varints of record batches, without the per-call checks of Buffer's methods: callers have checked the
-// length. int64 is `number`; values beyond ±2^53 are read as the nearest double, and a `bigint` is written exactly.
+// Big-endian integers and zigzag varints of record batches, without the per-call checks of Buffer's methods: callers
+// have checked the length. int64 is `number`; values beyond ±2^53 are read as the nearest double, and a `bigint` is
+// written exactly.
 import { LONG_MAX } from '@odradek/base'
 
 const TWO_32 = 4294967296

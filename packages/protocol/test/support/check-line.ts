@@ -40,7 +40,9 @@ function exact(name: string): MessageCodec<ExactMessage> {
   return found
 }
 
-/** True if every int64 in the JSON fits a double or is a sentinel, so that the codec with plain numbers must accept it. */
+/**
+ * True if every int64 in the JSON fits a double or is a sentinel, so that the codec with plain numbers must accept it.
+ */
 function isSafe(json: JsonValue): boolean {
   if (typeof json === 'bigint') return json === 9223372036854775807n || json === -9223372036854775808n
   if (Array.isArray(json)) return json.every(isSafe)

@@ -1,5 +1,5 @@
-// The history of a simulated quorum: votes, leaders, batches, and the disks that have them. It checks the rules of elections and commits
-// when they apply, because a broken rule loses records only after several further faults.
+// The history of a simulated quorum: votes, leaders, batches, and the disks that have them. It checks the rules of
+// elections and commits when they apply, because a broken rule loses records only after several further faults.
 import assert from 'node:assert/strict'
 
 export interface Entry {
@@ -47,7 +47,10 @@ export class QuorumOracle {
     return this.#ends.get(offset) ?? assert.fail(`a log begins at ${offset}, where no committed batch ends`)
   }
 
-  /** K1: new records are committed by a batch of the leader's own epoch that a majority of the current voters has synced. */
+  /**
+   * K1: new records are committed by a batch of the leader's own epoch that a majority of the current voters has
+   * synced.
+   */
   commit(entries: readonly Entry[], logEnd: Entry): void {
     const last = entries.at(-1)
     if (last !== undefined && !this.committed.has(last.baseOffset)) {

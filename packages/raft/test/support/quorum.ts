@@ -1,4 +1,5 @@
-// A metadata quorum in the simulated world: the real member, log, wire and disk of each node, and a client that appends.
+// A metadata quorum in the simulated world: the real member, log, wire and disk of each node, and a client that
+// appends.
 import assert from 'node:assert/strict'
 import { METADATA_TOPIC_ID, type Prng, randomUuid, type Uuid, ZERO_UUID } from '@odradek/base'
 import { PartitionRaftLog } from '@odradek/metadata'
@@ -68,7 +69,10 @@ export interface SimQuorumOptions {
   readonly isDynamic: boolean
   /** Observers join the voters by themselves. */
   readonly joinsQuorum: boolean
-  /** The percentage of requests that are duplicated, of those that are answered late, and of fetches with damaged records. */
+  /**
+   * The percentage of requests that are duplicated, of those that are answered late, and of fetches with damaged
+   * records.
+   */
   readonly lateMessages?: number
   /** The size limit of fetches. A small one makes followers catch up in many steps. */
   readonly fetchBytesMax?: number
@@ -315,7 +319,10 @@ export class SimQuorum {
     Object.assign(partition, { records })
   }
 
-  /** K1, L2: a vote is for the voter's epoch or a later one, for a log that is not behind its own, and is on disk before it leaves. */
+  /**
+   * K1, L2: a vote is for the voter's epoch or a later one, for a log that is not behind its own, and is on disk before
+   * it leaves.
+   */
   #checkVote(
     { id, node }: QuorumMember,
     own: { epoch: number; last: Entry | undefined; path: string },

@@ -1,4 +1,5 @@
-// Member 1 of a quorum whose other members the test plays. Each step of its log, its files and its owner can be held up or failed.
+// Member 1 of a quorum whose other members the test plays. Each step of its log, its files and its owner can be held up
+// or failed.
 import assert from 'node:assert/strict'
 import { METADATA_TOPIC, ZERO_UUID } from '@odradek/base'
 import {

@@ -15,7 +15,10 @@ export interface Parsed {
   canonical(options: { normalize: boolean; foldsMaps?: boolean }): string
   /** A text that two spellings of one schema share. */
   identity(options: { normalize: boolean }): string
-  /** Throws if a new schema may not be like this. Stored schemas are not validated, because another registry may have accepted them. */
+  /**
+   * Throws if a new schema may not be like this. Stored schemas are not validated, because another registry may have
+   * accepted them.
+   */
   validate(options?: { isLenient: boolean }): void
   /** The writer has the same format. */
   reasonsNotToRead(writer: this): Reason[]

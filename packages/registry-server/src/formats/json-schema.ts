@@ -1,4 +1,5 @@
-// JSON Schemas of the drafts 04 to 2020-12. Ajv checks a schema against its draft; no schema is compiled, and no `$ref` is fetched.
+// JSON Schemas of the drafts 04 to 2020-12. Ajv checks a schema against its draft; no schema is compiled, and no `$ref`
+// is fetched.
 import { JsonSchemaModel } from '@odradek/schema-registry/json-schema-model'
 import { Ajv } from 'ajv'
 import { Ajv2019 } from 'ajv/dist/2019.js'

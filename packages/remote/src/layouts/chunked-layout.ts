@@ -1,5 +1,6 @@
-// The layout of Aiven's plug-in, which is also the built-in one. A segment is three objects: its records, in chunks that may be
-// compressed one by one; its indexes, one after the other; and a manifest, which is written last and deleted first.
+// The layout of Aiven's plug-in, which is also the built-in one. A segment is three objects: its records, in chunks
+// that may be compressed one by one; its indexes, one after the other; and a manifest, which is written last and
+// deleted first.
 import { crc32c, Lru, OdradekError, type Uuid } from '@odradek/base'
 import type { ChunkedLayoutSettings } from '@odradek/config'
 import { COMPRESSION_LEVELS, compress, decompress } from '@odradek/protocol'

@@ -1,4 +1,5 @@
-// The custom metadata of Aiven's plug-in: tagged fields with the stored size (0), the prefix (1) and the rest of the key (2).
+// The custom metadata of Aiven's plug-in: tagged fields with the stored size (0), the prefix (1) and the rest of the
+// key (2).
 import { readUnsignedVarint, sizeOfUnsignedVarint, writeUnsignedVarint, writeVarlong } from '@odradek/base'
 import type { ChunkedLayoutSettings } from '@odradek/config'
 import { remoteCorrupt } from '../remote-storage.ts'

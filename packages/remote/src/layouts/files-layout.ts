@@ -1,4 +1,5 @@
-// The layout of Kafka's LocalTieredStorage: a folder for each partition, with a file for each part of a segment. It has no checksums.
+// The layout of Kafka's LocalTieredStorage: a folder for each partition, with a file for each part of a segment. It has
+// no checksums.
 
 import type { Uuid } from '@odradek/base'
 import { decodeControlRecords, iterateBatches, RecordDecodeError } from '@odradek/protocol'

@@ -1,6 +1,7 @@
 // The manifest of a segment in the layout of Aiven's plug-in: JSON that says where its chunks and indexes are.
 //
-// The plug-in refuses unknown fields, but never reads `remoteLogSegmentMetadata`, so the checksums that it lacks are kept there.
+// The plug-in refuses unknown fields, but never reads `remoteLogSegmentMetadata`, so the checksums that it lacks are
+// kept there.
 import { compress, decompress } from '@odradek/protocol'
 import { type ByteRange, type IndexType, indexTypes, remoteCorrupt } from '../remote-storage.ts'
 import type { RemoteSegment, TopicIdPartition } from '../segment-metadata.ts'
@@ -156,8 +157,8 @@ function wholeNumber(value: unknown, min: number): number {
   throw new Error(`${value} is not a size`)
 }
 
-// The sizes of compressed chunks are, in base64 of zstd: their count; if there are several, a base, a width in bytes, and the difference
-// from the base of each but the last; then the last.
+// The sizes of compressed chunks are, in base64 of zstd: their count; if there are several, a base, a width in bytes,
+// and the difference from the base of each but the last; then the last.
 const SIZES_HEADER_BYTES = 9
 
 function encodeChunkSizes(positions: readonly number[]): string {

@@ -5,7 +5,10 @@ import type { RemoteSegment } from '../segment-metadata.ts'
 /** Each piece costs two trips to a thread, which take a core from requests for a moment. */
 export const PIECE_BYTES = 4 * 1024 * 1024
 
-/** The segment file in pieces of `pieceBytes`. They share their memory, because garbage of this size causes full collections. */
+/**
+ * The segment file in pieces of `pieceBytes`. They share their memory, because garbage of this size causes full
+ * collections.
+ */
 export async function* readPieces(
   { sizeInBytes }: RemoteSegment,
   data: LogSegmentData,

@@ -1,5 +1,5 @@
-// Objects as files below a folder. A file is written under its final name, so that a crash leaves nothing that `delete` does not find.
-// Empty folders stay, because another broker may be about to write into them.
+// Objects as files below a folder. A file is written under its final name, so that a crash leaves nothing that `delete`
+// does not find. Empty folders stay, because another broker may be about to write into them.
 import { posix } from 'node:path'
 import type { FolderSettings } from '@odradek/config'
 import {
@@ -120,7 +120,10 @@ export class FolderStore implements ObjectStore {
     return (await folders.create(name)).path
   }
 
-  /** Folders within the store are synced even if they exist, because the process that created them may have ended before it did that. */
+  /**
+   * Folders within the store are synced even if they exist, because the process that created them may have ended before
+   * it did that.
+   */
   async #makeFolder(path: string): Promise<void> {
     const isInside = path.startsWith(`${this.location}/`)
     if ((this.#syncedFolders.get(path) ?? !isInside) && (await this.#disk.exists(path))) return

@@ -1,11 +1,14 @@
 import { type ByteRange, isRemoteNotFound, remoteCorrupt } from '../remote-storage.ts'
 
-/** Bytes in one piece, or in pieces that are made when the store asks for them. Each is valid until it asks for the next. */
+/**
+ * Bytes in one piece, or in pieces that are made when the store asks for them. Each is valid until it asks for the
+ * next.
+ */
 export type ObjectContent = Buffer | AsyncIterable<Buffer>
 
 /**
- * Objects by key, which may contain `/`. Calls reject like those of RemoteStorage. Messages have only the last part of a key, because the
- * prefix may be a secret.
+ * Objects by key, which may contain `/`. Calls reject like those of RemoteStorage. Messages have only the last part of
+ * a key, because the prefix may be a secret.
  */
 export interface ObjectStore {
   readonly location: string
@@ -15,7 +18,9 @@ export interface ObjectStore {
   getRange(key: string, range: ByteRange, signal: AbortSignal): Promise<Buffer>
   /** A whole object of at most WHOLE_BYTES_MAX. A store may read it into the buffer that `allocate` gives. */
   get(key: string, signal: AbortSignal, allocate?: ByteRange['allocate']): Promise<Buffer>
-  /** Succeeds when the object does not exist. `bytesMax` says whether an interrupted `put` can have left parts of it. */
+  /**
+   * Succeeds when the object does not exist. `bytesMax` says whether an interrupted `put` can have left parts of it.
+   */
   delete(key: string, signal: AbortSignal, options?: { bytesMax: number }): Promise<void>
   /** The names of the objects whose keys are `folder`, a slash and that name. */
   list(folder: string, signal: AbortSignal): Promise<string[]>

@@ -1,5 +1,5 @@
-// Objects in a bucket of S3. Each body has its Content-MD5, which the server checks, and an object counts as written when the server
-// reports its size. A large object is a multipart upload, with at most three parts in memory.
+// Objects in a bucket of S3. Each body has its Content-MD5, which the server checks, and an object counts as written
+// when the server reports its size. A large object is a multipart upload, with at most three parts in memory.
 
 import { createHash } from 'node:crypto'
 import { type Bucket, xmlTexts } from '@odradek/aws'

@@ -1,6 +1,6 @@
-// Arrays and maps in Avro begin with the number of their items, which avsc does not check: five bytes could fill the memory. For schemas
-// with such types the data is checked first, without creating values: every length is compared with the available bytes, and the number of
-// items without any bytes (nulls) is limited.
+// Arrays and maps in Avro begin with the number of their items, which avsc does not check: five bytes could fill the
+// memory. For schemas with such types the data is checked first, without creating values: every length is compared with
+// the available bytes, and the number of items without any bytes (nulls) is limited.
 import type { Type, types } from 'avsc'
 
 interface Walk {

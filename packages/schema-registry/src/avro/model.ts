@@ -140,7 +140,10 @@ function printIdentity(root: AvroType, printing: Printing): string {
   return JSON.stringify(withCanonicalNumbers(json, round))
 }
 
-/** A floating-point number counts with the precision of its type, also in quotes. The entries of an object have no order. */
+/**
+ * A floating-point number counts with the precision of its type, also in quotes. The entries of an object have no
+ * order.
+ */
 function canonicalDefault(type: AvroType | undefined, value: unknown, budget: { steps: number }): unknown {
   if (type?.kind === 'union') {
     const branch = type.inner.find((each) => budget.steps < DEFAULT_STEPS_MAX / 2 && isDefault(each, value, budget))

@@ -1,5 +1,5 @@
-// Confluent's readers accept any text as the name of a field or as a symbol, and avsc only identifiers, because it generates code with
-// them. Such names are escaped in the schema, and values are translated between both spellings.
+// Confluent's readers accept any text as the name of a field or as a symbol, and avsc only identifiers, because it
+// generates code with them. Such names are escaped in the schema, and values are translated between both spellings.
 import type { Type, types } from 'avsc'
 import { isFields } from '../fields.ts'
 

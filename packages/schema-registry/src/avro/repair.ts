@@ -1,4 +1,5 @@
-// For programs that use avsc themselves: a schema that a registry accepts, as one with the same bytes that avsc accepts.
+// For programs that use avsc themselves: a schema that a registry accepts, as one with the same bytes that avsc
+// accepts.
 import { LibrarySchema, type SchemaRole } from './library-schema.ts'
 import { AvroModel } from './model.ts'
 

@@ -1,6 +1,6 @@
-// Converts a value from the writer's schema to that of the reader, like Apache Avro: an unknown symbol, union branch or item is an error
-// only for values that contain it. avsc refuses the whole schema in these cases, and also when namespaces differ; this code is used then.
-// The value is already decoded, so no bytes are read here.
+// Converts a value from the writer's schema to that of the reader, like Apache Avro: an unknown symbol, union branch or
+// item is an error only for values that contain it. avsc refuses the whole schema in these cases, and also when
+// namespaces differ; this code is used then. The value is already decoded, so no bytes are read here.
 import type { Type, types } from 'avsc'
 
 type Convert = (value: unknown) => unknown

@@ -11,15 +11,16 @@ import { createTypeHook } from './values.ts'
 
 export interface AvroOptions extends SerdeOptions {
   /**
-   * Avro: the JavaScript type of a long, `number` or `bigint`. With `number` (default), a value beyond ±2^53 is an error. A logical type
-   * (timestamp-millis, decimal, …) is its underlying value; such a long is a `bigint` only beyond ±2^53.
+   * Avro: the JavaScript type of a long, `number` or `bigint`. With `number` (default), a value beyond ±2^53 is an
+   * error. A logical type (timestamp-millis, decimal, …) is its underlying value; such a long is a `bigint` only beyond
+   * ±2^53.
    */
   readonly longs?: 'number' | 'bigint'
 }
 
 /**
- * Uses the value types of avsc: objects for records, Buffers for bytes, and for a union its value (`{ name: value }` when the value does
- * not determine the branch).
+ * Uses the value types of avsc: objects for records, Buffers for bytes, and for a union its value (`{ name: value }`
+ * when the value does not determine the branch).
  */
 export function avro<T, In = T>(options: AvroOptions): Promise<SchemaSerde<T, In>> {
   return createSerde(new AvroFormat<T, In>(options.longs ?? 'number'), options)

@@ -1,5 +1,6 @@
-// Mends types of avsc that would change a value without an error. Its floating arithmetic turns a long below -2^52 into a positive one, and
-// it writes any object without own fields, such as a Map, as an empty map or as a record of defaults.
+// Mends types of avsc that would change a value without an error. Its floating arithmetic turns a long below -2^52 into
+// a positive one, and it writes any object without own fields, such as a Map, as an empty map or as a record of
+// defaults.
 import avsc from 'avsc'
 import { isFields } from '../fields.ts'
 
@@ -53,7 +54,10 @@ function mendType(type: avsc.Type, allowsBigint: boolean): avsc.Type {
   return type
 }
 
-/** With `longs: 'bigint'` these are the longs with attributes, such as a logical type. Programs expect numbers for their usual values. */
+/**
+ * With `longs: 'bigint'` these are the longs with attributes, such as a logical type. Programs expect numbers for their
+ * usual values.
+ */
 function longMethods(type: Internals, allowsBigint: boolean): Partial<Internals> {
   const isWide = (value: unknown): value is number | bigint =>
     typeof value === 'bigint'

@@ -18,7 +18,9 @@ import {
 
 export interface Layout {
   readonly isSorted?: boolean
-  /** Otherwise the entry of a map that comes before another message is spelled out, so that the other keeps its index. */
+  /**
+   * Otherwise the entry of a map that comes before another message is spelled out, so that the other keeps its index.
+   */
   readonly foldsAllMaps?: boolean
   readonly mergesOptions?: boolean
 }

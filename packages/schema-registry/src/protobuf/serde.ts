@@ -15,8 +15,8 @@ export interface ProtobufOptions extends SerdeOptions {
 }
 
 /**
- * Values are plain objects: names in camelCase, enums by name, 64-bit numbers as bigint, bytes as Buffer. Missing fields have their
- * default, missing messages are null.
+ * Values are plain objects: names in camelCase, enums by name, 64-bit numbers as bigint, bytes as Buffer. Missing
+ * fields have their default, missing messages are null.
  */
 export function protobuf<T, In = T>(options: ProtobufOptions): Promise<SchemaSerde<T, In>> {
   if (options.schema !== undefined && typeof options.schema !== 'string')

@@ -1,5 +1,5 @@
-// Checks and converts a value for protobufjs, which is less strict: it would drop unknown names, wrap numbers that are too large, and
-// write 0 for texts that are not numbers.
+// Checks and converts a value for protobufjs, which is less strict: it would drop unknown names, wrap numbers that are
+// too large, and write 0 for texts that are not numbers.
 import protobuf from 'protobufjs'
 import { isFields } from '../fields.ts'
 

@@ -1,5 +1,5 @@
-// sasl.jaas.config: `class flag key="value" …;`. Kafka's three modules are supported, and those of Kerberos and AWS. Options are parsed
-// as in JAAS: quoted or unquoted, and `\` escapes a character in quotes.
+// sasl.jaas.config: `class flag key="value" …;`. Kafka's three modules are supported, and those of Kerberos and AWS.
+// Options are parsed as in JAAS: quoted or unquoted, and `\` escapes a character in quotes.
 import { OdradekError } from '@odradek/base'
 
 export interface JaasEntry {

@@ -1,6 +1,6 @@
-// Tokens of OAUTHBEARER (RFC 7519, RFC 7515). A token is valid when it is signed by a key that the broker knows, has an accepted issuer
-// and audience, and has not expired. An algorithm is accepted only with a key of its type; `none` and shared secrets are refused.
-// Only a listener that is configured for unsecured tokens uses `checkUnsecuredToken`.
+// Tokens of OAUTHBEARER (RFC 7519, RFC 7515). A token is valid when it is signed by a key that the broker knows, has an
+// accepted issuer and audience, and has not expired. An algorithm is accepted only with a key of its type; `none` and
+// shared secrets are refused. Only a listener that is configured for unsecured tokens uses `checkUnsecuredToken`.
 import { constants, createPublicKey, type KeyObject, type VerifyKeyObjectInput, verify } from 'node:crypto'
 import { authenticationFailed } from './mechanism.ts'
 
@@ -53,8 +53,8 @@ export function checkToken(token: string, rules: TokenRules, nowMs: number): Che
 }
 
 /**
- * Checks a token without a signature, for tests. `options` are those of the login module. Throws SASL_AUTHENTICATION_FAILED; the token is
- * not in the message.
+ * Checks a token without a signature, for tests. `options` are those of the login module. Throws
+ * SASL_AUTHENTICATION_FAILED; the token is not in the message.
  */
 export function checkUnsecuredToken(
   token: string,
@@ -124,7 +124,10 @@ function isSigned(alg: string, key: KeyObject, signed: string, signature: string
   return verify(hashes[size], data, input, bytes)
 }
 
-/** The keys of a JSON Web Key Set (RFC 7517) that can verify signatures. Throws a SyntaxError or TypeError when the text is not a key set. */
+/**
+ * The keys of a JSON Web Key Set (RFC 7517) that can verify signatures. Throws a SyntaxError or TypeError when the text
+ * is not a key set.
+ */
 export function readKeySet(text: string): readonly VerificationKey[] {
   const { keys } = JSON.parse(text) as { keys?: unknown }
   if (!Array.isArray(keys)) throw new TypeError('it has no keys')

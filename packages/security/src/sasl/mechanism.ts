@@ -1,10 +1,11 @@
-// The client side of a SASL mechanism, and of one exchange with it. An exchange is a synchronous state machine from challenges to answers.
+// The client side of a SASL mechanism, and of one exchange with it. An exchange is a synchronous state machine from
+// challenges to answers.
 import { OdradekError } from '@odradek/base'
 
 export interface SaslExchange {
   /**
-   * Returns the next message for a challenge (undefined at first); undefined when the client has nothing more to send. Throws
-   * SASL_AUTHENTICATION_FAILED for a wrong challenge.
+   * Returns the next message for a challenge (undefined at first); undefined when the client has nothing more to send.
+   * Throws SASL_AUTHENTICATION_FAILED for a wrong challenge.
    */
   step(challenge: Buffer | undefined): Buffer | undefined
   /** The server has proven itself where the mechanism requires it, and expects no more messages. */

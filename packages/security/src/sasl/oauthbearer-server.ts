@@ -1,5 +1,5 @@
-// The broker's side of OAUTHBEARER (RFC 7628): a token in one message. A refused client gets the reason as JSON, answers with one byte, and
-// then gets the final error.
+// The broker's side of OAUTHBEARER (RFC 7628): a token in one message. A refused client gets the reason as JSON,
+// answers with one byte, and then gets the final error.
 import type { CheckedToken } from './json-web-token.ts'
 import { authenticationFailed } from './mechanism.ts'
 import type { SaslProof, SaslServer } from './server.ts'

@@ -1,6 +1,7 @@
-// The client's side of SCRAM (RFC 5802, RFC 7677) without channel binding, as in Kafka: passwords are UTF-8 without SASLprep. The server's
-// signature is verified, which reveals a server that does not know the password. The number of iterations is limited in both directions:
-// with few an eavesdropper could guess the password, with many a server could keep this process busy.
+// The client's side of SCRAM (RFC 5802, RFC 7677) without channel binding, as in Kafka: passwords are UTF-8 without
+// SASLprep. The server's signature is verified, which reveals a server that does not know the password. The number of
+// iterations is limited in both directions: with few an eavesdropper could guess the password, with many a server could
+// keep this process busy.
 import { createHash, createHmac, pbkdf2Sync, timingSafeEqual } from 'node:crypto'
 import { authenticationFailed, type SaslExchange, type SaslMechanism } from './mechanism.ts'
 
@@ -29,7 +30,10 @@ export function scramMechanism(options: ScramOptions): SaslMechanism {
   return { name: options.mechanism, begin: async () => new ScramExchange(options, salted) }
 }
 
-/** The last result is cached: connections to the brokers of a cluster need the same one, and each costs thousands of hashes. */
+/**
+ * The last result is cached: connections to the brokers of a cluster need the same one, and each costs thousands of
+ * hashes.
+ */
 class SaltedPassword {
   readonly #password: string
   readonly #hash: (typeof hashes)[ScramMechanismName]

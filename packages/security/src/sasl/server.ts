@@ -1,5 +1,5 @@
-// The server's side of a SASL exchange: a state machine of bytes. Its errors are sent to the client and never reveal whether a
-// user exists.
+// The server's side of a SASL exchange: a state machine of bytes. Its errors are sent to the client and never reveal
+// whether a user exists.
 
 export interface SaslProof {
   readonly user: string
@@ -10,7 +10,9 @@ export interface SaslProof {
 }
 
 export interface SaslServer<Challenge = Buffer> {
-  /** Returns the response. After SASL_AUTHENTICATION_FAILED the exchange is over; a text as its `cause` is for the log. */
+  /**
+   * Returns the response. After SASL_AUTHENTICATION_FAILED the exchange is over; a text as its `cause` is for the log.
+   */
   step(response: Buffer): Challenge
   /** The identity of the client after successful authentication. */
   readonly proof: SaslProof | undefined

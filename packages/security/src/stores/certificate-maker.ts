@@ -1,5 +1,5 @@
-// Certificates for development (X.509 v3, RFC 5280) with keys on the curve P-256: an authority and the certificates that it signs.
-// Contains only the parts of DER that are needed.
+// Certificates for development (X.509 v3, RFC 5280) with keys on the curve P-256: an authority and the certificates
+// that it signs. Contains only the parts of DER that are needed.
 import { createHash, createPrivateKey, createPublicKey, type KeyObject, sign, X509Certificate } from 'node:crypto'
 
 export interface MadeCertificate {

@@ -1,4 +1,5 @@
-// The keys that Apache Kafka derives of passwords, through a whole conversation: the stored key verifies the proof, the server key signs.
+// The keys that Apache Kafka derives of passwords, through a whole conversation: the stored key verifies the proof, the
+// server key signs.
 import assert from 'node:assert/strict'
 import { createHash, createHmac } from 'node:crypto'
 import { test } from 'node:test'

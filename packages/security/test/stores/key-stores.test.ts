@@ -1,5 +1,6 @@
-// Stores that keytool wrote, with the password store-secret. The entry `server` has the chain leaf, renewed issuer. The trusted entry
-// `ca` is an earlier certificate of that issuer, with the same name and key. The serial numbers are 3, 2 and 1.
+// Stores that keytool wrote, with the password store-secret. The entry `server` has the chain leaf, renewed issuer. The
+// trusted entry `ca` is an earlier certificate of that issuer, with the same name and key. The serial numbers are 3, 2
+// and 1.
 import assert from 'node:assert/strict'
 import { X509Certificate } from 'node:crypto'
 import { readFileSync } from 'node:fs'

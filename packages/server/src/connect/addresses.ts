@@ -16,7 +16,9 @@ export interface Listener extends Address {
   readonly hasAdmin: boolean
 }
 
-/** Settings of Apache Kafka's REST interface that have no effect here. Throws a ConfigError for those that protect it. */
+/**
+ * Settings of Apache Kafka's REST interface that have no effect here. Throws a ConfigError for those that protect it.
+ */
 export function restWarnings(worker: Settings): string[] {
   const ignored = ['access.control.allow.origin', 'access.control.allow.methods']
   const extension = list(worker['rest.extension.classes']).find(
@@ -51,7 +53,9 @@ export function restWarnings(worker: Settings): string[] {
   ]
 }
 
-/** Those of `listeners` come first. The worker is only reachable from this machine, unless the settings say otherwise. */
+/**
+ * Those of `listeners` come first. The worker is only reachable from this machine, unless the settings say otherwise.
+ */
 export function parseListeners(worker: Settings): Listener[] {
   const given = list(worker.listeners)
   const main = (given.length === 0 ? [`http://127.0.0.1:${PORT}`] : given).map((text) =>

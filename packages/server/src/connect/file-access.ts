@@ -1,5 +1,5 @@
-// The file connectors let each user of the REST interface read and write the worker's files, so the worker's owner can switch them off or
-// confine them to folders.
+// The file connectors let each user of the REST interface read and write the worker's files, so the worker's owner can
+// switch them off or confine them to folders.
 import { lstatSync, realpathSync } from 'node:fs'
 import { basename, dirname, join, sep } from 'node:path'
 import { ConfigError, type Connector, list, type Settings, workerFlag } from '@odradek/connect'

@@ -1,5 +1,5 @@
-// Keeps the mistakes of a connector's package within its task. An error that its timers, events or forgotten promises throw would end the
-// process, and with it all other connectors; here it fails the task whose call has started them.
+// Keeps the mistakes of a connector's package within its task. An error that its timers, events or forgotten promises
+// throw would end the process, and with it all other connectors; here it fails the task whose call has started them.
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { createContext, Script } from 'node:vm'
 import {
@@ -26,7 +26,10 @@ const LOGGER = 'org.apache.kafka.connect.runtime.Worker'
 /** Checks of settings run in the worker, whose session in its group lasts 10 s. */
 const CHECK_MS_MAX = 5000
 
-/** Calls `tasks` of a connector outside of the worker's process: no time limit could interrupt its part after an `await`. */
+/**
+ * Calls `tasks` of a connector outside of the worker's process: no time limit could interrupt its part after an
+ * `await`.
+ */
 export type GenerateTaskConfigs = (call: {
   name: string
   settings: Settings
@@ -88,7 +91,10 @@ export class Guard {
     return this.#loggedScope(name).run(work)
   }
 
-  /** The plug-in keeps its own `this`, because it may be an instance of a class. Each call gets the defaults of its settings. */
+  /**
+   * The plug-in keeps its own `this`, because it may be an instance of a class. Each call gets the defaults of its
+   * settings.
+   */
   around(plugin: Plugin, generate?: GenerateTaskConfigs): Plugin {
     const complete = (settings: Settings): Settings => withDefaults(plugin.settings, settings)
     return new Proxy({} as Plugin, {

@@ -1,5 +1,5 @@
-// The plug-ins of a worker: the built-in ones, and npm packages. `plugin.path` lists packages, files and folders. A folder, or its
-// node_modules, contains packages with `"odradek": "connector"` in their package.json.
+// The plug-ins of a worker: the built-in ones, and npm packages. `plugin.path` lists packages, files and folders. A
+// folder, or its node_modules, contains packages with `"odradek": "connector"` in their package.json.
 import { on } from 'node:events'
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { createRequire } from 'node:module'

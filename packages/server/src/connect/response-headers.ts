@@ -1,4 +1,5 @@
-// `response.http.headers.config`: rules such as `add X-Frame-Options: DENY`, separated by commas; a rule with commas stands in quotes.
+// `response.http.headers.config`: rules such as `add X-Frame-Options: DENY`, separated by commas; a rule with commas
+// stands in quotes.
 import { ConfigError, type Settings } from '@odradek/connect'
 
 const SETTING = 'response.http.headers.config'

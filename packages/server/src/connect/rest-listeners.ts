@@ -1,4 +1,5 @@
-// All listeners of a worker's REST interface: those of `listeners`, and those of `admin.listeners`, which take over /admin.
+// All listeners of a worker's REST interface: those of `listeners`, and those of `admin.listeners`, which take over
+// /admin.
 import { isForAdmin, type Settings } from '@odradek/connect'
 import type { TlsOptions, World } from '@odradek/world'
 import { advertisedListener, type Listener, listenerUrl, ownListener, parseListeners } from './addresses.ts'

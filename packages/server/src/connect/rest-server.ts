@@ -1,4 +1,5 @@
-// One HTTP or HTTPS listener of a Connect worker: accepts requests of a limited size and passes them to the REST interface.
+// One HTTP or HTTPS listener of a Connect worker: accepts requests of a limited size and passes them to the REST
+// interface.
 import { FairShare } from '@odradek/base'
 import {
   BODY_BYTES_MAX,
@@ -20,7 +21,10 @@ class Budget {
   readonly requests = new FairShare(() => 256)
 }
 
-/** Shared by the listeners of a worker. Anyone can send a request between workers, so these cannot use up the budget of the others. */
+/**
+ * Shared by the listeners of a worker. Anyone can send a request between workers, so these cannot use up the budget of
+ * the others.
+ */
 export class RestBudgets {
   readonly ofUsers = new Budget()
   readonly ofWorkers = new Budget()
@@ -128,7 +132,10 @@ export class RestServer {
 
 const refusal = (status: number, message: string): RestResponse => ({ status, body: { error_code: status, message } })
 
-/** Resolves to the body or to its refusal. Only bytes that have arrived count, so that a peer cannot hold the budget with a header. */
+/**
+ * Resolves to the body or to its refusal. Only bytes that have arrived count, so that a peer cannot hold the budget
+ * with a header.
+ */
 async function read(
   request: ServedRequest,
   { budget, held }: { budget: Budget; held: { bytes: number } }

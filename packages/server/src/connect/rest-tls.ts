@@ -1,5 +1,6 @@
-// The certificates of a worker's HTTPS listeners, and of its requests to other workers. As in Apache Kafka, one setting with the prefix
-// of the listeners hides all `ssl.*` settings without it, which then belong to the connections to brokers alone.
+// The certificates of a worker's HTTPS listeners, and of its requests to other workers. As in Apache Kafka, one setting
+// with the prefix of the listeners hides all `ssl.*` settings without it, which then belong to the connections to
+// brokers alone.
 import { readFile } from 'node:fs/promises'
 import { OdradekError } from '@odradek/base'
 import { ConfigError, oneOf, type Settings, withPrefix } from '@odradek/connect'
@@ -43,7 +44,10 @@ async function loadListenerTls(
   return options
 }
 
-/** Each call reads the files again. Without a trust store, Apache Kafka's workers trust the certificates of their key store. */
+/**
+ * Each call reads the files again. Without a trust store, Apache Kafka's workers trust the certificates of their key
+ * store.
+ */
 export function storesLoader(worker: Settings, setting: ListenersSetting, side?: 'server'): () => Promise<TlsOptions> {
   const prefix = tlsPrefix(worker, setting)
   const load = tlsLoader(readFile, { side, clock: Date })

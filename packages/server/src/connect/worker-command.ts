@@ -36,7 +36,9 @@ export function readSettings(file: string): Settings {
   return readWith(file, settingsIn)
 }
 
-/** Blanks after a value are dropped, as Java does when it uses the value. A value of blanks alone may be a separator. */
+/**
+ * Blanks after a value are dropped, as Java does when it uses the value. A value of blanks alone may be a separator.
+ */
 export function settingsIn(bytes: Buffer): Settings {
   return Object.fromEntries(
     [...parseProperties(bytes)].map(([name, value]) => [name, value.replace(/(?<=\S)[ \t]+$/, '')])
@@ -58,8 +60,9 @@ export function clientSettings(worker: Settings): { readonly 'bootstrap.servers'
 }
 
 /**
- * Resolves `${file:/path:key}` and similar references with the `config.providers` of the worker only. A connector's settings cannot add
- * providers, because its author could otherwise read the worker's files and environment (CVE-2024-31141).
+ * Resolves `${file:/path:key}` and similar references with the `config.providers` of the worker only. A connector's
+ * settings cannot add providers, because its author could otherwise read the worker's files and environment
+ * (CVE-2024-31141).
  */
 export function createConfigResolver(worker: Settings): (settings: Settings) => Settings {
   const providers = Object.entries(worker).filter(([name]) => isProviderSetting(name))

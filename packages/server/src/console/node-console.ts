@@ -1,5 +1,5 @@
-// The console that a node serves beside its listeners. It is an ordinary client of the node and has no credentials of its own: a node that
-// authenticates its clients gets a console with a login, or none.
+// The console that a node serves beside its listeners. It is an ordinary client of the node and has no credentials of
+// its own: a node that authenticates its clients gets a console with a login, or none.
 import { isLoopback, isWildcard, OdradekError } from '@odradek/base'
 import { subjectClaim } from '@odradek/broker'
 import type { BrokerConfig, Endpoint, HostPort } from '@odradek/config'
@@ -64,7 +64,10 @@ export function planConsole(server: ServingNode): ConsolePlan {
   }
 }
 
-/** Without `fallback` there is a console only if the setting asks for one. Rejects when the configured address cannot be used. */
+/**
+ * Without `fallback` there is a console only if the setting asks for one. Rejects when the configured address cannot be
+ * used.
+ */
 export async function serveNodeConsole(
   plan: Omit<ConsolePlan, 'registry'>,
   fallback?: ConsoleAddress,
@@ -107,7 +110,8 @@ function consoleAccess({ config, listeners, image }: ServingNode): Access | stri
   // A plaintext listener beside others is often the brokers' own, on which anonymous clients have all permissions.
   const isOpen = config.brokerListeners.every(({ securityProtocol }) => securityProtocol === 'PLAINTEXT')
   const usable = config.brokerListeners.filter((endpoint) => isOpen || takes(config, endpoint, /^(PLAIN$|SCRAM-)/))
-  // In a container the broker may not reach the address that it advertises to the outside, but always that for other brokers.
+  // In a container the broker may not reach the address that it advertises to the outside, but always that for other
+  // brokers.
   const isBest = ({ listenerName, securityProtocol }: Endpoint): boolean =>
     isOpen ? listenerName === config.interBrokerListenerName : securityProtocol === 'SASL_PLAINTEXT'
   const chosen = usable.find(isBest) ?? usable.at(0)

@@ -62,7 +62,9 @@ export function createConsoleServer(
   }
 }
 
-/** A body is read before its login is checked, so the bodies in progress have a limit, of which an address gets a part. */
+/**
+ * A body is read before its login is checked, so the bodies in progress have a limit, of which an address gets a part.
+ */
 export function createConsoleHandler(console: ConsoleHandler): (request: ServedRequest) => Promise<ServedResponse> {
   const blocks = new Shares(ALL_BODIES_BYTES_MAX / BLOCK_BYTES, ADDRESS_BODIES_BYTES_MAX / BLOCK_BYTES)
   return async (request) => {

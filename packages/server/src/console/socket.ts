@@ -1,5 +1,6 @@
-// A WebSocket at /api/topics/{topic}/live. The server sends the events of the topic, and each message of the client is one request to
-// /api/topics/{topic}/records, with the same checks. Both directions wait for a slow client, and responses keep the order of the messages.
+// A WebSocket at /api/topics/{topic}/live. The server sends the events of the topic, and each message of the client is
+// one request to /api/topics/{topic}/records, with the same checks. Both directions wait for a slow client, and
+// responses keep the order of the messages.
 import { on } from 'node:events'
 import type { Duplex } from 'node:stream'
 import type { Console, ConsoleRequest, ConsoleResponse } from '@odradek/console'

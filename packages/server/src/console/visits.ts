@@ -1,5 +1,6 @@
-// A console that has clients only while it is visited: they are made for the first request, and closed ten minutes after the last one has
-// ended. Without visitors there is no connection, request or timer, unless the console has to take samples for its charts.
+// A console that has clients only while it is visited: they are made for the first request, and closed ten minutes
+// after the last one has ended. Without visitors there is no connection, request or timer, unless the console has to
+// take samples for its charts.
 import { Kafka } from '@odradek/client'
 import {
   Console,
@@ -50,7 +51,10 @@ export class Visits {
     if (options.onIdle !== undefined) this.#closeLater()
   }
 
-  /** Takes samples also without visitors, for as long as the brokers keep no metrics of their own. Throws for invalid settings. */
+  /**
+   * Takes samples also without visitors, for as long as the brokers keep no metrics of their own. Throws for invalid
+   * settings.
+   */
   watch(): void {
     this.#isWatching = true
     this.#opened ??= open(this.#options)
@@ -103,7 +107,8 @@ function open(options: VisitOptions): Opened {
   const kafka = new Kafka({ brokers, logger })
   // A console with a login needs credentials of its own only for its samples.
   const own = hasLogin && settings['sasl.jaas.config'] === undefined ? undefined : clientsOf(kafka, settings)
-  // The samples have their own connections, because a page would wait behind a request for the offsets of all partitions.
+  // The samples have their own connections, because a page would wait behind a request for the offsets of all
+  // partitions.
   const samples = own && new Samples({ ...own, admin: kafka.admin(ofAdmin(settings)) })
   const shared = { samples, connectUrl }
   const anonymous = Object.fromEntries(Object.entries(settings).filter(([name]) => !name.startsWith('sasl.')))

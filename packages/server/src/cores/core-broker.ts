@@ -42,7 +42,9 @@ export class CoreBroker {
     this.#task = options.task
   }
 
-  /** Adds to the controllers that the broker asks for the leader, from its next start on. A static quorum needs none. */
+  /**
+   * Adds to the controllers that the broker asks for the leader, from its next start on. A static quorum needs none.
+   */
   addVoters(voters: readonly string[] = []): void {
     const name = 'controller.quorum.bootstrap.servers'
     const overrides = new Map(this.#task.overrides)

@@ -1,4 +1,5 @@
-// What is checked before a machine joins. A node that registers gets replicas, so one that cannot serve them is refused.
+// What is checked before a machine joins. A node that registers gets replicas, so one that cannot serve them is
+// refused.
 import { errorText, formatAddress, isLocalOnly, OdradekError } from '@odradek/base'
 import { type BrokerConfig, configuredCores } from '@odradek/config'
 import { storageDirectories } from '@odradek/metadata'

@@ -1,6 +1,6 @@
-// Checks batches against their schemas in a child process, so that no schema can delay the node or fill its memory. The process starts
-// with the first batch, and again after a crash. A topic whose batch takes long moves to a second process for a while, so
-// that it does not delay the others.
+// Checks batches against their schemas in a child process, so that no schema can delay the node or fill its memory. The
+// process starts with the first batch, and again after a crash. A topic whose batch takes long moves to a second
+// process for a while, so that it does not delay the others.
 
 import type { BatchCheck, BatchChecker, BatchVerdict, BrokerServer } from '@odradek/broker'
 import { Child, programPath, SERVICE_HEAP_BYTES_MAX, Supervisor } from '../services/supervisor.ts'

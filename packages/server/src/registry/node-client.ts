@@ -1,4 +1,5 @@
-// How a node's schema registry and its checks of records reach the cluster: as the node itself, at its listener for other brokers.
+// How a node's schema registry and its checks of records reach the cluster: as the node itself, at its listener for
+// other brokers.
 
 import { formatAddress } from '@odradek/base'
 import type { BrokerServer } from '@odradek/broker'

@@ -1,4 +1,5 @@
-// The schema registry that a node serves beside its listeners. It writes as the node, and lets in whom the node's listeners let in.
+// The schema registry that a node serves beside its listeners. It writes as the node, and lets in whom the node's
+// listeners let in.
 import { isIP } from 'node:net'
 import { isLoopback } from '@odradek/base'
 import type { HostPort } from '@odradek/config'
@@ -26,7 +27,10 @@ async function loadInChildProcess(options: RegistryServerOptions, audit?: Audit)
   )
 }
 
-/** Without `fallback` there is a registry only if the setting asks for one. Rejects when the configured address cannot be used. */
+/**
+ * Without `fallback` there is a registry only if the setting asks for one. Rejects when the configured address cannot
+ * be used.
+ */
 export async function serveNodeRegistry(
   { registry: plan, access, audit }: Pick<ConsolePlan, 'registry' | 'access'> & { readonly audit?: Audit | undefined },
   fallback?: ConsoleAddress,

@@ -1,4 +1,5 @@
-// The process of a node's schema registry (see served-by-child.ts). It keeps its state in memory, so it stays until the node ends.
+// The process of a node's schema registry (see served-by-child.ts). It keeps its state in memory, so it stays until the
+// node ends.
 import { serveParent } from '../services/serve-parent.ts'
 import type { FromChild } from '../services/served-by-child.ts'
 import { createRegistryServer, type RegistryServerOptions } from './server.ts'

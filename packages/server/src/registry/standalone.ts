@@ -1,5 +1,5 @@
-// A schema registry of its own, for any Kafka cluster, with the properties of Confluent's. A setting that is not understood stops the
-// start, because it might protect something.
+// A schema registry of its own, for any Kafka cluster, with the properties of Confluent's. A setting that is not
+// understood stops the start, because it might protect something.
 
 import { isLoopback, OdradekError } from '@odradek/base'
 import { adminConfigDefinitions, settingName } from '@odradek/config'
@@ -34,7 +34,10 @@ const OLD_LEVEL = 'avro.compatibility.level'
 /** These concern the election of a leader, Java, or times that are fixed here. */
 const WITHOUT_EFFECT =
   /^(debug|access\.control\.skip\.options|host\.(name|port)|(leader|master)\.eligibility=true|(schema\.registry\.)?inter\.instance\.(protocol|listener\.name)|kafkastore\.((init\.)?timeout\.ms|group\.id|connection\.url)|schema\.cache\.\w+(\.\w+)?|metrics\..*|authentication\.method=NONE|ssl\.client\.auth(=false|entication=NONE))(=|$)/i
-/** Confluent's sample file has these. The placeholder protects nothing, and requests to the registry of keys are refused. */
+/**
+ * Confluent's sample file has these. The placeholder protects nothing, and requests to the registry of keys are
+ * refused.
+ */
 const SAMPLE_LINES = [
   'metadata.encoder.secret=REPLACE_ME_WITH_HIGH_ENTROPY_STRING',
   'resource.extension.class=io.confluent.dekregistry.DekRegistryResourceExtension'
@@ -53,7 +56,10 @@ function isOwnSetting([name, value]: readonly [string, string]): boolean {
   return registrySettings.has(name) || name === OLD_LEVEL || WITHOUT_EFFECT.test(line) || SAMPLE_LINES.includes(line)
 }
 
-/** The settings in variables, as Confluent's image names them. Beside a file, unknown ones may be meant for another program. */
+/**
+ * The settings in variables, as Confluent's image names them. Beside a file, unknown ones may be meant for another
+ * program.
+ */
 export function readRegistryVariables(
   env: Readonly<Record<string, string | undefined>>,
   file?: ReadonlyMap<string, string>

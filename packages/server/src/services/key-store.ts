@@ -26,7 +26,10 @@ export async function readClientTrust({ clientTrust }: KeySource) {
   return { ...(ca && { ca }), clientAuth: 'requested', ignoresUntrusted: true } as const
 }
 
-/** Reads a PEM file with a private key and its certificates, so that a wrong one fails the start and not the first visit. */
+/**
+ * Reads a PEM file with a private key and its certificates, so that a wrong one fails the start and not the first
+ * visit.
+ */
 export function readKeyStore(path: string, name = 'console'): string {
   try {
     const pem = readFileSync(path, 'utf8')

@@ -1,5 +1,5 @@
-// The listening socket of a console. The HTTP server and the console's code are loaded at the first connection, so that a console without
-// visitors costs its process only this socket.
+// The listening socket of a console. The HTTP server and the console's code are loaded at the first connection, so that
+// a console without visitors costs its process only this socket.
 
 import { formatAddress, OdradekError } from '@odradek/base'
 import type { HostPort } from '@odradek/config'

@@ -1,5 +1,6 @@
-// The visitors of a console with a login. Each has clients that authenticate with the visitor's own password, so that the cluster's ACLs,
-// quotas and audit log apply. The number of visitors is limited, and a password is checked again after a minute.
+// The visitors of a console with a login. Each has clients that authenticate with the visitor's own password, so that
+// the cluster's ACLs, quotas and audit log apply. The number of visitors is limited, and a password is checked again
+// after a minute.
 import { createHash } from 'node:crypto'
 import { OdradekError, Shares } from '@odradek/base'
 import { Kafka } from '@odradek/client'
@@ -52,7 +53,9 @@ export class Logins<Clients extends object> implements AsyncDisposable {
   readonly #userShares = new Shares(CHECKS_MAX, CHECKS_PER_USER_MAX)
   /** The logins that wait for a share, in their order. Each function tries to take one. */
   readonly #waiting = new Set<() => void>()
-  /** After wrong passwords the broker delays these refusals too, which would delay right passwords of other mechanisms. */
+  /**
+   * After wrong passwords the broker delays these refusals too, which would delay right passwords of other mechanisms.
+   */
   readonly #unsupportedAtMs = new Map<string, number>()
   #isClosed = false
 

@@ -1,5 +1,5 @@
-// Runs the console or the schema registry of a node in a child process, so that no request can delay the node or fill its memory. The
-// process starts with the first connection, ends when it is idle, and starts again after a crash.
+// Runs the console or the schema registry of a node in a child process, so that no request can delay the node or fill
+// its memory. The process starts with the first connection, ends when it is idle, and starts again after a crash.
 
 import type { Socket } from 'node:net'
 import { constants, setPriority } from 'node:os'

@@ -1,6 +1,6 @@
-// Cleans one batch. The result is the same bytes, a new batch with the remaining records, an empty batch that keeps a producer's sequence
-// or the end of the range, or nothing. Offsets never change. A tombstone, and a marker without remaining records, first get a delete
-// horizon (KIP-534) and are removed by a later pass.
+// Cleans one batch. The result is the same bytes, a new batch with the remaining records, an empty batch that keeps a
+// producer's sequence or the end of the range, or nothing. Offsets never change. A tombstone, and a marker without
+// remaining records, first get a delete horizon (KIP-534) and are removed by a later pass.
 
 import type { RecordBatch, RecordPart, RecordReader } from '@odradek/protocol'
 import { openRecords, rebuildBatch, recordPart } from '@odradek/protocol'
@@ -80,7 +80,8 @@ function keepRecords(batch: RecordBatch, context: FilterContext, isMarkerOfNothi
 function staysRecord(batch: RecordBatch, reader: RecordReader, context: FilterContext): boolean {
   const offset = batch.baseOffset + reader.offsetDelta
   if (offset > context.keys.latestOffset) return true
-  // A compacted topic refuses records without a key. A topic that became compacted later may contain some, which are removed.
+  // A compacted topic refuses records without a key. A topic that became compacted later may contain some, which are
+  // removed.
   if (reader.keyLength < 0) return false
   if (offset < context.keys.get(reader.buffer, reader.keyStart, reader.keyStart + reader.keyLength)) return false
   return reader.valueLength >= 0 || !isPastHorizon(batch, context)

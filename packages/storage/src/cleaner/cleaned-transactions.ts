@@ -1,5 +1,6 @@
-// Tracks transactions while the cleaner reads batches in offset order: which batches are aborted, and which markers have no remaining
-// records. A marker is removed only after all records of its transaction, so that their outcome stays known.
+// Tracks transactions while the cleaner reads batches in offset order: which batches are aborted, and which markers
+// have no remaining records. A marker is removed only after all records of its transaction, so that their outcome stays
+// known.
 
 import type { RecordBatch } from '@odradek/protocol'
 import { parseEndTxnMarker } from '../producers/control-record.ts'

@@ -1,6 +1,7 @@
-// The latest offset of every key in a dirty range, within a memory limit. It stores complete keys, so that two keys are never confused.
-// Keys and tables are in buffers, because each full collection of V8 would visit millions of strings. There are many small tables instead
-// of one, because the growth of a table with a million entries blocks the event loop.
+// The latest offset of every key in a dirty range, within a memory limit. It stores complete keys, so that two keys are
+// never confused. Keys and tables are in buffers, because each full collection of V8 would visit millions of strings.
+// There are many small tables instead of one, because the growth of a table with a million entries blocks the event
+// loop.
 
 const TABLE_BITS = 8
 /** A slot holds the hash of its key (0 in a free slot), and the chunk and the position of its entry. */
@@ -34,7 +35,10 @@ export class KeyMap {
   latestOffset = -1
   size = 0
 
-  /** `seed` is a whole number that producers do not know in advance, so that they cannot choose keys whose hashes are equal. */
+  /**
+   * `seed` is a whole number that producers do not know in advance, so that they cannot choose keys whose hashes are
+   * equal.
+   */
   constructor(budgetBytes: number, seed = 0) {
     this.#budgetBytes = budgetBytes
     this.#multiplier = MULTIPLIERS + (seed & (MULTIPLIERS - 1))

@@ -1,5 +1,6 @@
-// The small text files of a log directory, read and written in Kafka's format. Readers take bytes (no I/O here). They return undefined or
-// throw an OdradekError for content that Kafka would not have written; the caller decides how serious that is.
+// The small text files of a log directory, read and written in Kafka's format. Readers take bytes (no I/O here). They
+// return undefined or throw an OdradekError for content that Kafka would not have written; the caller decides how
+// serious that is.
 
 import type { Uuid } from '@odradek/base'
 import { isUuid, OdradekError, parseJsonFields } from '@odradek/base'
@@ -116,7 +117,10 @@ export function formatMetaProperties(meta: { clusterId: string; nodeId: number; 
   )
 }
 
-/** The broker epoch that the last clean stop left, or undefined when the file holds none (an empty file of an older Kafka). */
+/**
+ * The broker epoch that the last clean stop left, or undefined when the file holds none (an empty file of an older
+ * Kafka).
+ */
 export function parseCleanShutdown(data: Buffer): number | undefined {
   const { brokerEpoch } = parseJsonFields(data.toString('utf8'))
   return typeof brokerEpoch === 'number' ? brokerEpoch : undefined

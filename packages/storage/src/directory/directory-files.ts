@@ -89,7 +89,10 @@ export interface DirectoryCheckpoints {
   cleanerOffsets: Map<string, number>
 }
 
-/** By partition name. A damaged checkpoint counts as empty: recovery then scans more, and start offsets come from their copy. */
+/**
+ * By partition name. A damaged checkpoint counts as empty: recovery then scans more, and start offsets come from their
+ * copy.
+ */
 export async function readCheckpoints(directory: CheckpointedDirectory): Promise<DirectoryCheckpoints> {
   return {
     recoveryPoints: await readCheckpoint(directory, RECOVERY_POINT_CHECKPOINT),
@@ -151,8 +154,8 @@ export async function writeCheckpoint(
 }
 
 /**
- * Removes the checkpoints of an earlier log of the same name. Its start offset or recovery point would make the next recovery drop records
- * of the new log, or trust records that must be scanned.
+ * Removes the checkpoints of an earlier log of the same name. Its start offset or recovery point would make the next
+ * recovery drop records of the new log, or trust records that must be scanned.
  */
 export async function forgetDeparted(directory: CheckpointedDirectory, name: string): Promise<void> {
   if (directory.startOffsetsOfCopies.delete(name)) directory.onDeparted(name)
@@ -165,8 +168,8 @@ export async function forgetDeparted(directory: CheckpointedDirectory, name: str
 }
 
 /**
- * An interrupted truncation or a damaged segment can leave a checkpoint beyond the end of its log, where it would apply to the next
- * records. This writes the checkpoints again in that case. All logs of the directory must be open.
+ * An interrupted truncation or a damaged segment can leave a checkpoint beyond the end of its log, where it would apply
+ * to the next records. This writes the checkpoints again in that case. All logs of the directory must be open.
  */
 export async function lowerCheckpoints(directory: CheckpointedDirectory, found: DirectoryCheckpoints): Promise<void> {
   const isBeyondEnd = ({ name, logEndOffset }: CheckpointedLog): boolean =>
@@ -188,8 +191,8 @@ async function writeAllCheckpoints(directory: CheckpointedDirectory): Promise<vo
 }
 
 /**
- * The metadata log has no checkpoint here, because raft knows its offsets and it is always recovered. Neither has the copy of a log that is
- * being moved.
+ * The metadata log has no checkpoint here, because raft knows its offsets and it is always recovered. Neither has the
+ * copy of a log that is being moved.
  */
 export function isCheckpointed(log: CheckpointedLog): boolean {
   return log.topicPartition.topic !== METADATA_TOPIC && !log.path.endsWith(FUTURE_SUFFIX)
@@ -208,7 +211,10 @@ export async function writeRecoveryPoints(directory: CheckpointedDirectory): Pro
   await writeCheckpoint(directory, RECOVERY_POINT_CHECKPOINT, entries, true)
 }
 
-/** A start offset is written even if the first segment has it as its name, because a crash may undo the deletion of earlier segments. */
+/**
+ * A start offset is written even if the first segment has it as its name, because a crash may undo the deletion of
+ * earlier segments.
+ */
 export async function writeLogStartOffsets(directory: CheckpointedDirectory): Promise<void> {
   const moved = checkpointedOrInTransit(directory).filter((log) => log.logStartOffset > 0)
   const entries = moved.map((log) => ({ ...log.topicPartition, offset: log.logStartOffset }))

@@ -24,8 +24,8 @@ export async function lockDirectory(directory: LogDirectory): Promise<{ release(
 }
 
 /**
- * meta.properties of every directory must name this cluster and node. A directory without an id gets one: Kafka wrote none before 3.7. A
- * broker has refused unformatted directories before it opens them.
+ * meta.properties of every directory must name this cluster and node. A directory without an id gets one: Kafka wrote
+ * none before 3.7. A broker has refused unformatted directories before it opens them.
  */
 export async function readIdentity(
   directory: LogDirectory,
@@ -48,7 +48,8 @@ export async function readIdentity(
     'kafka.log.LogManager',
     `${what}; if it held logs before, stop the node and restore the missing files`
   )
-  // A new directory itself must survive a power loss. A parent that this process may not open is the responsibility of its owner.
+  // A new directory itself must survive a power loss. A parent that this process may not open is the responsibility of
+  // its owner.
   await disk.syncDir(path.slice(0, path.lastIndexOf('/')) || '/').catch(() => undefined)
   await writeMetaProperties(disk, path, { clusterId, nodeId, directoryId: directory.directoryId })
 }

@@ -53,11 +53,14 @@ export class LogDirectory {
   failure = ''
   readonly logs = new Set<DirectoryLog>()
   /**
-   * Logs in the last step of a move from or to here, with the other directory. A crash may leave them in either one, so both keep their
-   * checkpoints.
+   * Logs in the last step of a move from or to here, with the other directory. A crash may leave them in either one, so
+   * both keep their checkpoints.
    */
   readonly inTransit = new Map<DirectoryLog, LogDirectory>()
-  /** The start offsets of copies that wait for another directory, by partition. Such a copy may become the log at a later start. */
+  /**
+   * The start offsets of copies that wait for another directory, by partition. Such a copy may become the log at a
+   * later start.
+   */
   readonly startOffsetsOfCopies = new Map<string, OffsetEntry>()
   /** The number of logs that are being created here, so that parallel creations are distributed evenly. */
   logsInMaking = 0
@@ -92,7 +95,10 @@ export class LogDirectory {
     return this.#nameSyncs.run()
   }
 
-  /** Checkpoints the log start offsets after DeleteRecords. Resolves to false when the directory is offline or too full for that. */
+  /**
+   * Checkpoints the log start offsets after DeleteRecords. Resolves to false when the directory is offline or too full
+   * for that.
+   */
   async keepLogStarts(): Promise<boolean> {
     const directories = new Set([this, ...this.inTransit.values()])
     const kept = await Promise.all(Array.from(directories, (directory) => directory.#keepOwnLogStarts()))
@@ -110,8 +116,8 @@ export class LogDirectory {
   }
 
   /**
-   * Checkpoints the offsets that a truncation has lowered. With the old ones the next start would take new records for synced, deleted or
-   * cleaned.
+   * Checkpoints the offsets that a truncation has lowered. With the old ones the next start would take new records for
+   * synced, deleted or cleaned.
    */
   async keepLoweredOffsets(log: CheckpointedLog, before: CheckpointedOffsets): Promise<void> {
     if (!isCheckpointed(log)) return

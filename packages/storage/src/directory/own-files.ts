@@ -1,8 +1,8 @@
 // Every kind of file that Odradek adds to Kafka's in a log directory. layout.ts has Kafka's own names.
 //
 // A new kind needs a constant and a row here. docs/reference/extensions.md is generated from the rows, and the tests of
-// clusters fail on a file without one. Apache Kafka must be able to start on the directory: it ignores unknown files, but
-// refuses an unknown folder beside those of the partitions.
+// clusters fail on a file without one. Apache Kafka must be able to start on the directory: it ignores unknown files,
+// but refuses an unknown folder beside those of the partitions.
 import { DELETED_SUFFIX, LOG_START_OFFSET_CHECKPOINT, META_PROPERTIES } from './layout.ts'
 
 export const LOG_START_OFFSET_COPY = `${LOG_START_OFFSET_CHECKPOINT}.copy`

@@ -1,5 +1,6 @@
-// Looks for signs that logs have records in a remote store of Apache Kafka, without changing a file. Opening such a log would raise its
-// start offset to its first local segment, and Apache Kafka deletes the remote segments below the start offset.
+// Looks for signs that logs have records in a remote store of Apache Kafka, without changing a file. Opening such a log
+// would raise its start offset to its first local segment, and Apache Kafka deletes the remote segments below the start
+// offset.
 
 import type { Disk } from '@odradek/world'
 import { readCheckpointOffsets } from './directory-files.ts'
@@ -14,7 +15,10 @@ import {
 /** Apache Kafka creates this folder in a log directory when tiered storage is on. */
 const REMOTE_INDEX_CACHE = 'remote-log-index-cache'
 
-/** The first log of `topics` that may have remote records. `isClusterTiered`: the metadata shows that tiered storage is in use. */
+/**
+ * The first log of `topics` that may have remote records. `isClusterTiered`: the metadata shows that tiered storage is
+ * in use.
+ */
 export async function findRemoteData(
   disk: Disk,
   logDirs: readonly string[],

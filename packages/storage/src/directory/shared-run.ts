@@ -1,5 +1,5 @@
-// Work that several callers request at once. Requests that arrive during a run share the next run, which sees everything that happened
-// before them.
+// Work that several callers request at once. Requests that arrive during a run share the next run, which sees
+// everything that happened before them.
 
 export class SharedRun {
   readonly #work: () => Promise<void>

@@ -1,6 +1,6 @@
-// Grouped fdatasync for logs that acknowledge records only after a sync. All logs of a directory with new data are synced together; data
-// written during a round waits for the next one. A round starts at once when none is running, so a single write does not wait and many
-// writes share a round.
+// Grouped fdatasync for logs that acknowledge records only after a sync. All logs of a directory with new data are
+// synced together; data written during a round waits for the next one. A round starts at once when none is running, so
+// a single write does not wait and many writes share a round.
 import { atMost } from '@odradek/base'
 
 import type { World } from '@odradek/world'

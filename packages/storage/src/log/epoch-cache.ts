@@ -1,5 +1,5 @@
-// The start offset of each leader epoch (KIP-101, KIP-279), in memory; the log writes it to leader-epoch-checkpoint when `version` has
-// changed. The epochs of the entries strictly increase, and their offsets never decrease.
+// The start offset of each leader epoch (KIP-101, KIP-279), in memory; the log writes it to leader-epoch-checkpoint
+// when `version` has changed. The epochs of the entries strictly increase, and their offsets never decrease.
 // In Apache Kafka: the leader epoch cache, LeaderEpochFileCache.
 
 import type { EpochEntry } from '../directory/checkpoints.ts'
@@ -25,7 +25,10 @@ export class EpochCache {
     for (const { epoch, startOffset } of entries) this.assign(epoch, startOffset)
   }
 
-  /** Records that `epoch` begins at `startOffset`. Removes conflicting entries (same or greater epoch, or same or greater offset). */
+  /**
+   * Records that `epoch` begins at `startOffset`. Removes conflicting entries (same or greater epoch, or same or
+   * greater offset).
+   */
   assign(epoch: number, startOffset: number): void {
     const list = this.#list
     const last = list.length - 1

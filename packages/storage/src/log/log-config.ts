@@ -1,5 +1,5 @@
-// The settings of one partition log, typed and resolved (topic override, else broker default). `logConfigFrom` in log-config-from.ts
-// creates this value from the config package.
+// The settings of one partition log, typed and resolved (topic override, else broker default). `logConfigFrom` in
+// log-config-from.ts creates this value from the config package.
 
 import type { SchemaRule } from '@odradek/config'
 import { LONG_MAX } from '@odradek/config'
@@ -45,16 +45,24 @@ export interface LogConfig {
   messageTimestampAfterMaxMs: number
   /** `odradek.deliver.at.enable` */
   deliversAtTime: boolean
-  /** That setting was turned off: no more records are delayed, and those that still wait are delivered at their time. */
+  /**
+   * That setting was turned off: no more records are delayed, and those that still wait are delivered at their time.
+   */
   finishesDeliveries?: boolean
   /** The broker's checks of produced records against a schema registry. */
   schemaRules?: readonly SchemaRule[]
-  /** `remote.storage.enable`: without a remote store, a start refuses such a log when its first segment begins after its start offset. */
+  /**
+   * `remote.storage.enable`: without a remote store, a start refuses such a log when its first segment begins after its
+   * start offset.
+   */
   isRemoteStorageEnabled: boolean
   tier?: TierConfig
   /** `odradek.durability`: an acknowledgement waits for the page cache (as Kafka's), or for a grouped fdatasync. */
   durability: Durability
-  /** `odradek.decompression.ratio.max`: decompressed bytes allowed for a batch, in max.message.bytes (at least of 1 MiB). */
+  /**
+   * `odradek.decompression.ratio.max`: decompressed bytes allowed for a batch, in max.message.bytes (at least of 1
+   * MiB).
+   */
   decompressionRatioMax: number
 }
 

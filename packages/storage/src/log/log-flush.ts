@@ -1,5 +1,6 @@
-// Flushes a log: fdatasync of the written data, index files, producer snapshots, leader epochs. These run as tasks of the log,
-// one at a time. Files are complete before the recovery point passes them, because recovery trusts everything below it.
+// Flushes a log: fdatasync of the written data, index files, producer snapshots, leader epochs. These run as tasks of
+// the log, one at a time. Files are complete before the recovery point passes them, because recovery trusts everything
+// below it.
 
 import type { Uuid } from '@odradek/base'
 import { formatEpochCheckpoint, formatPartitionMetadata } from '../directory/checkpoints.ts'
@@ -94,9 +95,10 @@ export async function closeLog(log: OpenLog): Promise<void> {
 }
 
 /**
- * Updates the index files of the active segment to match its `.log`, and creates all three files of a new log, so that tools that look at
- * the folder of a running node find the same files as with Apache Kafka. The file of a later segment is created by its first write, which
- * may have to wait for the previous segment. Entries stay in memory for lookups until there are many.
+ * Updates the index files of the active segment to match its `.log`, and creates all three files of a new log, so that
+ * tools that look at the folder of a running node find the same files as with Apache Kafka. The file of a later segment
+ * is created by its first write, which may have to wait for the previous segment. Entries stay in memory for lookups
+ * until there are many.
  */
 export async function completeActiveFiles(log: OpenLog): Promise<void> {
   const { activeSegment: segment, segments, writtenOffset } = log.state
@@ -123,7 +125,10 @@ export async function saveProducerSnapshot(
   log.state.addSnapshot(offset)
 }
 
-/** Writes leader-epoch-checkpoint. Without a sync a crash may lose it; recovery then reads the epochs from the local batches. */
+/**
+ * Writes leader-epoch-checkpoint. Without a sync a crash may lose it; recovery then reads the epochs from the local
+ * batches.
+ */
 export async function saveEpochs(log: OpenLog, mustSync: boolean): Promise<void> {
   const { files } = log
   const { version, entries } = log.state.epochs

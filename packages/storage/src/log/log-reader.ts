@@ -1,8 +1,8 @@
-// Reads one log. Recent records come from the tail cache as a plain value: the very buffers that were appended. Older records come from
-// the file: one positional read of the whole range into a pooled buffer, cut to whole batches. A reader that continues where its last read
-// ended needs no index lookup, and its next range is already being read. A large batch is read with just the header of the next one, and a
-// range that turns out too short is extended, so that such batches are read once.
-// Segments are not read through mmap, because a failing disk would then end the process.
+// Reads one log. Recent records come from the tail cache as a plain value: the very buffers that were appended. Older
+// records come from the file: one positional read of the whole range into a pooled buffer, cut to whole batches. A
+// reader that continues where its last read ended needs no index lookup, and its next range is already being read. A
+// large batch is read with just the header of the next one, and a range that turns out too short is extended, so that
+// such batches are read once. Segments are not read through mmap, because a failing disk would then end the process.
 
 import { ErrorCode, iterateBatches } from '@odradek/protocol'
 import { batchNextOffset, batchSize, readInt64, WALK_BYTES } from '../segment/batch-walk.ts'
@@ -207,7 +207,8 @@ export class LogReader {
     const intact = segment.intactAround(offset)
     if (segment.damage.length > 0 && (position < intact.from || position > intact.to)) position = intact.from
     const room = Math.max(0, Math.min(maxBytes, 1 << 30))
-    // The wanted batch starts up to one batch and one interval after its index entry. Only a large batch there costs a second read.
+    // The wanted batch starts up to one batch and one interval after its index entry. Only a large batch there costs a
+    // second read.
     let want = known
       ? bytesToRead(known, room)
       : Math.max(room + log.config.indexIntervalBytes + (room >> 4), READ_BYTES_MIN)
@@ -268,7 +269,10 @@ export class LogReader {
     return this.#fill(segment, position, node.buffers.take(length), { kept: 0, length })
   }
 
-  /** Replaces `range` by one of `length` bytes that begins with its bytes after `from`, which are at `position` of the file. */
+  /**
+   * Replaces `range` by one of `length` bytes that begins with its bytes after `from`, which are at `position` of the
+   * file.
+   */
   #extend(
     segment: Segment,
     position: number,
@@ -373,7 +377,10 @@ export class LogReader {
   }
 }
 
-/** A batch that takes more than half of the room is probably the only one of its response. A damaged size may reach beyond the file. */
+/**
+ * A batch that takes more than half of the room is probably the only one of its response. A damaged size may reach
+ * beyond the file.
+ */
 function bytesToRead({ segment, position, batchBytes }: ReadPosition, room: number): number {
   const isAlone = 2 * batchBytes > room && position + batchBytes <= segment.writtenSize
   return Math.max(isAlone ? batchBytes + WALK_BYTES : room, READ_BYTES_MIN)

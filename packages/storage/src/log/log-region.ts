@@ -1,5 +1,6 @@
-// Zero copy: finds whole batches in a segment by its index and a few headers, and lends them as a region of the file. Everything happens
-// in one turn and in the page cache. Whatever is small, uncached or unexpected is left to the ordinary read, which also reports damage.
+// Zero copy: finds whole batches in a segment by its index and a few headers, and lends them as a region of the file.
+// Everything happens in one turn and in the page cache. Whatever is small, uncached or unexpected is left to the
+// ordinary read, which also reports damage.
 
 import type { FileRegion, PageCache } from '@odradek/world'
 import { batchNextOffset, batchSize, readInt64, WALK_BYTES } from '../segment/batch-walk.ts'
@@ -7,7 +8,9 @@ import type { Segment } from '../segment/segment.ts'
 
 /** Copying less than this is cheaper than the system calls for a region. */
 export const REGION_BYTES_MIN = 128 * 1024
-/** The default index interval and one header, so that one read usually reaches from an index entry to the wanted batch. */
+/**
+ * The default index interval and one header, so that one read usually reaches from an index entry to the wanted batch.
+ */
 const WINDOW_BYTES = 4096 + WALK_BYTES
 /** Ends the search in a segment with a very sparse index. */
 const WINDOWS_MAX = 16
@@ -15,7 +18,10 @@ const window = Buffer.allocUnsafeSlow(WINDOW_BYTES)
 
 export interface RegionWanted {
   readonly offset: number
-  /** No batch at or after this offset is lent. It must not exceed the high watermark, above which truncations are common. */
+  /**
+   * No batch at or after this offset is lent. It must not exceed the high watermark, above which truncations are
+   * common.
+   */
   readonly endOffset: number
   readonly minBytes: number
   readonly maxBytes: number

@@ -1,5 +1,5 @@
-// The state of a log: offsets, segments, leader epochs and producers. Only its methods change these values, and they change them together,
-// so that these relations always hold:
+// The state of a log: offsets, segments, leader epochs and producers. Only its methods change these values, and they
+// change them together, so that these relations always hold:
 //
 // logStartOffset ≤ localLogStartOffset ≤ highWatermark ≤ logEndOffset
 // recoveryPoint ≤ syncedOffset ≤ writtenOffset ≤ logEndOffset
@@ -35,7 +35,9 @@ export class LogState {
   /** Everything below this offset is durable. */
   syncedOffset: number
   highWatermark: number
-  /** The offset where recovery starts after an unclean stop: indexes, epochs and file names below it are on disk too. */
+  /**
+   * The offset where recovery starts after an unclean stop: indexes, epochs and file names below it are on disk too.
+   */
   recoveryPoint: number
   /** In ascending order; never empty. The last one is active. */
   segments: readonly Segment[]
@@ -49,7 +51,9 @@ export class LogState {
   copiedEndOffset = 0
   /** Counts truncations, deletions and replacements of segments: a read during one starts again. */
   generation = 0
-  /** The lowest offset of a truncation since a copy of the log last asked: the copy's records from there on are wrong. */
+  /**
+   * The lowest offset of a truncation since a copy of the log last asked: the copy's records from there on are wrong.
+   */
   #truncatedOffset = Number.POSITIVE_INFINITY
   #isTiered = false
   readonly #onFilesMoved: () => void
@@ -84,7 +88,10 @@ export class LogState {
     return size
   }
 
-  /** The offset that a read_committed reader may not pass: the first record of an undecided transaction, at most the high watermark. */
+  /**
+   * The offset that a read_committed reader may not pass: the first record of an undecided transaction, at most the
+   * high watermark.
+   */
   get lastStableOffset(): number {
     const unstable = this.producers.firstUnstableOffset
     if (unstable === undefined || unstable >= this.highWatermark) return this.highWatermark
@@ -218,7 +225,10 @@ export class LogState {
     this.#check()
   }
 
-  /** The lowest offset that the log was truncated at since the last call, for a copy of the log; infinity without a truncation. */
+  /**
+   * The lowest offset that the log was truncated at since the last call, for a copy of the log; infinity without a
+   * truncation.
+   */
   takeTruncatedOffset(): number {
     const offset = this.#truncatedOffset
     this.#truncatedOffset = Number.POSITIVE_INFINITY
@@ -255,7 +265,10 @@ export class LogState {
     this.#onFilesMoved()
   }
 
-  /** Continues with the files of `copy`, which has all data of this log, at least in memory. Producers and epochs stay unchanged. */
+  /**
+   * Continues with the files of `copy`, which has all data of this log, at least in memory. Producers and epochs stay
+   * unchanged.
+   */
   adopt(copy: LogStateView, cleanedOffset: number): void {
     assert(copy.logEndOffset === this.logEndOffset, 'a log moves to a copy that ends elsewhere')
     this.snapshots = copy.snapshots

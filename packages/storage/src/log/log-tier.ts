@@ -1,5 +1,6 @@
-// The side of a log that faces tiered storage. Records from `logStartOffset` to `localLogStartOffset` are only in the remote store. The log
-// keeps their leader epochs and the producer state after them; the broker copies segments and reads them back.
+// The side of a log that faces tiered storage. Records from `logStartOffset` to `localLogStartOffset` are only in the
+// remote store. The log keeps their leader epochs and the producer state after them; the broker copies segments and
+// reads them back.
 
 import type { OffsetSpan } from '@odradek/base'
 import { ErrorCode, iterateBatches } from '@odradek/protocol'
@@ -43,8 +44,9 @@ export async function readAnyTier(log: OpenLog, offset: number, options: ReadOpt
 }
 
 /**
- * Reads the leader epochs of local records before the first known one from their batches. A recovery reads only the last segments, and a
- * crash may restore a start offset whose epochs were already dropped. A gap of compaction gets the epoch of the batch after it.
+ * Reads the leader epochs of local records before the first known one from their batches. A recovery reads only the
+ * last segments, and a crash may restore a start offset whose epochs were already dropped. A gap of compaction gets the
+ * epoch of the batch after it.
  */
 export async function recoverLocalEpochs(log: OpenLog): Promise<void> {
   const earlier = await settled(log, async () => {

@@ -1,6 +1,6 @@
-// Truncates a log. The causes are a follower that diverged, a disk that filled up in the middle of a write, a log replaced by a snapshot.
-// Runs as a task of the log while its status blocks appends. Producer state is rebuilt from the newest snapshot below
-// the cut and the batches after it.
+// Truncates a log. The causes are a follower that diverged, a disk that filled up in the middle of a write, a log
+// replaced by a snapshot. Runs as a task of the log while its status blocks appends. Producer state is rebuilt from the
+// newest snapshot below the cut and the batches after it.
 
 import { findDamagedRanges } from '../damage/detect/damaged-ranges.ts'
 import { INDEX_SUFFIX, offsetName, SNAPSHOT_SUFFIX, TIME_INDEX_SUFFIX, TXN_INDEX_SUFFIX } from '../directory/layout.ts'
@@ -21,7 +21,8 @@ import { type LogHistory, producersAt } from './log-tier.ts'
 import type { OpenLog } from './open-log.ts'
 
 export async function truncateLog(log: OpenLog, wanted: number): Promise<void> {
-  // Records that remain and are only in memory are written first. When the disk accepts no more, the log ends where the file ends.
+  // Records that remain and are only in memory are written first. When the disk accepts no more, the log ends where the
+  // file ends.
   await log.writer.whenWritten(Math.min(wanted, log.logEndOffset)).catch(() => undefined)
   if (log.directory.isOffline) throw new Error(`${log.directory.path} is offline`)
   const { state } = log
@@ -35,13 +36,15 @@ export async function truncateLog(log: OpenLog, wanted: number): Promise<void> {
   const { baseOffset } = state.segments[0]
   const hasRemoteRecords = state.logStartOffset < state.localLogStartOffset
   if (offset < baseOffset || (offset === baseOffset && !hasRemoteRecords)) {
-    // The producers at a remote offset are unknown. A higher start would give up the remote records, so the log is copied again.
+    // The producers at a remote offset are unknown. A higher start would give up the remote records, so the log is
+    // copied again.
     await truncateFully(log, Math.min(offset, hasRemoteRecords ? state.logStartOffset : offset))
     return
   }
   await log.writer.stop(new Error(`the log is truncated to ${offset}`))
   log.tail.clear()
-  // A marker that counts as committed may be removed, and consumers must not see its transaction while the files are truncated.
+  // A marker that counts as committed may be removed, and consumers must not see its transaction while the files are
+  // truncated.
   const decidedOffset = Math.max(state.highWatermark, state.producers.loadedSnapshotOffset)
   const remaining = offset < decidedOffset ? await producersAt(log, offset) : undefined
   const removed = state.truncateSegments(offset)
@@ -91,7 +94,8 @@ export async function truncateFully(log: OpenLog, offset: number, history?: LogH
   await dropSnapshots(log, () => true)
   if (history !== undefined) await adoptHistory(log, history)
   await saveEpochs(log, true)
-  // The new file comes last, because recovery would take old snapshots and epochs below its offset for the past of the log.
+  // The new file comes last, because recovery would take old snapshots and epochs below its offset for the past of the
+  // log.
   if (offset > 0) await first.file.create()
   await log.node.world.disk.syncDir(log.path)
   if (log.config.isRemoteStorageEnabled) await log.directory.keepLogStarts()
@@ -108,7 +112,10 @@ async function adoptHistory(log: OpenLog, { epochs, producerSnapshot }: LogHisto
   await log.directory.keepLogStarts()
 }
 
-/** The newest segment goes first, and all are gone before an earlier one is truncated: a crash must not leave a hole that recovery trusts. */
+/**
+ * The newest segment goes first, and all are gone before an earlier one is truncated: a crash must not leave a hole
+ * that recovery trusts.
+ */
 export async function removeEnd(log: OpenLog, segments: readonly Segment[]): Promise<void> {
   for (const segment of segments.toReversed()) await removeSegment(log, segment)
   if (segments.length > 0) await log.node.world.disk.syncDir(log.path)

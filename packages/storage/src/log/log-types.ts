@@ -15,13 +15,13 @@ export interface LogListener {
   /** Everything below `offset` may be acknowledged: it is written or, with `odradek.durability=sync`, on disk. */
   onWritten(offset: number): void
   /**
-   * Records appended at or above `writtenOffset` are lost. After a full disk (`isDiskFull`) the log continues from there when its
-   * directory has space; after any other error the directory is offline.
+   * Records appended at or above `writtenOffset` are lost. After a full disk (`isDiskFull`) the log continues from
+   * there when its directory has space; after any other error the directory is offline.
    */
   onFailed(error: unknown): void
   /**
-   * A truncation is done, either one that was requested or one that removed records a full disk did not accept. It may have waited for
-   * space.
+   * A truncation is done, either one that was requested or one that removed records a full disk did not accept. It may
+   * have waited for space.
    */
   onTruncate?(): void
 }
@@ -29,8 +29,8 @@ export interface LogListener {
 export interface AppendOptions {
   origin: AppendOrigin
   /**
-   * The epoch of the leader that appends. It is stamped on batches of clients and coordinators; batches of `raft` must already carry it;
-   * `replication` ignores it.
+   * The epoch of the leader that appends. It is stamped on batches of clients and coordinators; batches of `raft` must
+   * already carry it; `replication` ignores it.
    */
   leaderEpoch: number
   /** Wall clock, ms. */
@@ -45,8 +45,8 @@ export interface AppendOptions {
   /** The result of `validateAhead` for these records of a client. */
   validated?: ValidatedRecords
   /**
-   * Replaces the checked batch of a client by other batches from the same offset on. The last of them has the producer and the sequence of
-   * the client's batch, and its offsets are the result of the append.
+   * Replaces the checked batch of a client by other batches from the same offset on. The last of them has the producer
+   * and the sequence of the client's batch, and its offsets are the result of the append.
    */
   rewrite?: (checked: ValidatedRecords) => ValidatedRecords
 }
@@ -57,8 +57,8 @@ export interface AppendResult {
   message: string | null
   recordErrors: readonly RecordError[]
   /**
-   * The first offset of the appended records; -1 when nothing was appended. A leader's range (`replication`) may stop in the middle with
-   * an error; the log then continues after `lastOffset`.
+   * The first offset of the appended records; -1 when nothing was appended. A leader's range (`replication`) may stop
+   * in the middle with an error; the log then continues after `lastOffset`.
    */
   baseOffset: number
   lastOffset: number

@@ -1,6 +1,6 @@
-// Writes the appended bytes of one log to its file. Everything appended in one turn of the event loop, or while another write is running,
-// becomes one vectored positional write. Each log has one write in flight, so that the file is always a prefix of the appended data. A
-// failed write is never retried: the owner decides which records are lost.
+// Writes the appended bytes of one log to its file. Everything appended in one turn of the event loop, or while another
+// write is running, becomes one vectored positional write. Each log has one write in flight, so that the file is always
+// a prefix of the appended data. A failed write is never retried: the owner decides which records are lost.
 
 import type { Timers } from '@odradek/world'
 import type { Segment } from '../segment/segment.ts'

@@ -18,7 +18,9 @@ import type { LogTail } from './tail-cache.ts'
 export interface SmallFiles {
   /** The topic id in partition.metadata. */
   topicId: Uuid | undefined
-  /** The version of the epoch cache that was last written to leader-epoch-checkpoint, and the last one that was synced. */
+  /**
+   * The version of the epoch cache that was last written to leader-epoch-checkpoint, and the last one that was synced.
+   */
   epochsVersion: number
   syncedEpochsVersion: number
   /** The start offset has moved since this log last had it checkpointed. */

@@ -1,12 +1,13 @@
-// Reads the next range of a sequential reader while its client handles the previous one. The total size is bounded for all logs of a node.
-// A range is dropped together with the place it was read from, so it never outlives a truncation.
+// Reads the next range of a sequential reader while its client handles the previous one. The total size is bounded for
+// all logs of a node. A range is dropped together with the place it was read from, so it never outlives a truncation.
 import { type BufferPool, UNUSED_MEMORY_MS } from '@odradek/base'
 import type { World } from '@odradek/world'
 import type { LogFile } from '../segment/file-pool.ts'
 
 /**
- * A range that has waited this long gives way to a new one. Younger ones stay, because readers take turns: if each new range replaced
- * the oldest, a consumer of many partitions would lose every range just before its use, and all data would be read twice.
+ * A range that has waited this long gives way to a new one. Younger ones stay, because readers take turns: if each new
+ * range replaced the oldest, a consumer of many partitions would lose every range just before its use, and all data
+ * would be read twice.
  */
 const ABANDONED_MS = 2000
 const NO_BYTES = Buffer.alloc(0)
@@ -39,9 +40,9 @@ export class ReadAhead {
   }
 
   /**
-   * Calls `start` at once for the first range of a response, because a reader of one partition asks again as soon as it has the response. For
-   * further ranges it waits until the response has gone to its socket, which takes a deferred task: several threads that read would take
-   * the cores from the event loop while the client waits.
+   * Calls `start` at once for the first range of a response, because a reader of one partition asks again as soon as it
+   * has the response. For further ranges it waits until the response has gone to its socket, which takes a deferred
+   * task: several threads that read would take the cores from the event loop while the client waits.
    */
   schedule(start: () => void): void {
     const { timers } = this.#world
@@ -84,7 +85,9 @@ export class ReadAhead {
     if (this.#forget(range)) void range.done.then(() => this.#buffers.release(buffer))
   }
 
-  /** Drops the ranges of readers that have left. Their buffers are not pooled, because they were unused for long enough. */
+  /**
+   * Drops the ranges of readers that have left. Their buffers are not pooled, because they were unused for long enough.
+   */
   trim(nowMs: number): void {
     for (const range of this.#ranges) if (nowMs - range.startedMs >= UNUSED_MEMORY_MS) this.#forget(range)
   }

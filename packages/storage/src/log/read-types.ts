@@ -7,7 +7,10 @@ import type { AbortedTxn } from '../segment/txn-index.ts'
 export interface ReadOptions {
   /** The largest number of bytes; with `minOneBatch` one batch may exceed it. */
   maxBytes: number
-  /** Only batches below this offset are returned: the high watermark or the last stable offset. Omitted, the log is read to its end. */
+  /**
+   * Only batches below this offset are returned: the high watermark or the last stable offset. Omitted, the log is read
+   * to its end.
+   */
   endOffset?: number
   minOneBatch?: boolean
   /** The batches only go to a socket, so they may be returned as a `region`. */
@@ -27,8 +30,8 @@ export interface ReadResult {
   /** The offset after the last batch, where the next read continues. The requested offset when nothing was read. */
   nextOffset: number
   /**
-   * Returns the buffers to their pool. Call it at most once, when nothing refers to them any more, including the socket that sends them.
-   * Buffers that are never released are collected as garbage.
+   * Returns the buffers to their pool. Call it at most once, when nothing refers to them any more, including the socket
+   * that sends them. Buffers that are never released are collected as garbage.
    */
   release?: () => void
 }
@@ -67,9 +70,15 @@ export interface RemoteRecords {
   offsetOfMaxTimestamp(): Promise<TimestampAndOffset | undefined>
   /** -1 when the store has no record of the log. */
   lastCopiedOffset(): Promise<number>
-  /** Checked batches from the one with `offset` on, also where local ones exist; undefined when no copy returns that offset. */
+  /**
+   * Checked batches from the one with `offset` on, also where local ones exist; undefined when no copy returns that
+   * offset.
+   */
   readCopy(offset: number): Promise<Buffer | undefined>
-  /** Never waits. Reads the copies of the segments below `endOffset` back, and calls `deleteOldSegments` with that evidence. */
+  /**
+   * Never waits. Reads the copies of the segments below `endOffset` back, and calls `deleteOldSegments` with that
+   * evidence.
+   */
   offload(endOffset: number): void
   /** Checks that the remote segments exist. With `pace` it also reads those that local segments could replace. */
   scrub(pace?: (bytes: number) => Promise<void>): Promise<void>

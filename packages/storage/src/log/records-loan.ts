@@ -1,8 +1,9 @@
 import { assert } from '@odradek/base'
 
 /**
- * The memory of a request or response, which its owner lends to the logs that it appends to. A log without readers of its tail writes from
- * that memory instead of a copy. After a failed or dropped write the loan never ends, and the memory is collected as garbage.
+ * The memory of a request or response, which its owner lends to the logs that it appends to. A log without readers of
+ * its tail writes from that memory instead of a copy. After a failed or dropped write the loan never ends, and the
+ * memory is collected as garbage.
  */
 export class RecordsLoan {
   readonly #onEnd: () => void

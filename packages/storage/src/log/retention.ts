@@ -1,8 +1,9 @@
-// Deletes old segments: by time, by size, and those completely below the log's start, but never beyond the high watermark. The last segment
-// is deleted too when its records are too old, after a new one was created. Files are renamed to `.deleted` and removed after
-// file.delete.delay.ms, so that running reads can complete.
+// Deletes old segments: by time, by size, and those completely below the log's start, but never beyond the high
+// watermark. The last segment is deleted too when its records are too old, after a new one was created. Files are
+// renamed to `.deleted` and removed after file.delete.delay.ms, so that running reads can complete.
 //
-// A tiered log deletes only segments whose copies were just read back. It keeps its start offset, which the total retention moves.
+// A tiered log deletes only segments whose copies were just read back. It keeps its start offset, which the total
+// retention moves.
 
 import { type DeletionGrounds, deletableEnd } from '@odradek/base'
 import { isFileInUse } from '@odradek/world'
@@ -23,7 +24,10 @@ const TIERED_SEGMENTS_AT_ONCE = 16
 
 type Evidence = DeletionGrounds | undefined
 
-/** Deletes segments according to the settings, and returns their number. Without `evidence` a tiered log asks its store for it. */
+/**
+ * Deletes segments according to the settings, and returns their number. Without `evidence` a tiered log asks its store
+ * for it.
+ */
 export async function deleteOldSegments(log: PartitionLog, evidence?: DeletionGrounds): Promise<number> {
   const deleted = (await deleteByTime(log, evidence)) + (await deleteBySize(log, evidence))
   return deleted + (await deleteBelowStart(log))
@@ -153,7 +157,9 @@ async function deleteFirst(log: PartitionLog, countIn: (state: LogStateView) => 
   }
 }
 
-/** Counts the segments again when the task runs: appends, truncation, cleaning or a move may have changed them since. */
+/**
+ * Counts the segments again when the task runs: appends, truncation, cleaning or a move may have changed them since.
+ */
 async function deleteInTask(log: PartitionLog, countIn: (state: LogStateView) => number): Promise<number> {
   const { state } = log
   if (countIn(state) === 0) return 0
@@ -191,14 +197,20 @@ async function deleteInTask(log: PartitionLog, countIn: (state: LogStateView) =>
   return count
 }
 
-/** Without records only the name of a file holds the log's end offset, so that file must exist before the last records are deleted. */
+/**
+ * Without records only the name of a file holds the log's end offset, so that file must exist before the last records
+ * are deleted.
+ */
 async function keepEnd(log: PartitionLog, next: Segment): Promise<void> {
   if (next.file.isCreated) return
   await next.file.create()
   await log.node.world.disk.syncDir(log.path)
 }
 
-/** No recovery can read the producers and leader epochs of remote records again. A full disk gets its space back without the sync. */
+/**
+ * No recovery can read the producers and leader epochs of remote records again. A full disk gets its space back without
+ * the sync.
+ */
 async function keepHistory(log: PartitionLog, offset: number): Promise<void> {
   if (offset <= log.logStartOffset) return
   try {
@@ -209,7 +221,9 @@ async function keepHistory(log: PartitionLog, offset: number): Promise<void> {
   }
 }
 
-/** Renames a segment's files and deletes them later. On a disk without room for the new names they are deleted at once. */
+/**
+ * Renames a segment's files and deletes them later. On a disk without room for the new names they are deleted at once.
+ */
 export async function deleteSegment(
   log: PartitionLog,
   segment: Segment,

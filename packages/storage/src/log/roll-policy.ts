@@ -34,8 +34,8 @@ export function isOffsetTooFar(segment: Segment, lastOffset: number): boolean {
 }
 
 /**
- * The age is measured by the timestamps of the records where they exist, so that replayed old data makes the same segments as the first
- * time.
+ * The age is measured by the timestamps of the records where they exist, so that replayed old data makes the same
+ * segments as the first time.
  */
 function waitedMs(segment: Segment, { maxTimestamp, now }: ComingBatches): number {
   return segment.firstTimestamp >= 0 && maxTimestamp >= 0

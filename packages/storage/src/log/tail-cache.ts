@@ -1,10 +1,12 @@
-// The most recent bytes of every log, within one memory budget for the node. Appended batches are written to disk and sent to readers from
-// the same buffers. They are copied into slabs, one after the other, with all logs mixed; the oldest slab is evicted first, so that a
-// LogTail always contains the end of its log without gaps: [firstOffset, log end).
+// The most recent bytes of every log, within one memory budget for the node. Appended batches are written to disk and
+// sent to readers from the same buffers. They are copied into slabs, one after the other, with all logs mixed; the
+// oldest slab is evicted first, so that a LogTail always contains the end of its log without gaps: [firstOffset, log
+// end).
 //
-// The copy costs a tenth of the allocation of new memory, because network buffers and slabs can both be reused. A slab is reused when none
-// of its data is in the tail of a log, all of it is written, and no reader has borrowed from it. A slab that is never given back is
-// collected as garbage. When a load has ended, only the newest slab stays. A log that nobody reads, or only by zero copy, bypasses the cache.
+// The copy costs a tenth of the allocation of new memory, because network buffers and slabs can both be reused. A slab
+// is reused when none of its data is in the tail of a log, all of it is written, and no reader has borrowed from it. A
+// slab that is never given back is collected as garbage. When a load has ended, only the newest slab stays. A log that
+// nobody reads, or only by zero copy, bypasses the cache.
 
 import { UNUSED_MEMORY_MS } from '@odradek/base'
 import { batchNextOffset, batchSize } from '../segment/batch-walk.ts'
@@ -12,9 +14,14 @@ import { batchNextOffset, batchSize } from '../segment/batch-walk.ts'
 const SLAB_BYTES = 2 * 1024 * 1024
 /** Neighbouring entries of a slab are merged up to this size, so that finding a batch inside stays fast. */
 const MERGED_BYTES_MAX = 8192
-/** A slab with this many entries counts as full, because each takes about 200 bytes of the heap, however small its batch is. */
+/**
+ * A slab with this many entries counts as full, because each takes about 200 bytes of the heap, however small its batch
+ * is.
+ */
 const SLAB_ENTRIES_MAX = 4096
-/** A log may bypass the cache when this part of the budget was appended and this time has passed since its last reader. */
+/**
+ * A log may bypass the cache when this part of the budget was appended and this time has passed since its last reader.
+ */
 const UNREAD_SHARE = 1 / 64
 const UNREAD_MS = 5_000
 
@@ -56,7 +63,10 @@ export class TailCache {
     return this.#usedBytes
   }
 
-  /** Evicts all slabs but the newest one when none was begun for {@link UNUSED_MEMORY_MS}. Their readers continue in the files. */
+  /**
+   * Evicts all slabs but the newest one when none was begun for {@link UNUSED_MEMORY_MS}. Their readers continue in the
+   * files.
+   */
   trim(nowMs: number): void {
     this.#newestSinceMs ??= nowMs
     if (nowMs - this.#newestSinceMs < UNUSED_MEMORY_MS) return
@@ -148,7 +158,9 @@ export class LogTail {
     this.#readAtMs = nowMs
   }
 
-  /** Returns true when the next records are not worth a copy. The tail is then empty, because it must not have a gap. */
+  /**
+   * Returns true when the next records are not worth a copy. The tail is then empty, because it must not have a gap.
+   */
   skips(nowMs: number): boolean {
     if (this.#unreadBytes < this.#cache.budgetBytes * UNREAD_SHARE || nowMs - this.#readAtMs < UNREAD_MS) return false
     if (this.#entries.length > 0) this.clear()
@@ -209,7 +221,10 @@ export class LogTail {
     entry.buffer = NO_BYTES // the list removes its first entries only from time to time
   }
 
-  /** Complete batches from the one that contains `offset` on, below `endOffset`. `offset` must be at or after {@link firstOffset}. */
+  /**
+   * Complete batches from the one that contains `offset` on, below `endOffset`. `offset` must be at or after {@link
+   * firstOffset}.
+   */
   collect(offset: number, maxBytes: number, endOffset: number, minOneBatch: boolean): TailRange {
     const buffers: Buffer[] = []
     const slabs: Slab[] = []

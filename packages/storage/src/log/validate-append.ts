@@ -1,4 +1,5 @@
-// Checks the records of an append, and gives them their offsets or compares those that they have with the end of the log.
+// Checks the records of an append, and gives them their offsets or compares those that they have with the end of the
+// log.
 import {
   type AppendOrigin,
   assignValidated,

@@ -1,5 +1,5 @@
-// Storage work that runs after a delay. `stop` cancels jobs that have not started and waits for running ones, so that nothing touches a
-// directory after its lock is released.
+// Storage work that runs after a delay. `stop` cancels jobs that have not started and waits for running ones, so that
+// nothing touches a directory after its lock is released.
 
 import type { TimerHandle, World } from '@odradek/world'
 

@@ -50,8 +50,8 @@ export interface LogManagerOptions {
   /** The settings of a topic's logs, read when a log is opened; `updateConfig` of the log changes them later. */
   configFor: (topic: string) => LogConfig
   /**
-   * `open` only locks and identifies the directories; `load` opens the logs. A node uses this to learn the topics' settings from the
-   * metadata log, which is in one of the directories.
+   * `open` only locks and identifies the directories; `load` opens the logs. A node uses this to learn the topics'
+   * settings from the metadata log, which is in one of the directories.
    */
   deferLoading?: boolean
   settings?: Partial<LogManagerSettings>
@@ -101,7 +101,10 @@ export class LogManager {
   readonly #moves: LogMoves
   readonly #placement: LogPlacement
   readonly #foundFutures: FoundFuture[] = []
-  /** The settings of topics in the metadata; undefined for other topics, and for all of them until the metadata is loaded. */
+  /**
+   * The settings of topics in the metadata; undefined for other topics, and for all of them until the metadata is
+   * loaded.
+   */
   #knownConfigFor: (topic: string) => LogConfig | undefined = () => undefined
   #findOwner: FindOwner | undefined
   /** Unused duplicates: logs of partitions for which another log is in use. */
@@ -144,9 +147,9 @@ export class LogManager {
   }
 
   /**
-   * Opens all logs after a start with `deferLoading`. `configFor` now knows all topics of the cluster and returns undefined for others,
-   * which recovery needs. `ownerOf` decides between two logs of one partition; without it such a pair makes the start fail.
-   * `onLost` ends before any checkpoint is written.
+   * Opens all logs after a start with `deferLoading`. `configFor` now knows all topics of the cluster and returns
+   * undefined for others, which recovery needs. `ownerOf` decides between two logs of one partition; without it such a
+   * pair makes the start fail. `onLost` ends before any checkpoint is written.
    */
   async load(
     configFor: (topic: string) => LogConfig | undefined,
@@ -325,8 +328,8 @@ export class LogManager {
   }
 
   /**
-   * Continues moves that a stop has interrupted. A copy without an original had already replaced it and only lacks the name, unless the
-   * original may be in an offline or missing directory.
+   * Continues moves that a stop has interrupted. A copy without an original had already replaced it and only lacks the
+   * name, unless the original may be in an offline or missing directory.
    */
   async #loadFutures(): Promise<void> {
     for (const found of this.#foundFutures.splice(0)) {
@@ -373,8 +376,8 @@ export class LogManager {
   }
 
   /**
-   * Decides between two logs of one partition: one directory was offline while the topic or the replica was created again. A log without
-   * records does not replace one with records.
+   * Decides between two logs of one partition: one directory was offline while the topic or the replica was created
+   * again. A log without records does not replace one with records.
    */
   #chooseLog(log: PartitionLog, other: PartitionLog): PartitionLog {
     const owner = this.#findOwner?.(log.topicPartition)
@@ -399,7 +402,10 @@ export class LogManager {
     return this.#logsByName.values()
   }
 
-  /** Creates an empty log in `directory` (a path of `log.dirs`) or in the directory with the fewest logs. Returns an existing one. */
+  /**
+   * Creates an empty log in `directory` (a path of `log.dirs`) or in the directory with the fewest logs. Returns an
+   * existing one.
+   */
   async create(
     topicPartition: TopicPartition,
     options: { topicId: Uuid; config: LogConfig; directory?: string }
@@ -471,8 +477,8 @@ export class LogManager {
   }
 
   /**
-   * Removes the log immediately. Returns the path of its renamed folder, which is deleted after file.delete.delay.ms, or kept for a stray
-   * log.
+   * Removes the log immediately. Returns the path of its renamed folder, which is deleted after file.delete.delay.ms,
+   * or kept for a stray log.
    */
   async retire(log: PartitionLog, kind: 'delete' | 'stray'): Promise<string> {
     const { name } = log
@@ -505,8 +511,8 @@ export class LogManager {
   }
 
   /**
-   * AlterReplicaLogDirs: moves the log to `path`, another directory of `log.dirs`. Resolves when the copy has started; `futures` contains
-   * it until the log has moved.
+   * AlterReplicaLogDirs: moves the log to `path`, another directory of `log.dirs`. Resolves when the copy has started;
+   * `futures` contains it until the log has moved.
    */
   async move(topicPartition: TopicPartition, path: string): Promise<void> {
     const log = this.get(topicPartition)
@@ -532,7 +538,10 @@ export class LogManager {
     return this.#moves.futures()
   }
 
-  /** Opens (or makes) the log of the metadata quorum in `directoryPath`, which is one of `log.dirs` or `metadata.log.dir`. */
+  /**
+   * Opens (or makes) the log of the metadata quorum in `directoryPath`, which is one of `log.dirs` or
+   * `metadata.log.dir`.
+   */
   async openMetadataLog(
     directoryPath: string,
     config: LogConfig,
@@ -571,7 +580,10 @@ export class LogManager {
     return log
   }
 
-  /** A metadata log in another directory belongs to the cluster. An empty one created beside it would own none of the logs. */
+  /**
+   * A metadata log in another directory belongs to the cluster. An empty one created beside it would own none of the
+   * logs.
+   */
   async #checkForOtherMetadata(directoryPath: string): Promise<void> {
     const name = partitionName(METADATA_TOPIC, 0)
     await this.#forEachLive('looking for a metadata log', async ({ directory: { path, folders } }) => {
@@ -604,8 +616,9 @@ export class LogManager {
   }
 
   /**
-   * With `clean`, completes every log and writes the marker that makes recovery unnecessary at the next start. Logs that were never loaded
-   * stay as the last process left them, so neither a marker nor a checkpoint is written for them.
+   * With `clean`, completes every log and writes the marker that makes recovery unnecessary at the next start. Logs
+   * that were never loaded stay as the last process left them, so neither a marker nor a checkpoint is written for
+   * them.
    */
   async shutdown(options: { clean: boolean; brokerEpoch?: number }): Promise<void> {
     await this.#scheduler.stop()

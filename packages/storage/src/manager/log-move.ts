@@ -1,5 +1,6 @@
-// Moves a log to another directory (AlterReplicaLogDirs): a copy grows in `<topic>-<partition>.<uuid>-future`, and when it is complete, the
-// log takes over its files between two appends. After an interruption the next start continues with the `-future` folder.
+// Moves a log to another directory (AlterReplicaLogDirs): a copy grows in `<topic>-<partition>.<uuid>-future`, and when
+// it is complete, the log takes over its files between two appends. After an interruption the next start continues with
+// the `-future` folder.
 
 import { assertDeletable } from '@odradek/base'
 import { ErrorCode, iterateBatches } from '@odradek/protocol'
@@ -15,7 +16,9 @@ const READ_BYTES = 1024 * 1024
 
 export interface LogMoveOptions {
   readonly throttle: MoveThrottle
-  /** Removes the old folder and gives its name to the new one. Called within a task of the log, while its writer pauses. */
+  /**
+   * Removes the old folder and gives its name to the new one. Called within a task of the log, while its writer pauses.
+   */
   finish(log: PartitionLog, left: { directory: PartitionLog['directory']; path: string }): Promise<void>
   /** Removes the copy of a move that has failed. Does not reject. */
   discard(): Promise<void>
@@ -64,7 +67,8 @@ export class LogMove {
         `the move of ${log.name} to ${future.directory.path} failed`,
         error
       )
-      // The copy would keep a full disk full, and the next start would continue it beside the copy of a repeated request.
+      // The copy would keep a full disk full, and the next start would continue it beside the copy of a repeated
+      // request.
       await this.#options.discard()
     }
   }
@@ -149,14 +153,15 @@ export class LogMove {
   }
 
   /**
-   * Returns true when the log uses the copy's files. Acknowledged records are in the copy before the old folder is removed, and the copy
-   * acknowledges nothing before that: after a crash one of the two folders is always complete.
+   * Returns true when the log uses the copy's files. Acknowledged records are in the copy before the old folder is
+   * removed, and the copy acknowledges nothing before that: after a crash one of the two folders is always complete.
    */
   async #trySwap(): Promise<boolean> {
     const { log, future } = this
     if (this.#isOver) throw new Stopped()
     if (!this.#canCatchUp()) return false
-    // data that was synced in the old folder must be synced in the new one; most of it is synced before appends have to wait
+    // data that was synced in the old folder must be synced in the new one; most of it is synced before appends have to
+    // wait
     await future.flush()
     if (!this.#canCatchUp()) return false
     const from = log.directory

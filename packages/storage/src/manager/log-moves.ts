@@ -39,7 +39,10 @@ export class LogMoves {
     return this.#moves.get(partitionName(topicPartition.topic, topicPartition.partition))
   }
 
-  /** Starts to move `log` to `directory`, and cancels a move to another directory. A move to the current directory only cancels. */
+  /**
+   * Starts to move `log` to `directory`, and cancels a move to another directory. A move to the current directory only
+   * cancels.
+   */
   start(log: PartitionLog, directory: LogDirectory): Promise<void> {
     return this.#changes.run(() => this.#start(log, directory), log.name)
   }
@@ -117,7 +120,8 @@ export class LogMoves {
   /** Completes a move: deletes the old folder and gives its name to the new one. */
   async #finish(log: PartitionLog, left: { directory: LogDirectory; path: string }): Promise<void> {
     const { disk, logger } = this.#node.world
-    // The copy becomes the log when the old folder is gone, so its directory must know the deleted and the cleaned records by then.
+    // The copy becomes the log when the old folder is gone, so its directory must know the deleted and the cleaned
+    // records by then.
     await Promise.all([writeLogStartOffsets(log.directory), writeCleanerOffsets(log.directory)]).catch(
       (error: unknown) => log.directory.failUnlessFull(error, 'writing the checkpoints')
     )
@@ -192,8 +196,8 @@ export class LogMoves {
 }
 
 /**
- * The offset up to which a copy from before a crash has the records of its log. The copy may have records that the log held only in memory,
- * or has replaced by those of another leader epoch.
+ * The offset up to which a copy from before a crash has the records of its log. The copy may have records that the log
+ * held only in memory, or has replaced by those of another leader epoch.
  */
 function commonEnd(log: PartitionLog, copy: PartitionLog): number {
   const start = Math.max(log.logStartOffset, copy.logStartOffset)

@@ -1,5 +1,5 @@
-// Periodic work of the log manager. Each job is scheduled again only after it has ended, so that a job never overlaps itself. A failed
-// disk operation is handled by its directory and does not stop the job.
+// Periodic work of the log manager. Each job is scheduled again only after it has ended, so that a job never overlaps
+// itself. A failed disk operation is handled by its directory and does not stop the job.
 
 import { isFileInUse } from '@odradek/world'
 import { Cleaner, type CleanerStats } from '../cleaner/cleaner.ts'
@@ -158,7 +158,8 @@ export class LogScheduler {
         try {
           await job(log)
         } catch (error) {
-          // the files were removed during the job: the disk has not failed, and the log has already reported real failures
+          // the files were removed during the job: the disk has not failed, and the log has already reported real
+          // failures
           if (!log.isClosed && generation === log.state.generation && !log.damage.explains(error)) throw error
         }
       })
@@ -215,7 +216,8 @@ export class LogScheduler {
     const { diskUserCount } = this.#manager.settings
     directory.setRoom(room / diskUserCount, reserve / diskUserCount)
     if (directory.state !== 'readOnly' || room <= reserve * 0.1) return
-    // A file system reports free space also when a quota or its inodes are used up. A failed write leaves the directory read-only.
+    // A file system reports free space also when a quota or its inodes are used up. A failed write leaves the directory
+    // read-only.
     const { disk } = this.#manager.node.world
     const probe = `${directory.path}/${PROBE_FILE}`
     await disk.writeFileAtomic(probe, Buffer.alloc(PROBE_BYTES))

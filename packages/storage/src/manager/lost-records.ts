@@ -1,5 +1,5 @@
-// Compares the logs of a directory with its checkpoints after they are loaded. The checkpoints are the only evidence that a log was
-// longer or existed at all, so the owner of the logs learns of a loss before they are written again.
+// Compares the logs of a directory with its checkpoints after they are loaded. The checkpoints are the only evidence
+// that a log was longer or existed at all, so the owner of the logs learns of a loss before they are written again.
 
 import type { Uuid } from '@odradek/base'
 import type { DirectoryCheckpoints } from '../directory/directory-files.ts'
@@ -12,7 +12,10 @@ export type FindOwner = (topicPartition: TopicPartition) =>
   | {
       readonly topicId: Uuid
       readonly directoryId: Uuid | undefined
-      /** The broker has withdrawn the replica, for example from a full disk, so `directoryId` says nothing about its log. */
+      /**
+       * The broker has withdrawn the replica, for example from a full disk, so `directoryId` says nothing about its
+       * log.
+       */
       readonly isWithdrawn?: boolean
       /** 0 when this broker has no replica. */
       readonly replicaCount?: number

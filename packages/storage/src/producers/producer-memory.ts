@@ -1,6 +1,7 @@
 // Bounds the producer ids that the logs of a node remember. When they get many, every replica expires idle ones before
-// producer.id.expiration.ms, but none that has written in the last ten minutes: a retry is a duplicate for any next leader. If that is not
-// enough, a leader refuses new producers, first those of owners that have brought many. Replicated and stored batches are never refused.
+// producer.id.expiration.ms, but none that has written in the last ten minutes: a retry is a duplicate for any next
+// leader. If that is not enough, a leader refuses new producers, first those of owners that have brought many.
+// Replicated and stored batches are never refused.
 import { Lru } from '@odradek/base'
 import { ErrorCode, type RecordBatch } from '@odradek/protocol'
 import type { World } from '@odradek/world'

@@ -1,5 +1,5 @@
-// `<offset>.snapshot`: the producer state below an offset, in Kafka's ProducerSnapshot version 1: int16 version, uint32 CRC-32C of the
-// rest, int32 count, entries of 46 bytes. Only the last batch of each producer is kept.
+// `<offset>.snapshot`: the producer state below an offset, in Kafka's ProducerSnapshot version 1: int16 version, uint32
+// CRC-32C of the rest, int32 count, entries of 46 bytes. Only the last batch of each producer is kept.
 
 import { crc32c } from '@odradek/base'
 import { readInt32, readInt64, writeInt32, writeInt64 } from '../segment/batch-walk.ts'

@@ -1,6 +1,6 @@
-// The producers of a log: the last five batches of each (idempotence), open transactions (last stable offset), and the fields that a
-// snapshot keeps. The state is rebuilt by replaying batches over the newest snapshot, so every change must follow from the batches alone.
-// `check` decides and changes nothing; `apply` changes the state and never refuses.
+// The producers of a log: the last five batches of each (idempotence), open transactions (last stable offset), and the
+// fields that a snapshot keeps. The state is rebuilt by replaying batches over the newest snapshot, so every change
+// must follow from the batches alone. `check` decides and changes nothing; `apply` changes the state and never refuses.
 // In Apache Kafka: ProducerStateManager.
 
 import type { RecordBatch } from '@odradek/protocol'
@@ -39,9 +39,14 @@ export class ProducerState {
   #producers = new Map<number, ProducerStateEntry>()
   /** Open transactions by first offset. */
   #ongoing: OngoingTxn[] = []
-  /** Completed transactions whose marker is not below the high watermark yet: they still limit the last stable offset. */
+  /**
+   * Completed transactions whose marker is not below the high watermark yet: they still limit the last stable offset.
+   */
   #unreplicated: { firstOffset: number; lastOffset: number }[] = []
-  /** The log's end at some times, oldest first. Timestamps do not show when a producer wrote, because clients choose them. */
+  /**
+   * The log's end at some times, oldest first. Timestamps do not show when a producer wrote, because clients choose
+   * them.
+   */
   #ends: { atMs: number; offset: number }[] = []
   /** The batches below this offset were loaded, and only their timestamps are known. */
   #loadedEndOffset = 0
@@ -51,7 +56,9 @@ export class ProducerState {
   mapEndOffset = 0
   /** The offset of the newest snapshot file, or of the log's start. */
   snapshotOffset = 0
-  /** The offset of the snapshot that the state was loaded from. It does not tell which earlier markers are committed. */
+  /**
+   * The offset of the snapshot that the state was loaded from. It does not tell which earlier markers are committed.
+   */
   loadedSnapshotOffset = 0
   /** The base offsets of the segments in which its loading has met damage, and so may have missed markers. */
   misreadSegments: readonly number[] = []
@@ -239,7 +246,9 @@ export class ProducerState {
     this.#hasAged = true
   }
 
-  /** Removes producers that have not written for `idleMs`, except those with an open transaction. Returns their number. */
+  /**
+   * Removes producers that have not written for `idleMs`, except those with an open transaction. Returns their number.
+   */
   expireIdle(now: number, idleMs: number): number {
     if (!this.#hasAged) return 0
     this.#hasAged = false

@@ -1,5 +1,5 @@
-// Reads single fields of batches without creating objects, because reads and the tail cache skip many headers only to find the end of a
-// batch. Other code uses protocol's RecordBatch. The caller has checked the length.
+// Reads single fields of batches without creating objects, because reads and the tail cache skip many headers only to
+// find the end of a batch. Other code uses protocol's RecordBatch. The caller has checked the length.
 
 /** Enough bytes to know a batch's size, magic and offsets. */
 export const WALK_BYTES = 27

@@ -1,6 +1,6 @@
-// Open files, bounded: a node has many more segments than the system allows descriptors. A LogFile is a path that may be open: `use` opens
-// it if necessary, and beyond its limit the pool closes the file that was unused for the longest time. It spares files in use, so
-// the limit is soft by the number of operations in flight.
+// Open files, bounded: a node has many more segments than the system allows descriptors. A LogFile is a path that may
+// be open: `use` opens it if necessary, and beyond its limit the pool closes the file that was unused for the longest
+// time. It spares files in use, so the limit is soft by the number of operations in flight.
 
 import {
   type Disk,
@@ -166,8 +166,8 @@ export class LogFile {
   }
 
   /**
-   * Sockets refer to the pages of lent regions until their peers have them, and a truncation would overwrite those. Only bytes below the
-   * high watermark are lent, so this copy is needed only after an unclean election.
+   * Sockets refer to the pages of lent regions until their peers have them, and a truncation would overwrite those.
+   * Only bytes below the high watermark are lent, so this copy is needed only after an unclean election.
    */
   async #replaceWithPrefix(size: number): Promise<void> {
     const { disk } = this.#pool

@@ -1,5 +1,6 @@
-// Maps offsets to file positions for some of the batches. An entry has a relative offset (int32) and a position (int32); the offset is that
-// of the last record of the batch at the position. Positions are below 2^31, offsets within 2^31 of the segment's base.
+// Maps offsets to file positions for some of the batches. An entry has a relative offset (int32) and a position
+// (int32); the offset is that of the last record of the batch at the position. Positions are below 2^31, offsets within
+// 2^31 of the segment's base.
 
 import { assert } from '@odradek/base'
 import { readInt32, readInt64, writeInt32 } from './batch-walk.ts'
@@ -62,8 +63,8 @@ export class OffsetIndex extends SparseIndex {
   }
 
   /**
-   * Uses the bytes of an index file. False, without a change, when they cannot be an index of a segment with `logSize` bytes and this base
-   * offset. Zeros at the end (preallocated, never filled) are removed.
+   * Uses the bytes of an index file. False, without a change, when they cannot be an index of a segment with `logSize`
+   * bytes and this base offset. Zeros at the end (preallocated, never filled) are removed.
    */
   load(file: Buffer, logSize: number): boolean {
     const bytes = file.subarray(0, usedEntries(file, OFFSET_ENTRY_BYTES) * OFFSET_ENTRY_BYTES)
@@ -83,7 +84,10 @@ export class OffsetIndex extends SparseIndex {
     return true
   }
 
-  /** Drops the entries at or after `offset`. The entries on file must be loaded. True when the file must be truncated too. */
+  /**
+   * Drops the entries at or after `offset`. The entries on file must be loaded. True when the file must be truncated
+   * too.
+   */
   truncateTo(offset: number): boolean {
     const found = this.floor(offset - 1 - this.baseOffset)
     assert(found !== NOT_LOADED, 'an index is truncated before it is loaded')

@@ -14,8 +14,8 @@ import { scanSegment } from './segment-scan.ts'
 const CHUNK_BYTES = 1024 * 1024
 
 /**
- * The CRC does not cover the base offset. A batch that fits exactly between its neighbours can have only one, which is written again.
- * `endOffset` follows the last batch, if it is known. Returns whether the file has changed.
+ * The CRC does not cover the base offset. A batch that fits exactly between its neighbours can have only one, which is
+ * written again. `endOffset` follows the last batch, if it is known. Returns whether the file has changed.
  */
 export async function repairBaseOffsets(
   home: SegmentHome,

@@ -1,5 +1,5 @@
-// The file operations of a segment other than appends: loading evicted indexes (and rebuilding damaged ones), reopening the segment for
-// appends, and renaming and removing its files.
+// The file operations of a segment other than appends: loading evicted indexes (and rebuilding damaged ones), reopening
+// the segment for appends, and renaming and removing its files.
 
 import { isDiskFull } from '../directory/disk-full.ts'
 import { INDEX_SUFFIX, SEGMENT_SUFFIXES, TIME_INDEX_SUFFIX } from '../directory/layout.ts'
@@ -121,8 +121,8 @@ export async function rebuildIndexes(home: SegmentHome, segment: Segment): Promi
 }
 
 /**
- * Reads the data after the last index entry, so that the segment can be appended to: greatest timestamp, distance to the next entry.
- * Returns the offset after the last batch, or undefined when the file does not end with a whole batch.
+ * Reads the data after the last index entry, so that the segment can be appended to: greatest timestamp, distance to
+ * the next entry. Returns the offset after the last batch, or undefined when the file does not end with a whole batch.
  */
 export async function resumeSegment(home: SegmentHome, segment: Segment, size: number): Promise<number | undefined> {
   const from = segment.offsets.lastPosition

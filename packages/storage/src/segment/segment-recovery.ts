@@ -266,8 +266,9 @@ async function finishFiles(
 }
 
 /**
- * Writes the bytes of a file again in place. After a failed sync the kernel still shows data that it could not write and regards it as
- * clean; the next sync then succeeds without an error. The process that saw the failure no longer exists.
+ * Writes the bytes of a file again in place. After a failed sync the kernel still shows data that it could not write
+ * and regards it as clean; the next sync then succeeds without an error. The process that saw the failure no longer
+ * exists.
  */
 async function rewrite(file: LogFile, buffers: BufferPool, size: number): Promise<void> {
   for (let position = 0; position < size; position += CHUNK_BYTES) {

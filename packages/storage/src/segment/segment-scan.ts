@@ -1,5 +1,5 @@
-// Reads the batches of a `.log` file from a position on, one chunk at a time, so that the event loop can run between chunks. With
-// `checkCrc` every byte is verified, as recovery requires; otherwise only the order of the batches is.
+// Reads the batches of a `.log` file from a position on, one chunk at a time, so that the event loop can run between
+// chunks. With `checkCrc` every byte is verified, as recovery requires; otherwise only the order of the batches is.
 
 import type { BufferPool } from '@odradek/base'
 import type { RecordBatch } from '@odradek/protocol'
@@ -9,7 +9,10 @@ import { batchNextOffset, batchSize, HEADER_BYTES, WALK_BYTES } from './batch-wa
 import type { LogFile } from './file-pool.ts'
 
 const CHUNK_BYTES = 1024 * 1024
-/** A scan starts with a small chunk and doubles it, because a search that starts at an index entry ends after a few batches. */
+/**
+ * A scan starts with a small chunk and doubles it, because a search that starts at an index entry ends after a few
+ * batches.
+ */
 const FIRST_CHUNK_BYTES = 32 * 1024
 /** Each trip to a thread takes a core from requests for a moment, and so does each slice of work in the event loop. */
 const BACKGROUND = {
@@ -71,7 +74,9 @@ export async function scanSegment(
   return { validBytes: position, problem: undefined }
 }
 
-/** The batches of `[from, to)`, each valid until the next one is requested. Throws CORRUPT_MESSAGE for invalid bytes. */
+/**
+ * The batches of `[from, to)`, each valid until the next one is requested. Throws CORRUPT_MESSAGE for invalid bytes.
+ */
 export async function* scanBatches(
   file: Pick<LogFile, 'read'>,
   buffers: BufferPool,
@@ -137,8 +142,8 @@ function walkChunk(
 const LOOK_BYTES = 64 * 1024
 
 /**
- * Finds the first batch at or after `from` that contains or follows `offset`. Returns its position and size, or the end of the file when
- * there is none. Only headers are read.
+ * Finds the first batch at or after `from` that contains or follows `offset`. Returns its position and size, or the end
+ * of the file when there is none. Only headers are read.
  */
 export async function findBatch(
   file: Pick<LogFile, 'read'>,

@@ -1,6 +1,6 @@
-// One segment: `<base>.log` with its indexes. The log reports every batch to it; the segment maintains the sparse indexes, the greatest
-// timestamp and the sizes. The log's writer writes the data, `saveIndexes` the index files. Only the last segment of a log grows; older
-// ones change only by deletion, cleaning or truncation.
+// One segment: `<base>.log` with its indexes. The log reports every batch to it; the segment maintains the sparse
+// indexes, the greatest timestamp and the sizes. The log's writer writes the data, `saveIndexes` the index files. Only
+// the last segment of a log grows; older ones change only by deletion, cleaning or truncation.
 // In Apache Kafka: LogSegment.
 
 import type { OffsetSpan } from '@odradek/base'
@@ -50,8 +50,8 @@ export class Segment {
   abortedTxnsSaved = 0
   abortedTxnsSynced = 0
   /**
-   * `unloaded`: not read since the log was opened. `inMemory`: they have no files yet. `saved`: their files exist, and may be older than
-   * the memory.
+   * `unloaded`: not read since the log was opened. `inMemory`: they have no files yet. `saved`: their files exist, and
+   * may be older than the memory.
    */
   indexState: 'unloaded' | 'inMemory' | 'saved' = 'inMemory'
   /** The number of appended bytes; `writtenSize` of them are in the file. */
@@ -74,7 +74,10 @@ export class Segment {
   isRemoved = false
   /** The index files are being read. */
   loading: Promise<void> | undefined
-  /** Resolves when the index files of a cleaned segment have their names. Until then the names belong to the old segment, or to no file. */
+  /**
+   * Resolves when the index files of a cleaned segment have their names. Until then the names belong to the old
+   * segment, or to no file.
+   */
   renaming: Promise<void> | undefined
   /** In ascending order; see damage/log-damage.ts. */
   damage = INTACT
@@ -203,7 +206,8 @@ export class Segment {
   }
 
   /**
-   * Writes missing entries to the index files. The files are created even when they are empty, because Kafka scans a segment without them.
+   * Writes missing entries to the index files. The files are created even when they are empty, because Kafka scans a
+   * segment without them.
    */
   async saveIndexes(disk: Disk, directory: string, options: SaveOptions): Promise<void> {
     if (!this.isIndexLoaded) return
@@ -244,7 +248,8 @@ export class Segment {
       if (sync) this.abortedTxnsSynced = count
       if (saved === 0) this.isNameSynced = false
     }
-    // The segment may have got more entries and its seal during the write, and a later save needs the list to write or sync them.
+    // The segment may have got more entries and its seal during the write, and a later save needs the list to write or
+    // sync them.
     if (!this.isSealed || count <= RESIDENT_TXNS_MAX || this.abortedTxnsSynced < aborted.length) return
     this.abortedTxns = undefined
     this.txnBlocks = toTxnBlocks(aborted)

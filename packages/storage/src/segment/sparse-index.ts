@@ -1,6 +1,7 @@
-// The common part of the offset index and the time index: entries of fixed size that are only appended. New entries are in memory, saved
-// ones in the file. Entries [from, count) are in memory; [0, from) are in the file, and also in `cached` after a recent lookup (IndexCache
-// limits that for all logs). Entries [saved, count) are not in the file yet. No I/O here: the segment reads and writes the bytes.
+// The common part of the offset index and the time index: entries of fixed size that are only appended. New entries are
+// in memory, saved ones in the file. Entries [from, count) are in memory; [0, from) are in the file, and also in
+// `cached` after a recent lookup (IndexCache limits that for all logs). Entries [saved, count) are not in the file yet.
+// No I/O here: the segment reads and writes the bytes.
 
 import { readInt32, readInt64 } from './batch-walk.ts'
 
@@ -63,7 +64,10 @@ export abstract class SparseIndex {
     return { bytes: this.#memory, position }
   }
 
-  /** The number of the last entry whose key is at most `key`; -1 without one, and {@link NOT_LOADED} when the file must be read. */
+  /**
+   * The number of the last entry whose key is at most `key`; -1 without one, and {@link NOT_LOADED} when the file must
+   * be read.
+   */
   protected floor(key: number): number {
     const { from, count, entryBytes } = this
     const memory = this.#memory
@@ -126,7 +130,8 @@ export abstract class SparseIndex {
   }
 
   /**
-   * Keeps the first `count` entries. Entries that are only in the file must be in `cached`. Returns true when the file then has too many.
+   * Keeps the first `count` entries. Entries that are only in the file must be in `cached`. Returns true when the file
+   * then has too many.
    */
   protected truncate(count: number): boolean {
     if (count >= this.count) return false
@@ -176,7 +181,10 @@ export class IndexCache {
     this.#budgetBytes = budgetBytes
   }
 
-  /** Adds the indexes of one segment, which are looked up together. They stay until others are added, even above the budget. */
+  /**
+   * Adds the indexes of one segment, which are looked up together. They stay until others are added, even above the
+   * budget.
+   */
   add(...indexes: readonly CachedIndex[]): void {
     for (const index of indexes) {
       this.remove(index)

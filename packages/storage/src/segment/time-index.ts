@@ -1,5 +1,6 @@
-// Timestamps to offsets, sparse: entry = timestamp int64, relative offset int32, meaning that no record up to that offset
-// has a greater timestamp. Timestamps strictly increase, so that an entry is written only when the greatest one grew.
+// Timestamps to offsets, sparse: entry = timestamp int64, relative offset int32, meaning that no record up to that
+// offset has a greater timestamp. Timestamps strictly increase, so that an entry is written only when the greatest one
+// grew.
 
 import { readInt32, readInt64, writeInt32, writeInt64 } from './batch-walk.ts'
 import { usedEntries } from './offset-index.ts'
@@ -35,7 +36,10 @@ export class TimeIndex extends SparseIndex {
     this.lastOffset = offset
   }
 
-  /** The offset where a search for `timestamp` starts, because no earlier record has a greater one; or {@link NOT_LOADED}. */
+  /**
+   * The offset where a search for `timestamp` starts, because no earlier record has a greater one; or {@link
+   * NOT_LOADED}.
+   */
   lookup(timestamp: number): number {
     if (this.count > 0 && timestamp >= this.lastTimestamp) return this.lastOffset
     const found = this.floor(timestamp)
@@ -62,7 +66,10 @@ export class TimeIndex extends SparseIndex {
     return true
   }
 
-  /** Drops the entries for offsets at or after `offset`. All entries must be in memory or cached. True when the file must be truncated too. */
+  /**
+   * Drops the entries for offsets at or after `offset`. All entries must be in memory or cached. True when the file
+   * must be truncated too.
+   */
   truncateTo(offset: number): boolean {
     let count = this.count
     while (count > 0 && this.baseOffset + this.int32At(count - 1, 8) >= offset) count--

@@ -1,5 +1,5 @@
-// Aborted transactions of a segment, in the order of their markers: entries of 34 bytes in `.txnindex`. A segment in use keeps them as
-// objects. A segment without aborted transactions has no such file.
+// Aborted transactions of a segment, in the order of their markers: entries of 34 bytes in `.txnindex`. A segment in
+// use keeps them as objects. A segment without aborted transactions has no such file.
 
 import { readInt64, writeInt64 } from './batch-walk.ts'
 
@@ -71,8 +71,8 @@ export function parseAbortedTxns(bytes: Buffer, baseOffset: number): AbortedTxn[
 }
 
 /**
- * Adds the aborted transactions to `found` that a reader of [from, to) must skip. Returns true when later entries cannot matter, because a
- * marker was written after everything below `to` was decided.
+ * Adds the aborted transactions to `found` that a reader of [from, to) must skip. Returns true when later entries
+ * cannot matter, because a marker was written after everything below `to` was decided.
  */
 export function collectAbortedTxns(
   txns: readonly AbortedTxn[],

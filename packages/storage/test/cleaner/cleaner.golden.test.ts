@@ -1,5 +1,5 @@
-// The result of Apache Kafka's cleaner, reproduced from the same segments: the log directory has both, because the old ones were only marked
-// `.deleted` when it was archived.
+// The result of Apache Kafka's cleaner, reproduced from the same segments: the log directory has both, because the old
+// ones were only marked `.deleted` when it was archived.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

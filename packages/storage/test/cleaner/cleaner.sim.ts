@@ -1,5 +1,5 @@
-// The cleaner with crashes at every step: afterwards the log contains either all records or the cleaned ones, at their offsets, with the
-// latest value of each key.
+// The cleaner with crashes at every step: afterwards the log contains either all records or the cleaned ones, at their
+// offsets, with the latest value of each key.
 
 import assert from 'node:assert/strict'
 import type { Prng } from '@odradek/base'

@@ -1,7 +1,7 @@
-// One of two replicas on a simulated disk. A log is written as a text, with one offset for each letter, which is the key of its record.
-// A capital is a tombstone. `|` rolls, `^` begins a leader epoch, and `_` is an unused offset. `x` and `y` belong to a transaction, which
-// `~` aborts and `!` commits. `read` returns such a text, with `?` for an offset that fails and `-` for one that was given up.
-// Letters in parentheses are one batch.
+// One of two replicas on a simulated disk. A log is written as a text, with one offset for each letter, which is the
+// key of its record. A capital is a tombstone. `|` rolls, `^` begins a leader epoch, and `_` is an unused offset. `x`
+// and `y` belong to a transaction, which `~` aborts and `!` commits. `read` returns such a text, with `?` for an offset
+// that fails and `-` for one that was given up. Letters in parentheses are one batch.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import {

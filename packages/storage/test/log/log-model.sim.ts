@@ -1,5 +1,5 @@
-// Random changes of a healthy log, compared with a list of its batches. They have several records, whose times are in no order, so that
-// first and last offsets differ, and two producers interleave their transactions.
+// Random changes of a healthy log, compared with a list of its batches. They have several records, whose times are in
+// no order, so that first and last offsets differ, and two producers interleave their transactions.
 import assert from 'node:assert/strict'
 import type { Prng } from '@odradek/base'
 import { decodeRecords, encodeBatch, encodeEndTransactionMarker, RecordBatch } from '@odradek/protocol'

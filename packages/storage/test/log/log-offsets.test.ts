@@ -16,7 +16,9 @@ const offsets = ({ log: { state } }: Replica) => [
 const checkpoint = ({ node }: Replica, name: string) =>
   Number(String(node.storage.peek(`/data/${name}-offset-checkpoint`)).split(' ')[2])
 
-/** After two flushed records, one more is committed, a marker is written, and two records wait a second for their write. */
+/**
+ * After two flushed records, one more is committed, a marker is written, and two records wait a second for their write.
+ */
 async function spread(replica: Replica): Promise<void> {
   replica.append('x!')
   await replica.sleep(100)

@@ -4,7 +4,10 @@ import { createPrng } from '@odradek/base'
 import { RecordsLoan } from '../../src/index.ts'
 import { append, batchOf, createLog, memoryWorld, NOW, openManager, settle, values } from '../support.ts'
 
-/** A log that bypasses the tail cache after 1 KiB without a reader. The owner of a loan overwrites its memory as soon as it may. */
+/**
+ * A log that bypasses the tail cache after 1 KiB without a reader. The owner of a loan overwrites its memory as soon as
+ * it may.
+ */
 async function setUp(t: TestContext) {
   const time = { ms: 0 }
   const world = { ...memoryWorld(), clock: { now: () => NOW, monotonicMs: () => time.ms } }

@@ -1,4 +1,5 @@
-// No recovery can read the records that are only in the remote store, so their producers and epochs must survive a power loss on their own.
+// No recovery can read the records that are only in the remote store, so their producers and epochs must survive a
+// power loss on their own.
 import assert from 'node:assert/strict'
 import { sweepSeeds } from '@odradek/testkit'
 import type { Simulation } from '@odradek/world/sim'

@@ -1,4 +1,5 @@
-// Regions on their way to a slow peer, while their log is truncated, compacted and deleted. The ordinary read at the time of each is the model.
+// Regions on their way to a slow peer, while their log is truncated, compacted and deleted. The ordinary read at the
+// time of each is the model.
 import assert from 'node:assert/strict'
 import { sweepSeeds } from '@odradek/testkit'
 import type { Socket } from '@odradek/world'

@@ -1,4 +1,5 @@
-// A crash while the copy of a cancelled move is removed, file by file and in any order: its remains must never be used as the log.
+// A crash while the copy of a cancelled move is removed, file by file and in any order: its remains must never be used
+// as the log.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

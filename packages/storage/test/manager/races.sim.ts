@@ -1,5 +1,5 @@
-// Scheduled work against requests of clients and the controller at the same time: no order of the two loses a record or takes a healthy directory
-// offline.
+// Scheduled work against requests of clients and the controller at the same time: no order of the two loses a record or
+// takes a healthy directory offline.
 
 import assert from 'node:assert/strict'
 import { sweepSeeds } from '@odradek/testkit'

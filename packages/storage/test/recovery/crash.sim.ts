@@ -1,6 +1,6 @@
-// A log on a disk that loses power, is killed at any effect and tears writes: after every crash it must open to a prefix of
-// the appended records with every acknowledged one (all records after a kill; the synced ones after a power loss), with
-// indexes, producers and epochs that follow from its batches.
+// A log on a disk that loses power, is killed at any effect and tears writes: after every crash it must open to a
+// prefix of the appended records with every acknowledged one (all records after a kill; the synced ones after a power
+// loss), with indexes, producers and epochs that follow from its batches.
 
 import assert from 'node:assert/strict'
 import type { Prng } from '@odradek/base'

@@ -1,5 +1,5 @@
-// Disks that fail while a node runs: an error takes the directory offline and nothing more is acknowledged from it; a full
-// disk makes it read-only and loses nothing that was acknowledged.
+// Disks that fail while a node runs: an error takes the directory offline and nothing more is acknowledged from it; a
+// full disk makes it read-only and loses nothing that was acknowledged.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

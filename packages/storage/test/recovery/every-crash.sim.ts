@@ -1,5 +1,5 @@
-// Crashes between every two file operations of all work that changes the files of a log: after each of them the next start finds a log with every
-// acknowledged record, and continues.
+// Crashes between every two file operations of all work that changes the files of a log: after each of them the next
+// start finds a log with every acknowledged record, and continues.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

@@ -1,5 +1,6 @@
-// Each disk call of an operation takes a second and then fails, in a run of its own. The operation must wait for it and report it, and a
-// power loss afterwards must leave the records. Without a failure it makes its syncs and renames in the order that recovery relies on.
+// Each disk call of an operation takes a second and then fails, in a run of its own. The operation must wait for it and
+// report it, and a power loss afterwards must leave the records. Without a failure it makes its syncs and renames in
+// the order that recovery relies on.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { simulate } from '@odradek/testkit'

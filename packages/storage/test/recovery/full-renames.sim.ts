@@ -1,5 +1,5 @@
-// A rename needs room in its folder, so a full disk can refuse each one of a swap or a deletion. The running node and the next start must
-// serve the right records, and no file may stay that a later start would take for a valid segment.
+// A rename needs room in its folder, so a full disk can refuse each one of a swap or a deletion. The running node and
+// the next start must serve the right records, and no file may stay that a later start would take for a valid segment.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

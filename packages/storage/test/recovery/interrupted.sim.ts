@@ -1,5 +1,5 @@
-// Work of several file operations that a crash splits, recovery included. The next start must find no hole in the log, and no records,
-// transactions or checkpoints that the work had ended.
+// Work of several file operations that a crash splits, recovery included. The next start must find no hole in the log,
+// and no records, transactions or checkpoints that the work had ended.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -354,7 +354,8 @@ sweepSeeds('a move does not continue with records that its log has replaced', { 
   await sim.complete(run())
 })
 
-// Apache Kafka replaces one segment by several when its offsets overflow an index, and renames the newest of them first.
+// Apache Kafka replaces one segment by several when its offsets overflow an index, and renames the newest of them
+// first.
 for (const [step, firstHalf] of [
   ['between two segments', ['.log.cleaned']],
   ['between the files of a segment', ['.log.swap', '.index.cleaned']]

@@ -1,4 +1,5 @@
-// Indexes, epochs and checkpoints must survive a crash together with their records; otherwise the recovered log is wrong.
+// Indexes, epochs and checkpoints must survive a crash together with their records; otherwise the recovered log is
+// wrong.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

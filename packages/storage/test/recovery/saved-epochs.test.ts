@@ -1,4 +1,5 @@
-// A follower finds the divergence of its log by the epoch of its last record, so no order of crashes and clean stops may lose that epoch.
+// A follower finds the divergence of its log by the epoch of its last record, so no order of crashes and clean stops
+// may lose that epoch.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { World } from '@odradek/world'

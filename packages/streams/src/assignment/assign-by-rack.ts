@@ -1,5 +1,6 @@
-// Exchanges tasks between members so that they read partitions in their own rack (KIP-925). Each member keeps its number of tasks. An
-// assignment has the lowest cost when no ring of members gains by passing one task each to the next member.
+// Exchanges tasks between members so that they read partitions in their own rack (KIP-925). Each member keeps its
+// number of tasks. An assignment has the lowest cost when no ring of members gains by passing one task each to the next
+// member.
 import type { TaskId } from '../processor/task-id.ts'
 import type { AssignableMember } from './assignable-member.ts'
 

@@ -1,4 +1,5 @@
-// Distributes tasks evenly over the members. Tasks stay where they are if possible, because a task that moves has to restore its stores.
+// Distributes tasks evenly over the members. Tasks stay where they are if possible, because a task that moves has to
+// restore its stores.
 
 import { topologyInvalid } from '../errors.ts'
 import type { TaskId } from '../processor/task-id.ts'
@@ -28,7 +29,10 @@ export const TaskAssignmentUtils = {
   stickyAssignment: ({ members, tasks, stateful }: ApplicationState): Map<string, TaskId[]> =>
     assignTasks(members, tasks, stateful),
 
-  /** Exchanges tasks in `assigned` so that members read from their own racks. Does nothing unless every member has a rack. */
+  /**
+   * Exchanges tasks in `assigned` so that members read from their own racks. Does nothing unless every member has a
+   * rack.
+   */
   optimizeRackAwareActiveTasks(
     { members, tasks: all, racksOf }: ApplicationState,
     assigned: Map<string, TaskId[]>,
@@ -92,8 +96,8 @@ export interface WarmUpOptions {
 }
 
 /**
- * A task that would have to restore its stores for long runs where they are most complete instead (KIP-441). Changes `active`, and
- * returns the members that these tasks were meant for.
+ * A task that would have to restore its stores for long runs where they are most complete instead (KIP-441). Changes
+ * `active`, and returns the members that these tasks were meant for.
  */
 export function delayMoves(
   members: readonly AssignableMember[],
@@ -148,7 +152,10 @@ function spread(members: readonly AssignableMember[], tasks: readonly TaskId[], 
   }
 }
 
-/** Orders tasks by partition, so that a member gives up some tasks of each subtopology: those of one subtopology have equal work. */
+/**
+ * Orders tasks by partition, so that a member gives up some tasks of each subtopology: those of one subtopology have
+ * equal work.
+ */
 function byPartition(a: TaskId, b: TaskId): number {
   const one = parseTaskId(a)
   const other = parseTaskId(b)
@@ -156,8 +163,8 @@ function byPartition(a: TaskId, b: TaskId): number {
 }
 
 /**
- * Assigns `count` copies of each task's state to other processes than the task: first to those with other values of `tags` (KIP-708), then
- * to those that already have the state.
+ * Assigns `count` copies of each task's state to other processes than the task: first to those with other values of
+ * `tags` (KIP-708), then to those that already have the state.
  */
 export function assignStandbys(
   members: readonly AssignableMember[],

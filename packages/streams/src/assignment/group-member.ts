@@ -1,5 +1,5 @@
-// The membership of a thread in the application's group. Classic: the members assign the tasks, in the format of the Java library
-// (streams-assignor.ts). Streams (KIP-1071): the coordinator assigns them and creates the internal topics.
+// The membership of a thread in the application's group. Classic: the members assign the tasks, in the format of the
+// Java library (streams-assignor.ts). Streams (KIP-1071): the coordinator assigns them and creates the internal topics.
 
 import type { Uuid } from '@odradek/base'
 import { formatAddress, splitAddress } from '@odradek/base'

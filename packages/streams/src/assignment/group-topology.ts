@@ -1,5 +1,5 @@
-// The topology in the format of a streams group (KIP-1071): the topics and stores of each subtopology. Members of one group must send the
-// same, so everything has the order of the Java library.
+// The topology in the format of a streams group (KIP-1071): the topics and stores of each subtopology. Members of one
+// group must send the same, so everything has the order of the Java library.
 import { compareText, javaStringHash } from '@odradek/base'
 import type { StreamsGroupTopology } from '@odradek/client'
 import { hashTableSize, inHashOrder, stringsInHashOrder } from '@odradek/java'

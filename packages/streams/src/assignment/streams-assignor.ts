@@ -1,5 +1,5 @@
-// The assignor of streams applications in the classic group protocol. It uses the format of the Java library, so that instances of both can
-// share one application. The leader of the group also creates the internal topics.
+// The assignor of streams applications in the classic group protocol. It uses the format of the Java library, so that
+// instances of both can share one application. The leader of the group also creates the internal topics.
 
 import {
   DecodeError,

@@ -145,7 +145,10 @@ function readGroup(
   return { id, sources, sinks, stores: [...connectedStores(topology, nodes)] }
 }
 
-/** A repartition topic has as many partitions as the largest topic that its records come from, unless the program sets a number. */
+/**
+ * A repartition topic has as many partitions as the largest topic that its records come from, unless the program sets a
+ * number.
+ */
 function countRepartitions(
   groups: readonly Group[],
   repartitions: ReadonlyMap<string, number | undefined>,
@@ -169,8 +172,8 @@ function countRepartitions(
 }
 
 /**
- * Topics whose records are joined in a task need the same number of partitions. Repartition topics are created accordingly; source topics
- * must match.
+ * Topics whose records are joined in a task need the same number of partitions. Repartition topics are created
+ * accordingly; source topics must match.
  */
 function copartition(
   topics: readonly string[],

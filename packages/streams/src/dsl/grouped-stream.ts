@@ -285,7 +285,9 @@ export class TimeWindowedKStream<K, V> {
   }
 }
 
-/** A merged session is deleted, so the stream of its table has `null` values, unless only closed sessions are forwarded. */
+/**
+ * A merged session is deleted, so the stream of its table has `null` values, unless only closed sessions are forwarded.
+ */
 export class SessionWindowedKStream<K, V> {
   readonly #group: KGroupedStream<K, V>
   readonly #windows: SessionWindows

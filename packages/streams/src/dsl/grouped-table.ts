@@ -1,5 +1,5 @@
-// A table grouped by another key. A change subtracts the old value from its group and adds the new value to its new group, which may be in
-// another partition.
+// A table grouped by another key. A change subtracts the old value from its group and adds the new value to its new
+// group, which may be in another partition.
 import { type Aggregation, TableAggregate } from '../processor/aggregate.ts'
 import { changeSerdeSource } from '../serdes/change.ts'
 import type { SerdeSource } from '../serdes/serde-source.ts'

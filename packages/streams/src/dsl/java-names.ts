@@ -1,5 +1,6 @@
-// The objects that Java's DSL takes, for code that is ported line by line: `Consumed.with(string(), json<Order>()).withName('orders')`. Each is one
-// of the option objects of options.ts, and methods give changed copies.
+// The objects that Java's DSL takes, for code that is ported line by line:
+// `Consumed.with(string(), json<Order>()).withName('orders')`. Each is one of the option objects of options.ts, and
+// methods give changed copies.
 import type { Serde } from '@odradek/client'
 import type { StreamPartitioner, TimestampExtractor } from '../processor/types.ts'
 import {

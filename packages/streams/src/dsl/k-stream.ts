@@ -1,5 +1,5 @@
-// A stream of independent records. Functions get the key and the value; both may be null for records without them. They may be
-// async, and results are then those of synchronous functions.
+// A stream of independent records. Functions get the key and the value; both may be null for records without them. They
+// may be async, and results are then those of synchronous functions.
 import { inspect } from 'node:util'
 import type { Serde } from '@odradek/client'
 import { requireSettled, topologyInvalid } from '../errors.ts'
@@ -242,8 +242,8 @@ export class KStream<K, V> {
   // ---- joins
 
   /**
-   * With a stream: joins records of one key whose times are close enough. With a table: uses its value at the time of the record. With a
-   * global table: uses the value of the key that `keyOf` returns.
+   * With a stream: joins records of one key whose times are close enough. With a table: uses its value at the time of
+   * the record. With a global table: uses the value of the key that `keyOf` returns.
    */
   join<VOther, VOut, Then = never>(
     other: KStream<K, VOther>,
@@ -495,7 +495,10 @@ export class BranchedKStream<K, V, Prefix extends string = string, Names extends
     return this
   }
 
-  /** Takes the remaining records. Returns the branches by name: the name of the splitter, followed by that of the branch or its number. */
+  /**
+   * Takes the remaining records. Returns the branches by name: the name of the splitter, followed by that of the branch
+   * or its number.
+   */
   defaultBranch(options: ConsumedBranch<K, V>): Branches<K, V, Names>
   defaultBranch<Name extends string>(options: NamedBranch<Name>): Branches<K, V, Names | BranchName<Prefix, Name>>
   defaultBranch(options?: BranchedOptions<K, V>): Branches<K, V, Names>

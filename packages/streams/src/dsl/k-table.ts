@@ -1,4 +1,5 @@
-// A table: the last value of each key. Its changes can be processed like records of a stream, and its values can be queried.
+// A table: the last value of each key. Its changes can be processed like records of a stream, and its values can be
+// queried.
 import { requireSettled, topologyInvalid } from '../errors.ts'
 import { changesToValues } from '../processor/stream-functions.ts'
 import type { Joiner } from '../processor/stream-join.ts'
@@ -31,8 +32,9 @@ export type TableOptions<K, V> = NamedOptions & MaterializedOptions<K, V>
 
 export interface ToStreamOptions extends NamedOptions {
   /**
-   * The changes for deleted keys and merged sessions, whose value is `null`. `keep` forwards them and adds `null` to the type of the
-   * values; `drop` leaves them out. Without the option they are forwarded, and the type does not show it.
+   * The changes for deleted keys and merged sessions, whose value is `null`. `keep` forwards them and adds `null` to
+   * the type of the values; `drop` leaves them out. Without the option they are forwarded, and the type does not show
+   * it.
    */
   readonly tombstones?: 'keep' | 'drop'
 }
@@ -190,8 +192,8 @@ export class KTable<K, V> {
   }
 
   /**
-   * Joins the values of keys that both tables have. With `foreignKeyOf`: joins each value with that of the key in the other table to which
-   * it refers.
+   * Joins the values of keys that both tables have. With `foreignKeyOf`: joins each value with that of the key in the
+   * other table to which it refers.
    */
   join<VOther, VOut, Then = never>(
     other: KTable<K, VOther>,
@@ -242,7 +244,8 @@ export class KTable<K, V> {
     isFilter: boolean
   ): KTable<K, VOut> {
     const own = this[part]
-    // Java's counter for generated names advances here when a store has options but no name, although no store is created.
+    // Java's counter for generated names advances here when a store has options but no name, although no store is
+    // created.
     if (speaksOfStore(options) && options.store === undefined) own.graph.nextStoreName(prefix)
     const value = options.value ?? (isFilter ? (own.value as never) : undefined)
     const materialized =

@@ -1,5 +1,5 @@
-// Simplifies a topology before it is built. Some optimisations always apply, others only with `topology.optimization`: those change topics
-// and stores, so the setting must not be changed for an application that has already run.
+// Simplifies a topology before it is built. Some optimisations always apply, others only with `topology.optimization`:
+// those change topics and stores, so the setting must not be changed for an application that has already run.
 import { topologyInvalid } from '../errors.ts'
 import type { GraphNode, LogicalGraph, Optimisation, Repartition } from './graph.ts'
 import { describeRepartition, repartitionNode } from './repartition.ts'
@@ -118,7 +118,10 @@ function joinWithItself(node: GraphNode): void {
   node.traits.isSelfJoin = true
 }
 
-/** Does not send records without a key to a repartition topic, because they would be dropped after it, except for joins that need them. */
+/**
+ * Does not send records without a key to a repartition topic, because they would be dropped after it, except for joins
+ * that need them.
+ */
 function dropNullKeys({ root }: LogicalGraph): void {
   const needed = new Map<GraphNode, boolean>()
   const isNeeded = (node: GraphNode): boolean => {

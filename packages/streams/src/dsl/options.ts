@@ -1,5 +1,5 @@
-// The options of the DSL's methods, as plain objects. Java's Consumed, Produced, Named, … (java-names.ts) create such objects too, for
-// code that is ported line by line. Methods that take two of them in Java accept both.
+// The options of the DSL's methods, as plain objects. Java's Consumed, Produced, Named, … (java-names.ts) create such
+// objects too, for code that is ported line by line. Methods that take two of them in Java accept both.
 import type { Deserializer, Serde, Serializer } from '@odradek/client'
 import type { StreamPartitioner, TimestampExtractor } from '../processor/types.ts'
 import type { SerdeSource } from '../serdes/serde-source.ts'
@@ -43,11 +43,14 @@ export interface StoreOptions {
   readonly store?: string
   /** `memory` keeps the store in memory in spite of `state.dir`. Default: `persistent`. */
   readonly storeType?: 'persistent' | 'memory'
-  /** false disables the changelog, and the store's content is lost with its task. An object has settings of the changelog's topic. */
+  /**
+   * false disables the changelog, and the store's content is lost with its task. An object has settings of the
+   * changelog's topic.
+   */
   readonly logging?: boolean | Readonly<Record<string, string>>
   /**
-   * Changes wait for the next commit, or until `statestore.cache.max.bytes` is used up, and only the last one for each key is forwarded.
-   * Default true for tables that are not versioned and for windows that emit on every update.
+   * Changes wait for the next commit, or until `statestore.cache.max.bytes` is used up, and only the last one for each
+   * key is forwarded. Default true for tables that are not versioned and for windows that emit on every update.
    */
   readonly caching?: boolean
 }
@@ -60,9 +63,9 @@ export interface MaterializedOptions<K, V> extends StoreOptions, SerdeOptions<K,
   /** Keeps only this number of keys, those that were used last, in memory. */
   readonly entriesMax?: number
   /**
-   * Opens a store of one's own for each task, which keeps the bytes in place of the built-in storage. It gets `{ name, taskId }`, and
-   * returns a `BytesStore` for any kind of store. With `onWindowClose` that also gets an index under keys that begin with the byte 255;
-   * with `entriesMax` all its keys are read at the start.
+   * Opens a store of one's own for each task, which keeps the bytes in place of the built-in storage. It gets
+   * `{ name, taskId }`, and returns a `BytesStore` for any kind of store. With `onWindowClose` that also gets an index
+   * under keys that begin with the byte 255; with `entriesMax` all its keys are read at the start.
    */
   readonly storeSupplier?: OpenBytesStore
 }
@@ -78,7 +81,10 @@ export interface StreamJoinedOptions<K, V, VOther> extends NamedOptions, StoreOp
 
 export interface JoinedOptions<K, V, VOther> extends NamedOptions, SerdeOptions<K, V> {
   readonly otherValue?: Serde<VOther>
-  /** Records of the stream wait this long, so that older changes of the table come before them. The table needs `historyMs`. */
+  /**
+   * Records of the stream wait this long, so that older changes of the table come before them. The table needs
+   * `historyMs`.
+   */
   readonly graceMs?: number
 }
 

@@ -23,8 +23,8 @@ const optimisations: readonly Optimisation[] = [
 
 export interface BuildOptions {
   /**
-   * `all`, `none` or some of Kafka's three optimisations, as a list or separated by commas. Changes stores and topics, so do not change it
-   * for an application that has run.
+   * `all`, `none` or some of Kafka's three optimisations, as a list or separated by commas. Changes stores and topics,
+   * so do not change it for an application that has run.
    */
   readonly topologyOptimization?: string | readonly string[]
   readonly 'topology.optimization'?: string | readonly string[]
@@ -149,7 +149,10 @@ export class StreamsBuilder {
   }
 }
 
-/** As in Java, the serdes of `Consumed` override those of a later `Materialized`: a table's store has the bytes of its topic. */
+/**
+ * As in Java, the serdes of `Consumed` override those of a later `Materialized`: a table's store has the bytes of its
+ * topic.
+ */
 function ofTable<T extends ConsumedOptions<K, V>, K, V>(options: readonly T[]): T {
   const { key, value } = merged(options.toReversed())
   return { ...merged(options), key, value }

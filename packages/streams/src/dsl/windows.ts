@@ -1,5 +1,6 @@
-// Windows of time. Times are ms; a window includes its start and excludes its end (sessions and sliding windows include both).
-// `new TimeWindows(60_000, { graceMs: 5_000 })` and Java's `TimeWindows.ofSizeAndGrace(60_000, 5_000)` are the same.
+// Windows of time. Times are ms; a window includes its start and excludes its end (sessions and sliding windows include
+// both). `new TimeWindows(60_000, { graceMs: 5_000 })` and Java's `TimeWindows.ofSizeAndGrace(60_000, 5_000)` are the
+// same.
 
 import { LONG_MAX } from '@odradek/base'
 import { warnOfNames } from '@odradek/world'
@@ -150,7 +151,9 @@ export interface JoinWindowsOptions extends GraceOptions {
   readonly beforeMs?: number
   /** The largest time by which a record of the other side may be later. Default: `timeDifferenceMs`. */
   readonly afterMs?: number
-  /** Left and outer joins forward a record without a partner at once, and again when a partner arrives. Default false. */
+  /**
+   * Left and outer joins forward a record without a partner at once, and again when a partner arrives. Default false.
+   */
   readonly isEager?: boolean
 }
 

@@ -1,5 +1,5 @@
-// The iterators of a store that are neither finished nor closed with `return()`, which `for … of` calls when it ends early. They are
-// counted and not kept, so an abandoned one is still garbage.
+// The iterators of a store that are neither finished nor closed with `return()`, which `for … of` calls when it ends
+// early. They are counted and not kept, so an abandoned one is still garbage.
 import type { ClientMetric, Sensor } from '@odradek/client/world'
 import { type MetricScope, spread } from '../processor/own-metrics.ts'
 import { type Methods, queryMethods } from '../state/plain-values.ts'

@@ -1,5 +1,5 @@
-// The metrics of a task, its nodes, topics and stores, with the names and tags of the Java library. Calls of stores are only timed with
-// `metrics.recording.level=DEBUG`.
+// The metrics of a task, its nodes, topics and stores, with the names and tags of the Java library. Calls of stores are
+// only timed with `metrics.recording.level=DEBUG`.
 import type { ClientMetric, Sensor } from '@odradek/client/world'
 import { counted, type MetricScope, spread } from '../processor/own-metrics.ts'
 import type { OutgoingRecord } from '../processor/record.ts'

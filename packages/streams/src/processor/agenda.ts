@@ -1,8 +1,8 @@
-// The unfinished work of a task, in the order in which a synchronous topology would do it. It is empty while all functions are
-// synchronous and quick. A step is a record that waits at a node, a call that is under way, or the rest of a long loop. A step runs when
-// no earlier step can reach its node, its stores or its key (gates.ts), so every node gets the records of the synchronous run in the same
-// order. A step that is added while another one runs takes the position of that one.
-// A settled promise only marks its step: all nodes run inside the calls of the task's driver.
+// The unfinished work of a task, in the order in which a synchronous topology would do it. It is empty while all
+// functions are synchronous and quick. A step is a record that waits at a node, a call that is under way, or the rest
+// of a long loop. A step runs when no earlier step can reach its node, its stores or its key (gates.ts), so every node
+// gets the records of the synchronous run in the same order. A step that is added while another one runs takes the
+// position of that one. A settled promise only marks its step: all nodes run inside the calls of the task's driver.
 import { assert } from '@odradek/base'
 import type { Gate } from './gates.ts'
 import { laneForKey, NO_KEY, type PendingStep, PendingSteps } from './pending-steps.ts'
@@ -53,7 +53,10 @@ const LOOKAHEAD_STEPS = 2000
 export class Agenda {
   /** True while the task runs nodes; false when an async processor continues after an `await`. */
   isRunning = false
-  /** The number of processors of the user on the stack. Their `forward` returns after its record, so time pauses no loop below them. */
+  /**
+   * The number of processors of the user on the stack. Their `forward` returns after its record, so time pauses no loop
+   * below them.
+   */
   processorDepth = 0
   /** The number of the current input record or punctuation. */
   sequence = 0
@@ -151,7 +154,10 @@ export class Agenda {
     return step
   }
 
-  /** Runs `action` at the position of a call, whose processor has continued after an `await`. Does nothing after a cancellation. */
+  /**
+   * Runs `action` at the position of a call, whose processor has continued after an `await`. Does nothing after a
+   * cancellation.
+   */
   resume(call: Step, action: () => void): void {
     if (call.state === 'removed') return
     const atEnd = this.#earlier

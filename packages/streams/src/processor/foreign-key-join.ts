@@ -1,6 +1,6 @@
-// Joins of tables by a foreign key in the value. The primary side sends a subscription to the task with the foreign key. That task stores
-// it, and answers it immediately and after each change of the foreign value. A response is ignored if the primary value has changed in the
-// meantime.
+// Joins of tables by a foreign key in the value. The primary side sends a subscription to the task with the foreign
+// key. That task stores it, and answers it immediately and after each change of the foreign value. A response is
+// ignored if the primary value has changed in the meantime.
 import type { Serde } from '@odradek/client'
 import { requireSettled } from '../errors.ts'
 import {
@@ -203,7 +203,9 @@ const KEY_MARK = Buffer.from('\0foreign key\0')
 
 const isSameHash = (a: Buffer | null, b: Buffer | null): boolean => (a === null || b === null ? a === b : a.equals(b))
 
-/** Handles a response on the side of the primary table: joins if the primary value has not changed since the request. */
+/**
+ * Handles a response on the side of the primary table: joins if the primary value has not changed since the request.
+ */
 export function responseJoin(
   { foreignKeyOf, joiner, isLeft, value: valueSource, foreignKey, topic, subscriptionSink }: ForeignKeyJoin,
   primary: TableView<unknown, unknown>
@@ -216,7 +218,8 @@ export function responseJoin(
     let sample: { readonly found: ValueAndTimestamp<unknown>; readonly hash: Buffer | null } | undefined
     const hashValue = (found: ValueAndTimestamp<unknown> | undefined): Buffer | null =>
       found === undefined ? null : murmur3(toBytes(values, found.value, `${topic}-vh`))
-    // No response matches a value whose bytes change by themselves, as with encryption. Its foreign key stands in for it.
+    // No response matches a value whose bytes change by themselves, as with encryption. Its foreign key stands in for
+    // it.
     const hashKey = (to: unknown): Buffer => murmur3(Buffer.concat([KEY_MARK, toBytes(keys, to, `${topic}-fk`)]))
     const isUnstable = (key: unknown, found: ValueAndTimestamp<unknown>): boolean => {
       sample ??= { found, hash: hashValue(found) }
@@ -257,8 +260,9 @@ export function responseJoin(
           const keyHash = to === null ? null : hashKey(to)
           if (to === null || !isSameHash(keyHash, value.hash)) {
             if (found !== undefined && isUnstable(key, found)) return askAgain(record, found, to, keyHash)
-            // An outdated response may be the only one that deletes the row, because later subscriptions of an inner join get
-            // none without a partner. It cannot simply be applied: a newer one from another partition may have overtaken it.
+            // An outdated response may be the only one that deletes the row, because later subscriptions of an inner
+            // join get none without a partner. It cannot simply be applied: a newer one from another partition may have
+            // overtaken it.
             if (!isLeft && value.foreignValue === null) askAgain(record, found, to, hash)
             return context.dropped('the value that it answers has changed since')
           }

@@ -1,5 +1,6 @@
-// The order between the nodes of a task. A node has a gate, which names the nodes that must wait while work is pending at it: those
-// that it can reach, and those that share a store or the output with them. All other nodes may run ahead without changing any result.
+// The order between the nodes of a task. A node has a gate, which names the nodes that must wait while work is pending
+// at it: those that it can reach, and those that share a store or the output with them. All other nodes may run ahead
+// without changing any result.
 import type { ProcessorNode, TopologyBuilder, TopologyNode } from '../topology/topology-builder.ts'
 import { type NodeRole, supplierStores, supplierTraits } from './types.ts'
 

@@ -1,12 +1,13 @@
-// The metrics that processors add, with the groups, names and tags that the Java library gives them. The tasks of a thread share them.
+// The metrics that processors add, with the groups, names and tags that the Java library gives them. The tasks of a
+// thread share them.
 import { type ClientMetric, MetricsSnapshot, Sensor } from '@odradek/client/world'
 import { topologyInvalid } from '../errors.ts'
 
 export type RecordingLevel = 'INFO' | 'DEBUG' | 'TRACE'
 
 /**
- * `rate` is the sum of the values for each second, `countRate` their number; `total` and `count` are since the start, `value` is the last
- * one. The others are of the recent windows (`metrics.num.samples`, `metrics.sample.window.ms`).
+ * `rate` is the sum of the values for each second, `countRate` their number; `total` and `count` are since the start,
+ * `value` is the last one. The others are of the recent windows (`metrics.num.samples`, `metrics.sample.window.ms`).
  */
 export type Statistic = 'avg' | 'max' | 'min' | 'rate' | 'countRate' | 'total' | 'count' | 'value'
 
@@ -34,11 +35,14 @@ type SensorArguments = [scope: string, entity: string, operation: string, level?
 /** The same arguments return the same sensor, which stays until it is removed or its thread ends. */
 export interface StreamsMetrics {
   /**
-   * A sensor without metrics, which `add` gives it. Its values are also recorded by its `parents`. The tasks of a thread share its
-   * sensors, at most 10,000.
+   * A sensor without metrics, which `add` gives it. Its values are also recorded by its `parents`. The tasks of a
+   * thread share its sensors, at most 10,000.
    */
   addSensor(name: string, level?: RecordingLevel, ...parents: StreamsSensor[]): ExtensibleSensor
-  /** Adds `<operation>-rate` and `<operation>-total` to the group `stream-<scope>-metrics`, with the tag `<scope>-id` = `entity`. */
+  /**
+   * Adds `<operation>-rate` and `<operation>-total` to the group `stream-<scope>-metrics`, with the tag `<scope>-id` =
+   * `entity`.
+   */
   addRateTotalSensor(...args: SensorArguments): ExtensibleSensor
   /** Also adds `<operation>-latency-avg` and `<operation>-latency-max`. */
   addLatencyRateTotalSensor(...args: SensorArguments): ExtensibleSensor

@@ -34,7 +34,10 @@ export class Punctuations {
     return this.#queue.first?.time ?? Number.POSITIVE_INFINITY
   }
 
-  /** Calls each due punctuation once, however much time has passed; with `owner` only its own. Returns whether there was one. */
+  /**
+   * Calls each due punctuation once, however much time has passed; with `owner` only its own. Returns whether there was
+   * one.
+   */
   call(now: number, owner?: unknown): boolean {
     let hasCalled = false
     const others: Scheduled[] = []

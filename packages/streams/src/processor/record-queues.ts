@@ -1,5 +1,5 @@
-// The unprocessed records of a task, in a queue for each partition. The next record is the one with the lowest timestamp among the first of
-// all queues, so that available records are processed in the order of their time.
+// The unprocessed records of a task, in a queue for each partition. The next record is the one with the lowest
+// timestamp among the first of all queues, so that available records are processed in the order of their time.
 import { Heap } from '@odradek/base'
 import type { Serde, TopicPartition } from '@odradek/client'
 import { requireSettled } from '../errors.ts'

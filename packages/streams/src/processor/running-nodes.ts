@@ -1,4 +1,5 @@
-// The running nodes of one task. Each has its own context, so that records forwarded by a processor always go to its own children.
+// The running nodes of one task. Each has its own context, so that records forwarded by a processor always go to its
+// own children.
 
 import { LONG_MAX } from '@odradek/base'
 import type { Serde, Serializer } from '@odradek/client'

@@ -1,5 +1,5 @@
-// Stateless processors of streams: they change a record, split it into several, or drop it. Their functions may return anything that
-// `await` accepts, and the task then keeps the position of the record (agenda.ts).
+// Stateless processors of streams: they change a record, split it into several, or drop it. Their functions may return
+// anything that `await` accepts, and the task then keeps the position of the record (agenda.ts).
 import { isThenable, requireSettled } from '../errors.ts'
 import type { Change, StreamRecord } from './record.ts'
 import { taskContext } from './table.ts'
@@ -7,12 +7,15 @@ import type { NodeSupplier, ProcessorContext, StreamFunction, TaskContext } from
 
 type Forwarder<K, V, T> = (context: TaskContext, record: StreamRecord<K, V>, result: T) => void
 
-/** The node whose function is on the stack. A third argument would reach optional parameters of the function's own, and `console.log`. */
+/**
+ * The node whose function is on the stack. A third argument would reach optional parameters of the function's own, and
+ * `console.log`.
+ */
 let calling: TaskContext | undefined
 
 /**
- * The signal of the running function of a stream, before its first `await`. It is aborted when the result is no longer wanted: the task has
- * failed, was lost, or was closed without waiting.
+ * The signal of the running function of a stream, before its first `await`. It is aborted when the result is no longer
+ * wanted: the task has failed, was lost, or was closed without waiting.
  */
 export function currentSignal(): AbortSignal {
   if (calling !== undefined) return calling.signal
@@ -136,7 +139,10 @@ export function forEachRecord<K, V>(action: StreamFunction<K, V, unknown>, goesO
   })
 }
 
-/** Forwards to the child of the first matching predicate, or to the default child, which is the last one, when none matches. */
+/**
+ * Forwards to the child of the first matching predicate, or to the default child, which is the last one, when none
+ * matches.
+ */
 export function branchStream<K, V>(
   predicates: readonly ((key: K, value: V) => boolean)[],
   children: readonly string[]

@@ -1,4 +1,5 @@
-// Joins of two streams: each side stores its records as long as partners may arrive, and looks for partners in the store of the other side.
+// Joins of two streams: each side stores its records as long as partners may arrive, and looks for partners in the
+// store of the other side.
 import type { JoinWindows } from '../dsl/windows.ts'
 import { requireSettled } from '../errors.ts'
 import type { JoinSide, OuterJoinStore } from '../state/outer-join-store.ts'
@@ -236,7 +237,8 @@ class JoinProcessor implements TimedProcessor {
 }
 
 /**
- * Joins a stream with itself from one store: a record is joined with earlier ones, with itself, and with later ones that arrived before it.
+ * Joins a stream with itself from one store: a record is joined with earlier ones, with itself, and with later ones
+ * that arrived before it.
  */
 export function selfJoin({ windows, joiner, stores }: StreamJoinOptions): {
   get(): Processor

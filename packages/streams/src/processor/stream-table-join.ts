@@ -1,4 +1,5 @@
-// Joins of a stream with a table: each record looks up the value of its key, or of the key that it names in a global table.
+// Joins of a stream with a table: each record looks up the value of its key, or of the key that it names in a global
+// table.
 import { requireSettled } from '../errors.ts'
 import type { StoreBuilder } from '../state/state-store.ts'
 import type { TimeOrderedBuffer } from '../state/time-ordered-buffer.ts'

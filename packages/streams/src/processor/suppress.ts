@@ -9,7 +9,10 @@ import type { TaskContext, TimedProcessor } from './types.ts'
 
 export interface SuppressOptions {
   readonly waitMs: number
-  /** Delays records until the end of their window. Tombstones are dropped, because the value that they delete was never forwarded. */
+  /**
+   * Delays records until the end of their window. Tombstones are dropped, because the value that they delete was never
+   * forwarded.
+   */
   readonly isFinal: boolean
   readonly maxRecords: number
   readonly maxBytes: number

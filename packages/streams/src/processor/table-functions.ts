@@ -8,7 +8,10 @@ import type { Change, StreamRecord } from './record.ts'
 import { storeView, type TableOperator, type TableView, TableWriter, taskContext } from './table.ts'
 import type { Processor, ProcessorContext } from './types.ts'
 
-/** A table of the records of a topic or stream. It has a store if it has a name, or if another operator looks up its values. */
+/**
+ * A table of the records of a topic or stream. It has a store if it has a name, or if another operator looks up its
+ * values.
+ */
 export class TableSource<K, V> implements TableOperator<K, V> {
   readonly #materialized: Materialization<K, V>
   #hasStore: boolean
@@ -55,7 +58,10 @@ export class TableSource<K, V> implements TableOperator<K, V> {
   }
 }
 
-/** `filter` and `mapValues`: a value of the new table depends only on that of the old one. Null when the new table has no value. */
+/**
+ * `filter` and `mapValues`: a value of the new table depends only on that of the old one. Null when the new table has
+ * no value.
+ */
 export class TableMap<K, V, VOut> implements TableOperator<K, VOut> {
   readonly #parent: TableOperator<K, V>
   readonly #mapper: (key: K, value: V) => VOut | null

@@ -1,5 +1,6 @@
-// The interface between operators of tables. Whether a table needs a store, and whether its changes need old values, depends on the
-// operators that read it. They are therefore asked while the topology is built, before the processors exist.
+// The interface between operators of tables. Whether a table needs a store, and whether its changes need old values,
+// depends on the operators that read it. They are therefore asked while the topology is built, before the processors
+// exist.
 import type { ChangeListener } from '../state/cached-store.ts'
 import type { TableStore } from '../state/create-store.ts'
 import type { ValueAndTimestamp } from '../state/key-value-store.ts'
@@ -32,7 +33,9 @@ export interface TableOperator<K = unknown, V = unknown> {
   get(): Processor
   stores(): readonly StoreBuilder[]
   view(): TableView<K, V>
-  /** Asks for changes with old values. Returns false when the table would need a store for them and `force` is not set. */
+  /**
+   * Asks for changes with old values. Returns false when the table would need a store for them and `force` is not set.
+   */
   sendOldValues(force: boolean): boolean
 }
 

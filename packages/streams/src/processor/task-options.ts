@@ -12,7 +12,9 @@ import type { QueuedRecord } from './record-queues.ts'
 import type { TaskId } from './task-id.ts'
 import type { AppConfigs, Processor, ProcessorWrapper, TimestampExtractor } from './types.ts'
 
-/** Opens the storage of a store. `part` names one of several maps; `isRestorable`: a topic has the content of the store. */
+/**
+ * Opens the storage of a store. `part` names one of several maps; `isRestorable`: a topic has the content of the store.
+ */
 export type OpenStorage = (store: StoreBuilder, part: string | undefined, isRestorable: boolean) => SortedBytes
 
 /** Counts the records of sources and sinks. */

@@ -124,7 +124,9 @@ export class StreamTask implements NodeHost {
     return this.queues.hasRecords && this.agenda.hasRoom && !this.#isCancelled
   }
 
-  /** Begins the next record, and finishes it unless a part of it has to wait. Returns false when it could not begin one. */
+  /**
+   * Begins the next record, and finishes it unless a part of it has to wait. Returns false when it could not begin one.
+   */
   process(): boolean {
     const { agenda, origin, queues } = this
     if (!this.canProcess) return false

@@ -11,8 +11,8 @@ import type { TaskId } from './task-id.ts'
 export type StreamFunction<K, V, T> = (key: K, value: V) => T | PromiseLike<T>
 
 /**
- * The result of a function that cannot be async. `Then` is inferred from the result's member `then`. A condition on `T` itself would stay
- * undecided in generic code, and refuse it. The text is for the message of the compiler.
+ * The result of a function that cannot be async. `Then` is inferred from the result's member `then`. A condition on `T`
+ * itself would stay undecided in generic code, and refuse it. The text is for the message of the compiler.
  */
 export type Sync<T, Then> = T &
   (0 extends 1 & Then
@@ -21,7 +21,10 @@ export type Sync<T, Then> = T &
       ? unknown
       : { readonly then: Then } & 'this function cannot be async')
 
-/** Created for each task, and called with one record at a time. Its methods and punctuators may be async, and wait for each other. */
+/**
+ * Created for each task, and called with one record at a time. Its methods and punctuators may be async, and wait for
+ * each other.
+ */
 export interface Processor<KIn = unknown, VIn = unknown, KOut = unknown, VOut = unknown> {
   init?(context: ProcessorContext<KOut, VOut>): void
   process(record: StreamRecord<KIn, VIn>): void
@@ -69,8 +72,9 @@ interface ProcessingContext {
   /** Only for stores that are connected to the processor, and for global ones. */
   getStateStore<S = StateStore>(name: string): S
   /**
-   * Calls `callback` with the time whenever `intervalMs` have passed, by the records (STREAM_TIME, which stops without them) or by
-   * the clock. With `startMs` the calls are at that time and at multiples of the interval after it (KIP-1146).
+   * Calls `callback` with the time whenever `intervalMs` have passed, by the records (STREAM_TIME, which stops without
+   * them) or by the clock. With `startMs` the calls are at that time and at multiples of the interval after it
+   * (KIP-1146).
    */
   schedule(
     intervalMs: number,
@@ -98,7 +102,10 @@ interface ProcessingContext {
 }
 
 export interface ProcessorContext<KOut = unknown, VOut = unknown> extends ProcessingContext {
-  /** Passes a record to all children, or to the named one, and returns when they have processed it or have to wait for an async call. */
+  /**
+   * Passes a record to all children, or to the named one, and returns when they have processed it or have to wait for
+   * an async call.
+   */
   forward(record: StreamRecord<KOut, VOut>, child?: string): void
 }
 
@@ -107,8 +114,8 @@ export interface FixedKeyProcessorContext<K = unknown, VOut = unknown> extends P
 }
 
 /**
- * Returns the timestamp of an input record in ms; a negative one skips the record. `partitionTime` is the highest one of its partition so
- * far.
+ * Returns the timestamp of an input record in ms; a negative one skips the record. `partitionTime` is the highest one
+ * of its partition so far.
  */
 export type TimestampExtractor<K = unknown, V = unknown> = {
   // A method keeps options for one type of records assignable to those for unknown ones.
@@ -146,15 +153,18 @@ export interface TaskContext<KOut = unknown, VOut = unknown> extends ProcessorCo
   /** Calls `onResult` at the position of the current record, which is not committed before that. */
   await<T>(thenable: PromiseLike<T>, key: unknown, onResult: (value: T) => void): void
   /**
-   * Runs a loop that may be long, and that yields after each forwarded record. The task may pause it there, and gives the node
-   * nothing else meanwhile. It must be the last action of the caller.
+   * Runs a loop that may be long, and that yields after each forwarded record. The task may pause it there, and gives
+   * the node nothing else meanwhile. It must be the last action of the caller.
    */
   runLoop(pieces: Iterator<unknown>, key?: unknown): void
   /** Runs `action` when the records that the node has forwarded can no longer read its stores. */
   afterForwarded(action: () => void): void
   /** Like `runLoop`, with one piece for each item. */
   forEach<T>(items: Iterable<T>, action: (item: T) => void, key?: unknown): void
-  /** Runs `action` in the context of a delayed record. It returns when a failure is skipped, so that the record leaves its buffer. `bytes` are for its dead letter. */
+  /**
+   * Runs `action` in the context of a delayed record. It returns when a failure is skipped, so that the record leaves
+   * its buffer. `bytes` are for its dead letter.
+   */
   asRecord(record: RecordContext, bytes: RecordBytes, action: () => void): void
   /** Passes a record to a sink of the task that is no child, because Java's topology lacks that edge. */
   sendTo(sink: string, record: StreamRecord): void

@@ -1,5 +1,5 @@
-// Aggregations by fixed windows (tumbling, hopping, unlimited) and by sliding ones. Results are forwarded with every change, or once, when
-// their window accepts no more records.
+// Aggregations by fixed windows (tumbling, hopping, unlimited) and by sliding ones. Results are forwarded with every
+// change, or once, when their window accepts no more records.
 import { type FixedWindows, type SlidingWindows, TimeWindows, type Window, Windowed } from '../dsl/windows.ts'
 import type { ValueAndTimestamp } from '../state/key-value-store.ts'
 import type { StoreBuilder } from '../state/state-store.ts'
@@ -68,8 +68,8 @@ export class FinalResults {
   }
 
   /**
-   * Forwards the results of the windows that have closed since the last call. `update` stores the record after that, because it may
-   * advance the time of the store, which removes old windows.
+   * Forwards the results of the windows that have closed since the last call. `update` stores the record after that,
+   * because it may advance the time of the store, which removes old windows.
    */
   emit(closeTime: number, results: Iterable<StreamRecord>, update: (() => void) | undefined): void {
     this.#context.runLoop(this.#emit(closeTime, results, update))
@@ -228,8 +228,8 @@ export class SlidingWindowAggregate<K, V, VOut> extends WindowAggregate<K, V, VO
 }
 
 /**
- * A record with time t belongs to every window [s, s + d] around t. Windows exist where their records differ: one ends at each record, and one starts
- * right after it, if there are later records in it.
+ * A record with time t belongs to every window [s, s + d] around t. Windows exist where their records differ: one ends
+ * at each record, and one starts right after it, if there are later records in it.
  */
 class SlidingWindowProcessor<K, V, VOut> extends WindowProcessor<K, V, VOut> {
   readonly #windows: SlidingWindows

@@ -1,5 +1,5 @@
-// Interactive queries of version 2 (KIP-796): a query goes to all local parts of a store. Each part answers separately, with the input
-// offsets that it has processed.
+// Interactive queries of version 2 (KIP-796): a query goes to all local parts of a store. Each part answers separately,
+// with the input offsets that it has processed.
 
 import { LONG_MAX } from '@odradek/base'
 import type { Windowed } from '../dsl/windows.ts'
@@ -340,7 +340,10 @@ export type QueryResult<R> = { readonly executionInfo?: readonly string[] } & (
 
 export interface StateQueryResult<R> {
   readonly partitionResults: ReadonlyMap<number, QueryResult<R>>
-  /** The only answer with a result. Undefined: no part has one, as for a key that does not exist. Throws when several have. */
+  /**
+   * The only answer with a result. Undefined: no part has one, as for a key that does not exist. Throws when several
+   * have.
+   */
   readonly onlyPartitionResult: R | undefined
   /** For later queries that must include at least the same records. */
   readonly position: Position

@@ -9,7 +9,10 @@ import type { NodeGroup, TopologyBuilder } from '../topology/topology-builder.ts
 
 export interface KeyMetadata {
   readonly partition: number
-  /** `host:port` from the instance's `applicationServer`; undefined when it has none, or when the partition is not assigned. */
+  /**
+   * `host:port` from the instance's `applicationServer`; undefined when it has none, or when the partition is not
+   * assigned.
+   */
   readonly activeHost: string | undefined
   readonly standbyHosts: readonly string[]
 }

@@ -1,5 +1,6 @@
-// Reads the complete topics of global tables, for as long as the application runs. All of them are loaded before the first task starts.
-// A store on disk is written together with a checkpoint, the id and the offsets of its topic, and continues from there after a restart.
+// Reads the complete topics of global tables, for as long as the application runs. All of them are loaded before the
+// first task starts. A store on disk is written together with a checkpoint, the id and the offsets of its topic, and
+// continues from there after a restart.
 import type { Uuid } from '@odradek/base'
 import {
   type Admin,
@@ -129,7 +130,10 @@ export class GlobalStores {
     this.#metrics = { thread, task }
   }
 
-  /** As in Java, the global task has the metrics of its stores, its sources and its dropped records, and none of a thread or of topics. */
+  /**
+   * As in Java, the global task has the metrics of its stores, its sources and its dropped records, and none of a
+   * thread or of topics.
+   */
   metrics(): ClientMetric[] {
     if (this.#metrics === undefined || this.#isClosing) return []
     this.#metrics.thread.tick()
@@ -146,7 +150,9 @@ export class GlobalStores {
     return this.#consumer?.clientInstanceId(options)
   }
 
-  /** Continues at the checkpoint of the topic's store, or empties the store when the checkpoint does not fit the topic. */
+  /**
+   * Continues at the checkpoint of the topic's store, or empties the store when the checkpoint does not fit the topic.
+   */
   #resume(topic: string, first: Checkpoint, ends: readonly number[]): void {
     const store = this.#storeForTopic({ topic })
     const text = this.#storage?.readCheckpoint(store)

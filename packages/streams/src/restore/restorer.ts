@@ -48,8 +48,8 @@ export function changelogReader({ kafka, options }: ChangelogHost): Consumer {
 }
 
 /**
- * The high watermarks. The last stable offset would be too low: the open transaction of a crashed owner hides the changes that later
- * owners have committed.
+ * The high watermarks. The last stable offset would be too low: the open transaction of a crashed owner hides the
+ * changes that later owners have committed.
  */
 export async function listEndOffsets(
   admin: Admin,

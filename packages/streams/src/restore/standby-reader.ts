@@ -1,5 +1,5 @@
-// Keeps the stores of standbys up to date: one consumer for the changelogs of all of them. The position of a store belongs to its task, so
-// the loop can be stopped and started whenever the set of standbys changes.
+// Keeps the stores of standbys up to date: one consumer for the changelogs of all of them. The position of a store
+// belongs to its task, so the loop can be stopped and started whenever the set of standbys changes.
 import { type Consumer, KafkaError, partitionKey, type TopicPartition } from '@odradek/client'
 import type { TaskId } from '../processor/task-id.ts'
 import { type CommittedOffsets, committedTime } from '../thread/offset-metadata.ts'
@@ -114,7 +114,10 @@ export class StandbyReader {
     }
   }
 
-  /** A promoted standby processes the source topic from the committed offset, so its store must not contain later records. */
+  /**
+   * A promoted standby processes the source topic from the committed offset, so its store must not contain later
+   * records.
+   */
   async #limit(sources: readonly Restoration[], signal: AbortSignal): Promise<void> {
     const timed = [...this.#standbys.values()].filter(({ inputs }) => inputs.length > 0)
     const wanted = [...sources, ...timed.flatMap(({ inputs }) => inputs)]

@@ -1,4 +1,5 @@
-// An application on a cluster: its threads, its topics, its state. Instances with the same applicationId share the work, also with those in Java.
+// An application on a cluster: its threads, its topics, its state. Instances with the same applicationId share the
+// work, also with those in Java.
 
 import { randomUuid, type Uuid } from '@odradek/base'
 import {
@@ -53,9 +54,15 @@ export type StreamsState =
   | 'ERROR'
 
 export interface StreamsCloseOptions {
-  /** False: the group waits for this instance until its session times out, as Java's does. Default: true, and false for a static member. */
+  /**
+   * False: the group waits for this instance until its session times out, as Java's does. Default: true, and false for
+   * a static member.
+   */
   readonly leaveGroup?: boolean
-  /** After this time unfinished functions and commits are given up, and the next owner processes their records again. Default: no limit. */
+  /**
+   * After this time unfinished functions and commits are given up, and the next owner processes their records again.
+   * Default: no limit.
+   */
   readonly timeoutMs?: number
 }
 
@@ -71,7 +78,10 @@ export interface StoreLag extends StorePosition {
   readonly lag: number
 }
 
-/** The keys are Java's: the name of the thread with `-consumer` or `-producer`, and the client id with `-global-consumer`. */
+/**
+ * The keys are Java's: the name of the thread with `-consumer` or `-producer`, and the client id with
+ * `-global-consumer`.
+ */
 export interface ClientInstanceIds {
   readonly adminInstanceId: Uuid
   readonly consumerInstanceIds: ReadonlyMap<string, Uuid>
@@ -173,8 +183,8 @@ export class KafkaStreams implements AsyncDisposable {
   }
 
   /**
-   * Resolves when all tasks of this instance are running. Rejects with the error that prevents it. A source topic may be missing for 2 s.
-   * One that is deleted later stops the application, unless it only matches a pattern.
+   * Resolves when all tasks of this instance are running. Rejects with the error that prevents it. A source topic may
+   * be missing for 2 s. One that is deleted later stops the application, unless it only matches a pattern.
    */
   async start(): Promise<void> {
     if (this.#state !== 'CREATED')
@@ -266,8 +276,8 @@ export class KafkaStreams implements AsyncDisposable {
   }
 
   /**
-   * Reads a store of this instance: it has the keys of the partitions that are assigned here. A store that is being restored throws
-   * STORE_UNAVAILABLE, unless `{ staleStores: true }`, which also reads standbys. So does a key that is
+   * Reads a store of this instance: it has the keys of the partitions that are assigned here. A store that is being
+   * restored throws STORE_UNAVAILABLE, unless `{ staleStores: true }`, which also reads standbys. So does a key that is
    * not found while a partition is on its way here. Java's `store`.
    */
   keyValueStore<K, V>(name: string, options?: ReadStoreOptions): ReadOnlyKeyValueStore<K, V> {
@@ -318,10 +328,10 @@ export class KafkaStreams implements AsyncDisposable {
   }
 
   /**
-   * Queries each local partition of a store, also standbys (KIP-796). A request has `skipCache()`, `enableExecutionInfo()` and
-   * `requireActiveTask()`. `onlyPartitionResult` throws STORE_UNAVAILABLE while a missing key may be on its way here.
-   * During the first start, while no task of the store runs here, and on an instance with standbys, it only warns
-   * unless the request has `requireActiveTask()`.
+   * Queries each local partition of a store, also standbys (KIP-796). A request has `skipCache()`,
+   * `enableExecutionInfo()` and `requireActiveTask()`. `onlyPartitionResult` throws STORE_UNAVAILABLE while a missing
+   * key may be on its way here. During the first start, while no task of the store runs here, and on an instance with
+   * standbys, it only warns unless the request has `requireActiveTask()`.
    */
   query<R>(request: StoreQueryRequest<R>): StateQueryResult<R> {
     return this.#local.query(request)
@@ -341,8 +351,9 @@ export class KafkaStreams implements AsyncDisposable {
   }
 
   /**
-   * Finds the instance that has a key, by the `applicationServer` of each. Returns undefined when there is no such store. A function in
-   * place of the serializer chooses the partition, for topics that are written with a partitioner. Java's `queryMetadataForKey`.
+   * Finds the instance that has a key, by the `applicationServer` of each. Returns undefined when there is no such
+   * store. A function in place of the serializer chooses the partition, for topics that are written with a partitioner.
+   * Java's `queryMetadataForKey`.
    */
   metadataForKey<K>(
     store: string,
@@ -352,15 +363,17 @@ export class KafkaStreams implements AsyncDisposable {
     return this.#metadata.ofKey(store, key, by)
   }
 
-  /** The `applicationServer` of all instances, or of those with a part of the store. Java's `streamsMetadataForStore`. */
+  /**
+   * The `applicationServer` of all instances, or of those with a part of the store. Java's `streamsMetadataForStore`.
+   */
   hosts(store?: string): string[] {
     return this.#metadata.hosts(store)
   }
 
   /**
-   * Java's metrics of threads, tasks, sources, sinks and topics, as an iterable with `get(name, tags)`. Stores have `num-open-iterators`,
-   * `oldest-iterator-open-since-ms` and, in memory, `num-keys`; global ones under the `task-id` `-1_-1`. An unfinished iterator counts as
-   * open, but holds no resources. Those of RocksDB do not exist.
+   * Java's metrics of threads, tasks, sources, sinks and topics, as an iterable with `get(name, tags)`. Stores have
+   * `num-open-iterators`, `oldest-iterator-open-since-ms` and, in memory, `num-keys`; global ones under the `task-id`
+   * `-1_-1`. An unfinished iterator counts as open, but holds no resources. Those of RocksDB do not exist.
    */
   metrics(): MetricsSnapshot {
     const threads = [...this.#threads]
@@ -376,8 +389,8 @@ export class KafkaStreams implements AsyncDisposable {
   }
 
   /**
-   * The ids under which the brokers know the metrics of the clients (KIP-714). Rejects when the brokers collect none. The restore
-   * consumers are left out.
+   * The ids under which the brokers know the metrics of the clients (KIP-714). Rejects when the brokers collect none.
+   * The restore consumers are left out.
    */
   async clientInstanceIds(options: CallOptions = {}): Promise<ClientInstanceIds> {
     if (this.#state !== 'REBALANCING' && this.#state !== 'RUNNING')
@@ -412,8 +425,8 @@ export class KafkaStreams implements AsyncDisposable {
   }
 
   /**
-   * Commits finished work, releases the tasks and closes the connections. Can be called twice. It leaves the group, unless the member is
-   * static. After `timeoutMs` it gives up the rest, and the tasks move when its session ends.
+   * Commits finished work, releases the tasks and closes the connections. Can be called twice. It leaves the group,
+   * unless the member is static. After `timeoutMs` it gives up the rest, and the tasks move when its session ends.
    */
   close(options: StreamsCloseOptions = {}): Promise<void> {
     warnOfNames('close()', options, ['leaveGroup', 'timeoutMs'], this.#world.logger)
@@ -456,7 +469,10 @@ export class KafkaStreams implements AsyncDisposable {
     throw new KafkaError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, { message, retriable: false })
   }
 
-  /** Returns the source topics that are still missing. Brokers learn of a topic a moment after the controller has confirmed its creation. */
+  /**
+   * Returns the source topics that are still missing. Brokers learn of a topic a moment after the controller has
+   * confirmed its creation.
+   */
   async #awaitSources(probe: Consumer): Promise<readonly string[]> {
     const { clock, timers } = this.#world
     for (const endMs = clock.monotonicMs() + NEW_TOPIC_MS; ; ) {

@@ -1,5 +1,6 @@
-// The options of an application: Kafka's settings by both names ('application.id', applicationId), and typed values for some that are class
-// names in Java. Other settings are passed to its clients (`brokers`, `sasl`, 'request.timeout.ms').
+// The options of an application: Kafka's settings by both names ('application.id', applicationId), and typed values for
+// some that are class names in Java. Other settings are passed to its clients (`brokers`, `sasl`,
+// 'request.timeout.ms').
 
 import { editDistance, type OdradekError } from '@odradek/base'
 import type {
@@ -34,14 +35,14 @@ const prefixes = [
 type Prefix = (typeof prefixes)[number]
 
 /**
- * The reaction to a record that cannot be read, processed or written: stop the application, skip the record, or write it to the dead
- * letter topic.
+ * The reaction to a record that cannot be read, processed or written: stop the application, skip the record, or write
+ * it to the dead letter topic.
  */
 export type FailureDecision = 'fail' | 'continue' | 'deadLetter'
 
 /**
- * The reaction to the end of a thread: start another one in its place, stop this instance, or stop all instances of the application. A
- * replacement thread gets the failed record again.
+ * The reaction to the end of a thread: start another one in its place, stop this instance, or stop all instances of the
+ * application. A replacement thread gets the failed record again.
  */
 export type ThreadFailureDecision = 'replaceThread' | 'shutdownClient' | 'shutdownApplication'
 
@@ -80,39 +81,42 @@ export interface StreamsOptions extends Settings, KafkaOptions {
   readonly value?: Serde<unknown>
   /**
    * Default: the timestamps of the records. Java's `LogAndSkipOnInvalidTimestamp` is `(record) => record.timestamp`,
-   * `WallclockTimestampExtractor` is `Date.now`, and `UsePartitionTimeOnInvalidTimestamp` is `({ timestamp }, partitionTime) => (timestamp
-   * < 0 ? partitionTime : timestamp)`.
+   * `WallclockTimestampExtractor` is `Date.now`, and `UsePartitionTimeOnInvalidTimestamp` is `({ timestamp },
+   * partitionTime) => (timestamp < 0 ? partitionTime : timestamp)`.
    */
   readonly timestampExtractor?: TimestampExtractor
   /**
-   * Returns `fail`, `continue` or `deadLetter` for a record that cannot be read, processed or written. Default: `fail`, and `deadLetter`
-   * where that topic is named.
+   * Returns `fail`, `continue` or `deadLetter` for a record that cannot be read, processed or written. Default: `fail`,
+   * and `deadLetter` where that topic is named.
    */
   readonly onRecordFailure?: (error: OdradekError, record: FailedRecord) => FailureDecision
   /** Wraps each processor, for example for logging, metrics or fault injection. */
   readonly processorWrapper?: ProcessorWrapper
   /**
-   * Assigns the tasks in a classic group. All instances need the same assignor. Default: an even assignment that keeps tasks with their
-   * state. It assigns the active tasks, without warm-ups; `TaskAssignmentUtils` has `identityAssignment`, `stickyAssignment` and
-   * `optimizeRackAwareActiveTasks` for it. The result is always validated, and gets its standbys by `rack.aware.assignment.tags`.
+   * Assigns the tasks in a classic group. All instances need the same assignor. Default: an even assignment that keeps
+   * tasks with their state. It assigns the active tasks, without warm-ups; `TaskAssignmentUtils` has
+   * `identityAssignment`, `stickyAssignment` and `optimizeRackAwareActiveTasks` for it. The result is always validated,
+   * and gets its standbys by `rack.aware.assignment.tags`.
    */
   readonly taskAssignor?: TaskAssignor
   /**
-   * The stores of the DSL that choose none: `BuiltInDslStoreSuppliers.IN_MEMORY`, `.ROCKS_DB`, or `{ get }` for your own. It overrides
-   * `default.dsl.store`.
+   * The stores of the DSL that choose none: `BuiltInDslStoreSuppliers.IN_MEMORY`, `.ROCKS_DB`, or `{ get }` for your
+   * own. It overrides `default.dsl.store`.
    */
   readonly dslStoreSuppliers?: DslStoreSuppliers
   /** The name of one of Java's two built-in classes. */
   readonly 'dsl.store.suppliers.class'?: string
   readonly dslStoreSuppliersClass?: string
-  /** Returns `replaceThread`, `shutdownClient` (default) or `shutdownApplication`. Java's `setUncaughtExceptionHandler`. */
+  /**
+   * Returns `replaceThread`, `shutdownClient` (default) or `shutdownApplication`. Java's `setUncaughtExceptionHandler`.
+   */
   readonly onThreadFailure?: (error: unknown) => ThreadFailureDecision
   /** Reports the progress of restorations. Java's `setGlobalStateRestoreListener`. */
   readonly stateRestoreListener?: StateRestoreListener
   /**
-   * Options of the consumers: those of threads, of changelogs and of global tables. With `groupInstanceId` an instance keeps its tasks
-   * over a restart; each thread adds its number to the id. `interceptorClasses` here and in `producer` take the place of Java's
-   * `KafkaClientSupplier`.
+   * Options of the consumers: those of threads, of changelogs and of global tables. With `groupInstanceId` an instance
+   * keeps its tasks over a restart; each thread adds its number to the id. `interceptorClasses` here and in `producer`
+   * take the place of Java's `KafkaClientSupplier`.
    */
   readonly consumer?: Omit<ConsumerOptions, 'groupId' | 'group.id'>
   /** Options of the producers. */

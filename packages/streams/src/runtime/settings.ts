@@ -14,8 +14,8 @@ export interface StreamsSettings {
   /** The address `host:port` for queries to this instance; other instances receive it. */
   'application.server': string
   /**
-   * `streams`: the brokers assign the tasks and create internal topics (KIP-1071, Kafka 4.2). Default `classic`: the instances do that. All
-   * instances of an application need the same value.
+   * `streams`: the brokers assign the tasks and create internal topics (KIP-1071, Kafka 4.2). Default `classic`: the
+   * instances do that. All instances of an application need the same value.
    */
   'group.protocol': 'classic' | 'streams'
   /** The number of processing loops that run concurrently in this process. Default 1. */
@@ -27,18 +27,19 @@ export interface StreamsSettings {
   /** Replication factor of internal topics. Default: the broker's. */
   'replication.factor': number
   /**
-   * How long a task waits for records of an empty partition before it processes those of others. Default 0: it processes the available
-   * ones.
+   * How long a task waits for records of an empty partition before it processes those of others. Default 0: it
+   * processes the available ones.
    */
   'max.task.idle.ms': number
   /**
-   * The largest number of async calls that a task has under way, also behind `flatMap`, caches, `suppress`, closing windows and
-   * punctuators. Default 100.
+   * The largest number of async calls that a task has under way, also behind `flatMap`, caches, `suppress`, closing
+   * windows and punctuators. Default 100.
    */
   'max.in.flight.calls.per.task': number
   /**
-   * When a task has had no record and no lag for this time, its stream time follows the wall clock, this far behind. That closes windows,
-   * ends `suppress`, outer joins and the grace of joins, and fires STREAM_TIME punctuators. Default -1: only records advance it.
+   * When a task has had no record and no lag for this time, its stream time follows the wall clock, this far behind.
+   * That closes windows, ends `suppress`, outer joins and the grace of joins, and fires STREAM_TIME punctuators.
+   * Default -1: only records advance it.
    */
   'stream.time.idle.advance.ms': number
   /** Default 1000. */
@@ -48,8 +49,8 @@ export interface StreamsSettings {
   /** Folder for stores on disk, by application and task; needs the package `lmdb`. Default: stores are in memory. */
   'state.dir': string
   /**
-   * Memory for changes that wait for the next commit, all threads together: only the last one for each key is forwarded. Default 10 485 760; 0: every change
-   * is forwarded at once.
+   * Memory for changes that wait for the next commit, all threads together: only the last one for each key is
+   * forwarded. Default 10 485 760; 0: every change is forwarded at once.
    */
   'statestore.cache.max.bytes': number
   /** Default 100. */
@@ -61,8 +62,9 @@ export interface StreamsSettings {
   /** Reset policy of sources that name none. Default `earliest`. */
   'auto.offset.reset': 'earliest' | 'latest' | 'none' | `by_duration:${string}`
   /**
-   * The topic for failed records; the application then continues. Behind `suppress` or the grace of a join, a dead letter has the buffered
-   * key and value. Records of changelogs are never skipped, nor are those that fail for unreachable brokers or missing rights.
+   * The topic for failed records; the application then continues. Behind `suppress` or the grace of a join, a dead
+   * letter has the buffered key and value. Records of changelogs are never skipped, nor are those that fail for
+   * unreachable brokers or missing rights.
    */
   'errors.dead.letter.queue.topic.name': string
   /** A task moves to an instance when its stores there lack at most this many records. Default 10 000. */
@@ -72,8 +74,9 @@ export interface StreamsSettings {
   /** The time between rebalances that look for finished copies. Default 600 000. */
   'probing.rebalance.interval.ms': number
   /**
-   * `min_traffic` assigns tasks to instances whose `client.rack` has replicas of their input partitions; `balance_subtopology` also
-   * spreads each subtopology evenly. Unlike in Java, the racks of changelogs do not count. Default `none`.
+   * `min_traffic` assigns tasks to instances whose `client.rack` has replicas of their input partitions;
+   * `balance_subtopology` also spreads each subtopology evenly. Unlike in Java, the racks of changelogs do not count.
+   * Default `none`.
    */
   'rack.aware.assignment.strategy': 'none' | 'min_traffic' | 'balance_subtopology'
   /** Names of `clientTags` in which the instances of a task and of its standbys should differ. */
@@ -89,8 +92,8 @@ export interface StreamsSettings {
   /** A thread fails when it has repeated its work for this time without a commit. Default 300 000. */
   'task.timeout.ms': number
   /**
-   * `HEADERS`: the stores of tables, windows and sessions have headers with their values (KIP-1285). Default `DEFAULT`. As in Java 4.3,
-   * operators do not copy the headers of their input into them: they keep those of their changelogs.
+   * `HEADERS`: the stores of tables, windows and sessions have headers with their values (KIP-1285). Default `DEFAULT`.
+   * As in Java 4.3, operators do not copy the headers of their input into them: they keep those of their changelogs.
    */
   'dsl.store.format': 'DEFAULT' | 'HEADERS'
   /** `in_memory`: stores of the DSL without a `storeType` stay in memory in spite of `state.dir`. */
@@ -100,8 +103,9 @@ export interface StreamsSettings {
   /** `onRecordFailure` also decides on failures in the processors of global stores. Default false. */
   'processing.exception.handler.global.enabled': boolean
   /**
-   * `DEBUG` adds the rates and latencies of stores, `iterator-duration-avg` and `-max`, and for caches `cache-size-bytes-total` and
-   * `hit-ratio-avg`, `-min` and `-max`. Unlike in Java, a hit is a change that replaces a delayed one, not a read. Default `INFO`.
+   * `DEBUG` adds the rates and latencies of stores, `iterator-duration-avg` and `-max`, and for caches
+   * `cache-size-bytes-total` and `hit-ratio-avg`, `-min` and `-max`. Unlike in Java, a hit is a change that replaces a
+   * delayed one, not a read. Default `INFO`.
    */
   'metrics.recording.level': 'INFO' | 'DEBUG' | 'TRACE'
   'metrics.num.samples': number

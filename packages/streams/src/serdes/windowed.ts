@@ -1,4 +1,5 @@
-// Keys with a window, in the bytes of Kafka's TimeWindowedSerializer (key, start) and SessionWindowedSerializer (key, end, start).
+// Keys with a window, in the bytes of Kafka's TimeWindowedSerializer (key, start) and SessionWindowedSerializer (key,
+// end, start).
 
 import { LONG_MAX } from '@odradek/base'
 import type { Serde } from '@odradek/client'

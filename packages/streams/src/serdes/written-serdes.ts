@@ -1,5 +1,5 @@
-// The serdes with which a task writes. Serializers are synchronous, so those of a schema registry must find their schema for each topic
-// before the first record.
+// The serdes with which a task writes. Serializers are synchronous, so those of a schema registry must find their
+// schema for each topic before the first record.
 import type { Serde } from '@odradek/client'
 import type { DefaultSerdes } from './serde-source.ts'
 

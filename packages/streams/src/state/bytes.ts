@@ -1,5 +1,5 @@
-// Keys inside of stores are bytes as text, with one character for each byte: JavaScript compares and hashes such text faster than buffers,
-// and its order equals that of the bytes.
+// Keys inside of stores are bytes as text, with one character for each byte: JavaScript compares and hashes such text
+// faster than buffers, and its order equals that of the bytes.
 
 /** Short text is made here, which is faster than a native call. */
 export function toLatin1(bytes: Buffer): string {

@@ -1,5 +1,5 @@
-// The common part of stores that may delay changes (change-cache.ts). `KOut` and `V` are the types for users, `K` and `Raw` those of the
-// serdes.
+// The common part of stores that may delay changes (change-cache.ts). `KOut` and `V` are the types for users, `K` and
+// `Raw` those of the serdes.
 import type { RecordHeader } from '@odradek/protocol'
 import { fromLatin1 } from './bytes.ts'
 import type { HeldChange } from './change-cache.ts'
@@ -18,8 +18,8 @@ export abstract class CachedStore<K, Raw, KOut, V> extends StoreBase<K, Raw> {
   }
 
   /**
-   * Calls the listener with each delayed change, in the context of its record. Returns false when the store has no cache: then the
-   * processor that changes it forwards the change.
+   * Calls the listener with each delayed change, in the context of its record. Returns false when the store has no
+   * cache: then the processor that changes it forwards the change.
    */
   listen(listener: ChangeListener<KOut, V>): boolean {
     this.#listener = listener

@@ -1,6 +1,7 @@
-// Changes of a store that wait for the next commit, so that only the last one for each key goes to the changelog and to later processors.
-// The store itself contains every change immediately. The caches of a thread share one memory limit: a task that exceeds it flushes its
-// caches after the record. A cache flushes itself when one record takes as much again.
+// Changes of a store that wait for the next commit, so that only the last one for each key goes to the changelog and to
+// later processors. The store itself contains every change immediately. The caches of a thread share one memory limit:
+// a task that exceeds it flushes its caches after the record. A cache flushes itself when one record takes as much
+// again.
 import type { RecordHeader } from '@odradek/protocol'
 import type { Origin, RawRecord, RecordBytes, RecordContext } from '../processor/record.ts'
 import { fromLatin1, toLatin1 } from './bytes.ts'
@@ -23,7 +24,10 @@ export interface HeldChange {
   readonly headers: readonly RecordHeader[] | undefined
 }
 
-/** An entry is updated in place and has its values as text: new objects would outlive the young generation with every record. */
+/**
+ * An entry is updated in place and has its values as text: new objects would outlive the young generation with every
+ * record.
+ */
 export interface Held extends Mutable<RecordContext> {
   readonly key: string
   readonly before: string | undefined

@@ -1,5 +1,5 @@
-// Changes of a map in their order, packed into buffers. Objects for each of them would cost the garbage collector more than the disk needs
-// to store them.
+// Changes of a map in their order, packed into buffers. Objects for each of them would cost the garbage collector more
+// than the disk needs to store them.
 import { writeLong } from './bytes.ts'
 
 const DELETED = -1

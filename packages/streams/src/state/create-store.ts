@@ -16,11 +16,19 @@ export interface NewStoreOptions<K, V> {
   readonly value?: SerdeSource<V>
   /** Default: `persistent`. */
   readonly storeType?: 'persistent' | 'memory'
-  /** false disables the changelog, and the store's content is lost with its task. An object has settings of the changelog's topic. */
+  /**
+   * false disables the changelog, and the store's content is lost with its task. An object has settings of the
+   * changelog's topic.
+   */
   readonly logging?: boolean | Readonly<Record<string, string>>
-  /** Delays changes until the next commit, so that only the last one for each key goes to the changelog. Default false. */
+  /**
+   * Delays changes until the next commit, so that only the last one for each key goes to the changelog. Default false.
+   */
   readonly caching?: boolean
-  /** For key-value stores: keeps only this number of keys, those that were used last, in memory or in the store of `storeSupplier`. */
+  /**
+   * For key-value stores: keeps only this number of keys, those that were used last, in memory or in the store of
+   * `storeSupplier`.
+   */
   readonly entriesMax?: number
   /** Opens a store of one's own, which keeps the bytes in place of the built-in storage. */
   readonly storeSupplier?: OpenBytesStore

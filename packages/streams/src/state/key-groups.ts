@@ -1,5 +1,5 @@
-// The keys of a segment by the key of their record. A join reads one such group for each record, and finds it with one hash instead of a
-// search through all sorted keys, which misses the processor's cache at every step.
+// The keys of a segment by the key of their record. A join reads one such group for each record, and finds it with one
+// hash instead of a search through all sorted keys, which misses the processor's cache at every step.
 import { assert } from '@odradek/base'
 import { lowerBound } from './sorted-bytes.ts'
 

@@ -1,4 +1,5 @@
-// Java's iterator over the pairs of a store, for code that is ported line by line. Stores return plain iterators, which cost less.
+// Java's iterator over the pairs of a store, for code that is ported line by line. Stores return plain iterators, which
+// cost less.
 import { storeUnavailable } from '../errors.ts'
 
 export class KeyValueIterator<K, V> implements Iterable<[K, V]>, Disposable {

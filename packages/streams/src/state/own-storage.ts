@@ -1,5 +1,6 @@
-// Stores of the user under the stores of this package, which add serdes, cache and changelog. Such a store gets changes only after Kafka
-// has committed them, and then a checkpoint: it is never ahead of its changelog, and needs no transactions of its own.
+// Stores of the user under the stores of this package, which add serdes, cache and changelog. Such a store gets changes
+// only after Kafka has committed them, and then a checkpoint: it is never ahead of its changelog, and needs no
+// transactions of its own.
 import { ignoreRejection, isThenable, storeUnavailable, topologyInvalid } from '../errors.ts'
 import type { TaskId } from '../processor/task-id.ts'
 import { fromLatin1, toLatin1 } from './bytes.ts'
@@ -12,7 +13,10 @@ import type { Checkpoints, TaskStorage } from './task-storage.ts'
 const required = ['get', 'put', 'delete', 'range', 'clear', 'approximateNumEntries'] as const
 /** Two tasks with one store would read and delete each other's entries. */
 const inUse = new WeakSet<BytesStore>()
-/** The index of `onWindowClose` shares the store and its commits with the entries, whose keys begin with a number that is not negative. */
+/**
+ * The index of `onWindowClose` shares the store and its commits with the entries, whose keys begin with a number that
+ * is not negative.
+ */
 const INDEX_PREFIX = '\xff'
 
 interface Opened {
@@ -68,7 +72,8 @@ export class OwnStorage implements TaskStorage {
     }
     this.#opened.set(name, opened)
     opened.checkpoint = settled(name, store.checkpoint?.()) ?? ''
-    // Entries without a checkpoint may have been deleted since, and compaction removes such deletions from the changelog.
+    // Entries without a checkpoint may have been deleted since, and compaction removes such deletions from the
+    // changelog.
     if (isRestorable && opened.checkpoint === '') opened.map.clear()
     return index ?? opened.map
   }
@@ -89,7 +94,9 @@ export class OwnStorage implements TaskStorage {
     )
   }
 
-  /** The maps no longer have the changes of a failed commit, so a later one would write their checkpoint without them. */
+  /**
+   * The maps no longer have the changes of a failed commit, so a later one would write their checkpoint without them.
+   */
   commit(checkpoints: Checkpoints): void {
     if (this.#failedCommit !== undefined) throw this.#failedCommit.error
     try {

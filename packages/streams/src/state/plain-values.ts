@@ -1,4 +1,5 @@
-// Views of stores whose values have timestamps or headers, for readers that want less: only the values, or values with timestamps.
+// Views of stores whose values have timestamps or headers, for readers that want less: only the values, or values with
+// timestamps.
 import { storeUnavailable } from '../errors.ts'
 import { KeyValueStoreWithHeaders, SessionStoreWithHeaders, WindowStoreWithHeaders } from './headers-store.ts'
 import { TimestampedKeyValueStore } from './key-value-store.ts'

@@ -1,5 +1,5 @@
-// Entries with a time, stored in segments as in the Java library, and sorted by segment and key. A segment expires as a whole and is
-// hidden at once. Its entries are removed a few at a time, with later writes and between records.
+// Entries with a time, stored in segments as in the Java library, and sorted by segment and key. A segment expires as a
+// whole and is hidden at once. Its entries are removed a few at a time, with later writes and between records.
 import { longIn, longText } from './bytes.ts'
 import { DiskBytes, type OuterChanges } from './disk/disk-bytes.ts'
 import { KeyGroups } from './key-groups.ts'
@@ -17,7 +17,10 @@ const ENTRY_BYTES = 100
 /** The number of expired entries that one step removes. */
 const REMOVALS_MAX = 32
 
-/** A complete segment of a store on disk, in memory. It keeps its changes until the commit, so entries that end before it cost no write. */
+/**
+ * A complete segment of a store on disk, in memory. It keeps its changes until the commit, so entries that end before
+ * it cost no write.
+ */
 class Copy {
   readonly entries = new MemoryBytes()
   /** The keys that were set since the last commit; true when the disk has an older value. */
@@ -98,11 +101,14 @@ export class Segments implements OuterChanges {
   /** Numbers of the segments that have entries, in order. */
   readonly #live: number[]
   /**
-   * In-memory copies of the disk segments that this process has started, because joins and aggregations read the latest ones for every
-   * record. The oldest copy is dropped when they need too much memory.
+   * In-memory copies of the disk segments that this process has started, because joins and aggregations read the latest
+   * ones for every record. The oldest copy is dropped when they need too much memory.
    */
   readonly #copies = new Map<number, Copy>()
-  /** The entries in memory in the order of their arrival, when a segment is longer than the retention and would be mostly expired ones. */
+  /**
+   * The entries in memory in the order of their arrival, when a segment is longer than the retention and would be
+   * mostly expired ones.
+   */
   #arrivals: { readonly times: number[]; readonly keys: string[]; next: number } | undefined
   /** The latest time of an entry that was removed before its segment. */
   #removedTime = -1

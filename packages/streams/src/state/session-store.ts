@@ -113,7 +113,8 @@ export abstract class SessionBase<K, Raw, V>
 
   *#find(search: Search<K>, reverse: boolean): IterableIterator<[Windowed<K>, V]> {
     if (search.length === 3) {
-      // Java finds sessions in its cache whatever their age, so a record exactly one gap after a session still continues it.
+      // Java finds sessions in its cache whatever their age, so a record exactly one gap after a session still
+      // continues it.
       const earliestEnd =
         this.context.cache !== undefined && search[1] > 0 ? search[1] : Math.max(search[1], this.#oldest)
       return yield* this.#ofKey(search[0], { earliestEnd, latestStart: search[2], reverse })

@@ -16,7 +16,10 @@ export interface SortedBytes {
   get(key: string): Buffer | undefined
   set(key: string, value: Buffer): void
   delete(key: string): void
-  /** Like `set`, without a text for the key. With `timestamp` the value begins with it. Returns false when `set` has to do it. */
+  /**
+   * Like `set`, without a text for the key. With `timestamp` the value begins with it. Returns false when `set` has to
+   * do it.
+   */
   restore?(key: Buffer, value: Buffer, timestamp: number | undefined): boolean
   /** Writes are allowed during the iteration. */
   entries(range?: Range): IterableIterator<[key: string, value: Buffer]>
@@ -34,7 +37,10 @@ const SHARED_BYTES_MAX = 65_536
 /** Shorter values are kept as text: a buffer needs about 100 bytes more, and keeps its whole slab in memory. */
 const TEXT_BYTES_MAX = 4096
 
-/** Values by key, and the sorted keys in chunks, which are short enough for inserts. Keys are sorted on the first iteration. */
+/**
+ * Values by key, and the sorted keys in chunks, which are short enough for inserts. Keys are sorted on the first
+ * iteration.
+ */
 export class MemoryBytes implements SortedBytes {
   readonly #values = new Map<string, Buffer | string>()
   readonly #chunks: string[][] = []
@@ -44,7 +50,10 @@ export class MemoryBytes implements SortedBytes {
   #isOrdered = false
   readonly #isUnbounded: boolean
 
-  /** `isUnbounded`: the map may grow too large to be sorted in one step, so it keeps its order before anything asks for it. */
+  /**
+   * `isUnbounded`: the map may grow too large to be sorted in one step, so it keeps its order before anything asks for
+   * it.
+   */
   constructor({ isUnbounded = false } = {}) {
     this.#isUnbounded = isUnbounded
   }

@@ -38,8 +38,8 @@ export interface StoreContext {
   /** The time that the input has reached, which restored entries may be ahead of. Infinity when they cannot be. */
   inputTime?(): number
   /**
-   * Opens storage with a `name` that is unique in the store. Storage on disk keeps its content across restarts. It is closed with the
-   * task, after the store.
+   * Opens storage with a `name` that is unique in the store. Storage on disk keeps its content across restarts. It is
+   * closed with the task, after the store.
    */
   open(name?: string): SortedBytes
   /** Delays changes until the next commit; undefined forwards them immediately. */
@@ -48,10 +48,15 @@ export interface StoreContext {
   log(key: Buffer, value: Buffer | null, timestamp: number | null, headers?: readonly RecordHeader[]): void
 }
 
-/** A map of the user that keeps the bytes of a store, sorted by the bytes of the keys. It gets only committed changes. */
+/**
+ * A map of the user that keeps the bytes of a store, sorted by the bytes of the keys. It gets only committed changes.
+ */
 export interface BytesStore {
   get(key: Buffer): Uint8Array | null | undefined
-  /** Gets only changes that Kafka has committed: with a commit, at most every 10 s unless they need much memory, and at the end. */
+  /**
+   * Gets only changes that Kafka has committed: with a commit, at most every 10 s unless they need much memory, and at
+   * the end.
+   */
   put(key: Buffer, value: Buffer): void
   delete(key: Buffer): void
   /** `from` is included, `to` is not; without `to` the range is open. The caller may stop early. */
@@ -65,7 +70,10 @@ export interface BytesStore {
   approximateNumEntries(): number
   /** Makes the changes so far durable, and then, or with them, the checkpoint. */
   commit?(checkpoint: string): void
-  /** The text of the last `commit`, from which the restoration continues. Without one, a store with a changelog is cleared. */
+  /**
+   * The text of the last `commit`, from which the restoration continues. Without one, a store with a changelog is
+   * cleared.
+   */
   checkpoint?(): string | null | undefined
   close?(): void | Promise<void>
 }
@@ -86,7 +94,10 @@ export interface StoreBuilderInit<S> extends ChangelogRetention {
   readonly format?: string
   readonly name: string
   readonly build: () => S
-  /** false disables the changelog, and the store's content is lost with its task; an object has settings of the changelog's topic. */
+  /**
+   * false disables the changelog, and the store's content is lost with its task; an object has settings of the
+   * changelog's topic.
+   */
   readonly logging?: boolean | Readonly<Record<string, string>>
   /** Default: `persistent`. */
   readonly storeType?: 'persistent' | 'memory'

@@ -50,7 +50,10 @@ export abstract class StoreBase<K, V> implements StateStore {
     return toBytes(this.keySerde, key, this.context.changelogTopic)
   }
 
-  /** Operators read a key and then write it, so the text of the last key is kept, unless the key is an object, which may have changed. */
+  /**
+   * Operators read a key and then write it, so the text of the last key is kept, unless the key is an object, which may
+   * have changed.
+   */
   protected keyText(key: K): string {
     if (typeof key !== 'string' && typeof key !== 'number') return toLatin1(this.keyBytes(key))
     if (!Object.is(key, this.#lastKey)) {

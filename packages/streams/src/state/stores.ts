@@ -1,5 +1,5 @@
-// Java's `Stores`, for code that is ported line by line. A supplier is the name and the options of a store, and a builder is one of
-// create-store.ts.
+// Java's `Stores`, for code that is ported line by line. A supplier is the name and the options of a store, and a
+// builder is one of create-store.ts.
 
 import type { Serde } from '@odradek/client'
 import { topologyInvalid } from '../errors.ts'

@@ -1,8 +1,9 @@
-// Delayed changes of a table, which wait for later ones of their key or for the end of their window. Changes since the last commit are
-// written to the changelog with the next one, so that a key that changes often is written once.
+// Delayed changes of a table, which wait for later ones of their key or for the end of their window. Changes since the
+// last commit are written to the changelog with the next one, so that a key that changes often is written once.
 //
-// One record may release the whole buffer, and deletions on disk stay in memory until their commit. A release therefore only moves a mark
-// through the queue. The entries behind the mark are removed later, a few at a time, when the changelog has their tombstones.
+// One record may release the whole buffer, and deletions on disk stay in memory until their commit. A release therefore
+// only moves a mark through the queue. The entries behind the mark are removed later, a few at a time, when the
+// changelog has their tombstones.
 import { DecodeError } from '@odradek/base'
 import type { Serde } from '@odradek/client'
 import { hashTableSize, inHashOrder } from '@odradek/java'
@@ -54,7 +55,9 @@ export class SuppressBuffer<K, V> implements StateStore {
   readonly name: string
   readonly #sources: { readonly key: SerdeSource<K>; readonly value: SerdeSource<V> }
   readonly #dirty = new Set<string>()
-  /** The size of the hash set in which the Java library keeps changed keys, which determines the order of the changelog. */
+  /**
+   * The size of the hash set in which the Java library keeps changed keys, which determines the order of the changelog.
+   */
   #tableSize = 16
   /** The entries of QUEUE below it have been released. */
   #mark = QUEUE
@@ -97,7 +100,10 @@ export class SuppressBuffer<K, V> implements StateStore {
     this.#dirty.add(text)
   }
 
-  /** Releases delayed changes, the oldest first, as long as `isDue` returns true for their time. Yields after each `take`. */
+  /**
+   * Releases delayed changes, the oldest first, as long as `isDue` returns true for their time. Yields after each
+   * `take`.
+   */
   *takeWhile(
     isDue: (time: number) => boolean,
     take: (key: K, change: Change<V>, context: RecordContext, bytes: RecordBytes) => void

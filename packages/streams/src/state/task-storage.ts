@@ -19,7 +19,10 @@ export interface TaskStorage {
   storeOffset(store: string): number
   /** Makes changes and positions durable. */
   commit(checkpoints: Checkpoints): void
-  /** Like `commit`, but on another thread where that is possible. Only reads and `close` are allowed until it has settled. */
+  /**
+   * Like `commit`, but on another thread where that is possible. Only reads and `close` are allowed until it has
+   * settled.
+   */
   commitInBackground?(checkpoints: Checkpoints): Promise<void>
   /** Deletes the state of the store. */
   clear(store: string): void

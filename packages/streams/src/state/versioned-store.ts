@@ -1,6 +1,7 @@
-// A key-value store that keeps older versions for some time, so that joins can use the value at the time of a record. A version is valid
-// from its timestamp until that of the next one. Expired versions are removed by passes over the whole store, a few entries at a time.
-// A pass begins when a quarter of the store may have expired, so its cost for each write does not depend on the size of the store.
+// A key-value store that keeps older versions for some time, so that joins can use the value at the time of a record. A
+// version is valid from its timestamp until that of the next one. Expired versions are removed by passes over the whole
+// store, a few entries at a time. A pass begins when a quarter of the store may have expired, so its cost for each
+// write does not depend on the size of the store.
 import { fromLatin1, longIn, longText, toLatin1 } from './bytes.ts'
 import type { SortedBytes } from './sorted-bytes.ts'
 import type { ChangelogRecord, StoreContext } from './state-store.ts'
@@ -39,7 +40,9 @@ export class VersionedKeyValueStore<K, V> extends StoreBase<K, V> {
   #keptCount = 0
   /** The writes since the begin of the last pass, and the entries that it has kept although they will expire. */
   #expiringCount = 0
-  /** The next pass begins when this time has left the history. A store on disk may have expired versions at its start. */
+  /**
+   * The next pass begins when this time has left the history. A store on disk may have expired versions at its start.
+   */
   #passTime: number | undefined = 0
 
   constructor(name: string, serdes: StoreSerdes<K, V>, historyMs: number) {

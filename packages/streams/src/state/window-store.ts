@@ -1,5 +1,5 @@
-// Stores of windows, by key and start. Those of joins keep every record, even several with the same key and time. Those of aggregations
-// keep the result with the timestamp of its last change.
+// Stores of windows, by key and start. Those of joins keep every record, even several with the same key and time. Those
+// of aggregations keep the result with the timestamp of its last change.
 
 import { LONG_MAX } from '@odradek/base'
 import type { RecordHeader } from '@odradek/protocol'

@@ -1,5 +1,5 @@
-// The unread records of a topic under test. Their bytes share one buffer, because the garbage collector would otherwise spend more time on
-// the unread records than the topology on processing them.
+// The unread records of a topic under test. Their bytes share one buffer, because the garbage collector would otherwise
+// spend more time on the unread records than the topology on processing them.
 import type { RecordHeader } from '@odradek/protocol'
 
 export interface RecordBytes {

@@ -1,6 +1,7 @@
-// Runs a topology without a cluster: when a call returns, the whole topology has processed the record, including internal topics. Every
-// topic has one partition, and time does not pass unless the test advances it. After an async call the driver keeps later input in a
-// backlog as long as its results could differ from those of synchronous functions.
+// Runs a topology without a cluster: when a call returns, the whole topology has processed the record, including
+// internal topics. Every topic has one partition, and time does not pass unless the test advances it. After an async
+// call the driver keeps later input in a backlog as long as its results could differ from those of synchronous
+// functions.
 
 import { buffer, type Deserializer, type Serializer } from '@odradek/client'
 import type { MetricsSnapshot } from '@odradek/client/world'
@@ -58,7 +59,8 @@ export interface TopologyTestDriverOptions
   /** The interval of the search for unmatched records of joins. Default: with every record. */
   readonly emitIntervalMs?: number
   /**
-   * The cache only merges changes by a single record, because the driver commits after every record. Default 10 485 760; 0 turns it off.
+   * The cache only merges changes by a single record, because the driver commits after every record. Default 10 485
+   * 760; 0 turns it off.
    */
   readonly statestoreCacheMaxBytes?: number
   /** @deprecated It has no effect. */
@@ -170,8 +172,8 @@ export class TopologyTestDriver {
   }
 
   /**
-   * Its `pipeInput(key, value, { timestamp, headers })` writes a record. The default timestamp is the driver's clock, which starts at
-   * `startMs` (0).
+   * Its `pipeInput(key, value, { timestamp, headers })` writes a record. The default timestamp is the driver's clock,
+   * which starts at `startMs` (0).
    */
   createInputTopic<K = Uint8Array | string, V = Uint8Array | string>(
     topic: string | WritableTopic<K, V>,
@@ -189,7 +191,10 @@ export class TopologyTestDriver {
     return new TestInputTopic<K, V>(name, settings, (record) => this.#pipe(name, record))
   }
 
-  /** It has `readValue()`, `readKeyValue()`, `readRecord()`, `readValuesToList()`, `readKeyValuesToList()` and `readRecordsToList()`. */
+  /**
+   * It has `readValue()`, `readKeyValue()`, `readRecord()`, `readValuesToList()`, `readKeyValuesToList()` and
+   * `readRecordsToList()`.
+   */
   createOutputTopic<K = Buffer, V = Buffer>(
     topic: string | ReadableTopic<K, V>,
     { key, value }: OutputOptions<K, V> = {}
@@ -220,8 +225,8 @@ export class TopologyTestDriver {
   }
 
   /**
-   * Resolves when all async calls have ended and all input has been processed. Rejects with a failure that stops the topology. With
-   * repartition topics the driver finishes one input record at a time.
+   * Resolves when all async calls have ended and all input has been processed. Rejects with a failure that stops the
+   * topology. With repartition topics the driver finishes one input record at a time.
    */
   async settle(): Promise<void> {
     while (this.#failure === undefined && (this.#task?.isBusy || !this.#global.isIdle)) {

@@ -1,5 +1,5 @@
-// Ends a commit whose topics were deleted. Clients repeat such a commit until its timeout, because a broker gives the same response for a
-// topic that it has yet to learn of.
+// Ends a commit whose topics were deleted. Clients repeat such a commit until its timeout, because a broker gives the
+// same response for a topic that it has yet to learn of.
 import type { Admin } from '@odradek/client'
 import type { World } from '@odradek/world'
 

@@ -1,4 +1,5 @@
-// Handles records that cannot be read, processed or written: the decision, and the record for the dead letter topic (KIP-1034).
+// Handles records that cannot be read, processed or written: the decision, and the record for the dead letter topic
+// (KIP-1034).
 
 import type { OdradekError } from '@odradek/base'
 import { ignoreRejection, isThenable, processingFailed } from '../errors.ts'

@@ -1,5 +1,5 @@
-// The metadata of a committed offset: the stream time of the partition, and values that processors need after a restart. In the format of
-// the Java library, as base64.
+// The metadata of a committed offset: the stream time of the partition, and values that processors need after a
+// restart. In the format of the Java library, as base64.
 import { type OffsetAndMetadata, partitionKey, type TopicPartition } from '@odradek/client'
 import { longBytes, readLong } from '../state/bytes.ts'
 import { intBytes, sized } from '../state/record-context.ts'

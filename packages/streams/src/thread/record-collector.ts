@@ -1,6 +1,7 @@
-// The output of a thread's tasks and its commits: records in order, then the offsets that they are based on. With exactly-once both are in
-// one transaction. A transaction begins with its first record and has a timeout, and any function may turn slow, so records are held
-// back until the commit: readers of committed records cannot see them earlier anyway.
+// The output of a thread's tasks and its commits: records in order, then the offsets that they are based on. With
+// exactly-once both are in one transaction. A transaction begins with its first record and has a timeout, and any
+// function may turn slow, so records are held back until the commit: readers of committed records cannot see them
+// earlier anyway.
 import { assert, OdradekError, type Uuid } from '@odradek/base'
 import {
   type CallOptions,
@@ -159,7 +160,10 @@ export class RecordCollector {
     this.#heldBytes = 0
   }
 
-  /** Waits for all records, then commits the offsets. Returns false when the group has rebalanced and refuses them (at_least_once only). */
+  /**
+   * Waits for all records, then commits the offsets. Returns false when the group has rebalanced and refuses them
+   * (at_least_once only).
+   */
   async commit(offsets: readonly OffsetToCommit[], consumer: Consumer, signal: AbortSignal): Promise<boolean> {
     // Topics may get more partitions.
     this.#partitionCounts.clear()

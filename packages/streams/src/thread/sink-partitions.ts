@@ -1,5 +1,6 @@
-// The partition counts of the topics that are written with a partitioner. With a known count the partitioner runs when its record is
-// forwarded. Otherwise it runs when the record is sent, and a processor may have changed the key or the value by then.
+// The partition counts of the topics that are written with a partitioner. With a known count the partitioner runs when
+// its record is forwarded. Otherwise it runs when the record is sent, and a processor may have changed the key or the
+// value by then.
 import type { OutgoingRecord } from '../processor/record.ts'
 import { qualifiedTopicName } from '../processor/task.ts'
 import type { TasksHost } from './thread-tasks.ts'

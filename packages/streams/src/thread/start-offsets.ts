@@ -1,4 +1,5 @@
-// The first offset of a partition whose source has its own reset policy. Other partitions follow `auto.offset.reset` of the consumer.
+// The first offset of a partition whose source has its own reset policy. Other partitions follow `auto.offset.reset` of
+// the consumer.
 import { type Consumer, KafkaError, partitionKey, type TopicPartition } from '@odradek/client'
 import { ErrorCode } from '@odradek/protocol'
 import type { OffsetReset } from '../topology/topology-builder.ts'

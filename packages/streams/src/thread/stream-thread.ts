@@ -1,5 +1,6 @@
-// One loop of an application: polls, passes records to the tasks, processes and commits. The assignment only changes inside poll, so that
-// no record is processed meanwhile. A commit waits for the records that have been begun, and polls while these make progress.
+// One loop of an application: polls, passes records to the tasks, processes and commits. The assignment only changes
+// inside poll, so that no record is processed meanwhile. A commit waits for the records that have been begun, and polls
+// while these make progress.
 
 import type { Uuid } from '@odradek/base'
 import { type CallOptions, type Consumer, KafkaError, partitionKey, type TopicPartition } from '@odradek/client'
@@ -55,7 +56,9 @@ export class StreamThread {
   readonly #tasks: ThreadTasks
   readonly #member: GroupMember
   readonly #consumer: Consumer
-  /** Reads committed offsets without being a member: a fenced member would repeat its request instead of joining again. */
+  /**
+   * Reads committed offsets without being a member: a fenced member would repeat its request instead of joining again.
+   */
   readonly #offsets: Consumer
   readonly #collector: RecordCollector
   readonly #sinks: SinkPartitions
@@ -63,11 +66,16 @@ export class StreamThread {
   readonly #slices: TimeSlices
   readonly #executor: TaskExecutor
   readonly #isExactlyOnce: boolean
-  /** The first offset read of each partition. Tasks restart there after an aborted transaction when nothing was committed before. */
+  /**
+   * The first offset read of each partition. Tasks restart there after an aborted transaction when nothing was
+   * committed before.
+   */
   readonly #firstOffsets = new Map<string, number>()
   readonly #committed = new Map<string, number>()
   #news: GroupNews = { standbys: new Set(), isReady: false, nextRebalanceMs: Number.POSITIVE_INFINITY }
-  /** Assigned tasks whose folder another thread still has. That thread may need a rebalance, so this one keeps polling. */
+  /**
+   * Assigned tasks whose folder another thread still has. That thread may need a rebalance, so this one keeps polling.
+   */
   #awaited: readonly TaskId[] = []
   readonly #givingUp = new AbortController()
   #committing: DeletedTopicsWatch | undefined
@@ -75,7 +83,9 @@ export class StreamThread {
   #state: ThreadState = 'JOINING'
   /** True when all instances of the application have to stop with this thread. */
   endsApplication = false
-  /** The heartbeat thread has not saved a session, or the world has none. The session then grows with the longest call. */
+  /**
+   * The heartbeat thread has not saved a session, or the world has none. The session then grows with the longest call.
+   */
   #hasLostSession = false
   /** The time of the first loss of work since the last commit. */
   #failingSinceMs: number | undefined
@@ -233,7 +243,8 @@ export class StreamThread {
           this.#recover(error)
         }
       }
-      // With `leaveGroup: false` the consumer does not revoke its partitions when it closes, so the last commit is done here.
+      // With `leaveGroup: false` the consumer does not revoke its partitions when it closes, so the last commit is done
+      // here.
       await this.#commit()
     } catch (error) {
       this.#fail(error)
@@ -264,7 +275,9 @@ export class StreamThread {
     await this.#slices.yield()
   }
 
-  /** Threads share the event loop, so a slow call in each turn of another thread's transaction would let it time out. */
+  /**
+   * Threads share the event loop, so a slow call in each turn of another thread's transaction would let it time out.
+   */
   #mustLetOthersCommit(): boolean {
     const host = this.#host
     const timeoutMs = Number(host.options.producer.transactionTimeoutMs)
@@ -337,8 +350,8 @@ export class StreamThread {
   }
 
   /**
-   * Flushes the running tasks, and returns them when none is busy. A call that never ends stops the polls, so that the group gives
-   * its task to another member after `max.poll.interval.ms`.
+   * Flushes the running tasks, and returns them when none is busy. A call that never ends stops the polls, so that the
+   * group gives its task to another member after `max.poll.interval.ms`.
    */
   async #finishRecords(canPoll: boolean): Promise<Slot[]> {
     const flushed = new Set<StreamTask>()

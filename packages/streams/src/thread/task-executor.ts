@@ -1,4 +1,5 @@
-// Gives the running tasks of a thread their turns, within slices of time: new records, pending work, punctuations and expiry.
+// Gives the running tasks of a thread their turns, within slices of time: new records, pending work, punctuations and
+// expiry.
 import type { Consumer, TopicPartition } from '@odradek/client'
 import type { ThreadMetrics } from '../metrics/thread-metrics.ts'
 import type { StreamsSettings } from '../runtime/settings.ts'
@@ -117,7 +118,9 @@ export class TaskExecutor {
     return count
   }
 
-  /** A task waits while an empty partition may have older records on the broker, and for `max.task.idle.ms` after that. */
+  /**
+   * A task waits while an empty partition may have older records on the broker, and for `max.task.idle.ms` after that.
+   */
   #canProcess(slot: Slot): boolean {
     const { settings, consumer, metrics } = this.#parts
     const { task } = slot

@@ -4,7 +4,10 @@ export type ThreadState =
   /** The group has yet to assign its tasks. */
   | 'JOINING'
   | 'RUNNING'
-  /** Uncommitted work is lost. Nothing is processed or committed until the tasks have restarted from their committed offsets. */
+  /**
+   * Uncommitted work is lost. Nothing is processed or committed until the tasks have restarted from their committed
+   * offsets.
+   */
   | 'RESTARTING'
   /** The thread finishes its records, commits and ends. */
   | 'PENDING_SHUTDOWN'

@@ -1,5 +1,5 @@
-// The tasks of one thread: running ones, those whose stores are being restored, and standbys, which copy the state of a task of another
-// instance.
+// The tasks of one thread: running ones, those whose stores are being restored, and standbys, which copy the state of a
+// task of another instance.
 // In Apache Kafka: TaskManager.
 import type { OdradekError } from '@odradek/base'
 import { partitionKey, type TopicPartition } from '@odradek/client'
@@ -55,9 +55,13 @@ export interface TasksEvents extends StandbyEvents {
 
 /** Tasks of a thread whose stores are restored at the same time: each has a consumer. */
 const RESTORING_MAX = 4
-/** A write to disk blocks the process, so routine commits do it only this often. Changelogs have the changes in between. */
+/**
+ * A write to disk blocks the process, so routine commits do it only this often. Changelogs have the changes in between.
+ */
 const WRITE_MS = 10_000
-/** Restored entries are written to disk when they need this much memory, so that a store can be larger than the memory. */
+/**
+ * Restored entries are written to disk when they need this much memory, so that a store can be larger than the memory.
+ */
 const RESTORED_BYTES_MAX = 8_000_000
 
 export class ThreadTasks {
@@ -131,7 +135,10 @@ export class ThreadTasks {
     return formatTaskId(group?.id ?? 0, partition)
   }
 
-  /** Returns the task that exists, or makes one. A standby becomes active. Undefined while another thread has its folder. */
+  /**
+   * Returns the task that exists, or makes one. A standby becomes active. Undefined while another thread has its
+   * folder.
+   */
   async open(id: TaskId): Promise<Slot | undefined> {
     const known = this.#slots.get(id)
     if (known !== undefined) {

@@ -1,4 +1,5 @@
-// Shares the event loop: work runs for a short time, then sockets, timers and other threads get a turn. Heartbeats need those turns.
+// Shares the event loop: work runs for a short time, then sockets, timers and other threads get a turn. Heartbeats need
+// those turns.
 import type { World } from '@odradek/world'
 import type { Pace } from '../processor/agenda.ts'
 
@@ -43,7 +44,10 @@ export class TimeSlices implements Pace {
     return new Promise((resolve) => this.#world.timers.defer(resolve))
   }
 
-  /** Waits for `wake`, at most `ms`. The turn after it lets further calls end, and promises without I/O cannot starve the timers. */
+  /**
+   * Waits for `wake`, at most `ms`. The turn after it lets further calls end, and promises without I/O cannot starve
+   * the timers.
+   */
   async sleep(ms: number): Promise<void> {
     const { promise, resolve } = Promise.withResolvers<void>()
     const timer = this.#world.timers.schedule(ms, resolve)

@@ -32,7 +32,10 @@ export class UpstreamWatch {
     this.#upstream = this.#findUpstream([])
   }
 
-  /** The age of the proof that nothing is on its way to the topic: Infinity without one, 0 when no subtopology writes to it. */
+  /**
+   * The age of the proof that nothing is on its way to the topic: Infinity without one, 0 when no subtopology writes to
+   * it.
+   */
   caughtUpAgoMs(topic: string, fetchedAgoMs: number): number {
     if (!this.#upstream.has(topic)) return 0
     const { clock, logger } = this.#host.world

@@ -1,5 +1,6 @@
-// The text of `describe()`, identical to that of the Java library, because people store it in files and tools read it. The order of nodes
-// depends on the number of nodes below each at the time of their connection, and on the iteration order of Java's hash sets.
+// The text of `describe()`, identical to that of the Java library, because people store it in files and tools read it.
+// The order of nodes depends on the number of nodes below each at the time of their connection, and on the iteration
+// order of Java's hash sets.
 import { inspect } from 'node:util'
 import { stringsInHashOrder } from '@odradek/java'
 import type { NodeGroup, TopologyBuilder, TopologyNode } from './topology-builder.ts'

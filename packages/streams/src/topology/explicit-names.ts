@@ -1,5 +1,5 @@
-// `ensure.explicit.internal.resource.naming` (KIP-1111). A generated name contains the number of its operator, so a store or topic with
-// such a name is left behind when an operator is inserted before it.
+// `ensure.explicit.internal.resource.naming` (KIP-1111). A generated name contains the number of its operator, so a
+// store or topic with such a name is left behind when an operator is inserted before it.
 import { topologyInvalid } from '../errors.ts'
 import type { TopologyBuilder } from './topology-builder.ts'
 

@@ -1,5 +1,6 @@
-// The physical topology: nodes by name, their connections, topics and stores. Both the Processor API (topology.ts) and the DSL
-// (dsl/graph.ts) write to it. Nodes that are connected by records or by a store form a subtopology, and each subtopology has tasks.
+// The physical topology: nodes by name, their connections, topics and stores. Both the Processor API (topology.ts) and
+// the DSL (dsl/graph.ts) write to it. Nodes that are connected by records or by a store form a subtopology, and each
+// subtopology has tasks.
 import type { Deserializer, Serializer } from '@odradek/client'
 import { topologyInvalid } from '../errors.ts'
 import type {
@@ -141,7 +142,10 @@ export class TopologyBuilder {
     this.internalTopics.set(name, topic)
   }
 
-  /** The topics of these sources must have the same number of partitions, so that records with the same key are in one task. */
+  /**
+   * The topics of these sources must have the same number of partitions, so that records with the same key are in one
+   * task.
+   */
   copartition(sources: Iterable<string>): void {
     this.#copartitioned.push(new Set(sources))
   }

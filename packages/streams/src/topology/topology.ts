@@ -88,7 +88,10 @@ export class Topology {
     return this
   }
 
-  /** A store with a topic of another application as its changelog: it is restored from the topic's bytes, without the processor. */
+  /**
+   * A store with a topic of another application as its changelog: it is restored from the topic's bytes, without the
+   * processor.
+   */
   addReadOnlyStateStore<K, V>(builder: StoreBuilder, feed: StoreFeed<K, V>): this {
     const { source, topic, processor, supplier, ...options } = feed
     this.addSource(source, topic, { ...options, offsetReset: 'earliest' })

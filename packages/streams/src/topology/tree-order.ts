@@ -1,5 +1,5 @@
-// The order of Java's TreeSet for entries whose rank changes after they were added. An entry is compared only with those on its path through
-// the red-black tree, so the result depends on the shape of that tree.
+// The order of Java's TreeSet for entries whose rank changes after they were added. An entry is compared only with
+// those on its path through the red-black tree, so the result depends on the shape of that tree.
 
 interface Branch<T> {
   readonly entry: T

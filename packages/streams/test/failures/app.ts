@@ -1,5 +1,5 @@
-// An application on a real broker in virtual time. Its processor appends each value to those before it in the store `s`,
-// and forwards the result, so that a record that counts twice or never shows in every later one.
+// An application on a real broker in virtual time. Its processor appends each value to those before it in the store
+// `s`, and forwards the result, so that a record that counts twice or never shows in every later one.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { simulate } from '@odradek/testkit'

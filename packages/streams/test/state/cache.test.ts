@@ -1,5 +1,6 @@
-// Stores that hold their changes back until the commit. cached-changes.json has the output of Java's TopologyTestDriver 4.3.1 with its default cache for the
-// same topologies and records: time of the input, topic, key, value, timestamp and headers of each record that came out.
+// Stores that hold their changes back until the commit. cached-changes.json has the output of Java's TopologyTestDriver
+// 4.3.1 with its default cache for the same topologies and records: time of the input, topic, key, value, timestamp and
+// headers of each record that came out.
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'

@@ -1,4 +1,5 @@
-// Files of stores that were cut off, and healthy ones that end before their last page. A wrong verdict ends this process with SIGBUS.
+// Files of stores that were cut off, and healthy ones that end before their last page. A wrong verdict ends this
+// process with SIGBUS.
 import assert from 'node:assert/strict'
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'

@@ -1,4 +1,5 @@
-// A program with every kind of store. released-state.json.gz has its state and its results from release 8ee7d4b, so it must not change.
+// A program with every kind of store. released-state.json.gz has its state and its results from release 8ee7d4b, so it
+// must not change.
 import type { string } from '@odradek/client'
 import type * as Streams from '../../src/index.ts'
 

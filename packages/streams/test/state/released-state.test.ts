@@ -1,4 +1,5 @@
-// The folder, the changelogs and the committed offset that a released version has left give the results that it gave itself after a restart.
+// The folder, the changelogs and the committed offset that a released version has left give the results that it gave
+// itself after a restart.
 import assert from 'node:assert/strict'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'

@@ -1,4 +1,5 @@
-// Each kind of store, when it is restored from its changelog, also without the tombstones that compaction removes, after it was emptied.
+// Each kind of store, when it is restored from its changelog, also without the tombstones that compaction removes,
+// after it was emptied.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { createPrng } from '@odradek/base'

@@ -1,5 +1,5 @@
-// store-format.json has the output of Java's TopologyTestDriver 4.3.1 for these programs with `dsl.store.format=HEADERS`: by program and size
-// of the cache, the value and the headers of each record of each topic.
+// store-format.json has the output of Java's TopologyTestDriver 4.3.1 for these programs with
+// `dsl.store.format=HEADERS`: by program and size of the cache, the value and the headers of each record of each topic.
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { test } from 'node:test'

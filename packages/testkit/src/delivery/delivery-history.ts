@@ -1,9 +1,9 @@
-// Records the events of a test between a producer and a consumer group, and checks them. Events are added in the order in which they are
-// observed; `violations` compares them with the final content of the log.
+// Records the events of a test between a producer and a consumer group, and checks them. Events are added in the order
+// in which they are observed; `violations` compares them with the final content of the log.
 //
-// Rules: no acknowledged record is missing in the log or in the group's work; an idempotent producer writes nothing twice; an
-// acknowledgement has the actual place of the record; records of a key are in the order of their sends, and are handled in that order, one
-// at a time; committed records are finished.
+// Rules: no acknowledged record is missing in the log or in the group's work; an idempotent producer writes nothing
+// twice; an acknowledgement has the actual place of the record; records of a key are in the order of their sends, and
+// are handled in that order, one at a time; committed records are finished.
 
 export interface RecordPosition {
   readonly topic: string
@@ -67,7 +67,10 @@ export class DeliveryHistory {
     sent.acknowledged = position === undefined || position.offset < 0 ? undefined : position
   }
 
-  /** Called when the processing of a record begins. Call the result at its end, with `true` when it will not be repeated. */
+  /**
+   * Called when the processing of a record begins. Call the result at its end, with `true` when it will not be
+   * repeated.
+   */
   begins(position: RecordPosition): (isFinished: boolean) => void {
     const work: Work = { position: position, beganAt: this.#clock++, endedAt: Infinity, isFinished: false }
     this.#works.push(work)
@@ -169,7 +172,10 @@ export class DeliveryHistory {
     }
   }
 
-  /** Checks that the first attempts for a key begin in log order, and never while its lane is working on another record of that key. */
+  /**
+   * Checks that the first attempts for a key begin in log order, and never while its lane is working on another record
+   * of that key.
+   */
   *#judgeKeys(log: readonly LoggedRecord[]): Generator<string> {
     const keys = new Map(
       log.map((record) => [text(record), record.key === undefined ? undefined : `${record.topic}/${record.key}`])

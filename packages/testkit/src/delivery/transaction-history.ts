@@ -1,7 +1,9 @@
-// Compares the outcomes of one producer's transactions with the logs. Each transaction writes its id once to every partition, and must be
-// visible in all of them or in none. The producer uses transaction version 2, so each marker has the epoch of its records plus one.
+// Compares the outcomes of one producer's transactions with the logs. Each transaction writes its id once to every
+// partition, and must be visible in all of them or in none. The producer uses transaction version 2, so each marker has
+// the epoch of its records plus one.
 //
-// A failure shows the outcomes and the batches around the transaction, because a fault that depends on timing may never come again.
+// A failure shows the outcomes and the batches around the transaction, because a fault that depends on timing may never
+// come again.
 import assert from 'node:assert/strict'
 import type { ReadBatch } from './read-log.ts'
 
@@ -14,8 +16,8 @@ export interface TransactionLog {
   /** The ids that a reader of committed records gets. */
   readonly visible: readonly string[]
   /**
-   * The broker has reported that it left out a marker of this partition. The records of one transaction may then lack their marker, and
-   * only their presence in the log is checked.
+   * The broker has reported that it left out a marker of this partition. The records of one transaction may then lack
+   * their marker, and only their presence in the log is checked.
    */
   readonly hasSkippedMarker?: boolean
 }

@@ -1,6 +1,6 @@
 /**
- * JSON.parse without rounding: a whole number beyond 2^53 becomes a bigint. Others stay numbers, so a 64-bit field may have both types;
- * `toInt64` always returns a bigint.
+ * JSON.parse without rounding: a whole number beyond 2^53 becomes a bigint. Others stay numbers, so a 64-bit field may
+ * have both types; `toInt64` always returns a bigint.
  */
 export function parseExact(text: string): unknown {
   // Most lines have no long number, and a reviver visits every value.

@@ -1,4 +1,5 @@
-// Readers of the golden vectors (bytes and behaviour of Apache Kafka). The folder is GOLDENS_DIR, default `test/goldens`.
+// Readers of the golden vectors (bytes and behaviour of Apache Kafka). The folder is GOLDENS_DIR, default
+// `test/goldens`.
 
 import { existsSync, readFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'

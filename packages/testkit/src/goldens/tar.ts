@@ -10,7 +10,9 @@ export interface TarEntry {
 
 const BLOCK = 512
 
-/** Reads a ustar archive: plain files and folders. Throws on anything else (links, a broken checksum, a truncated file). */
+/**
+ * Reads a ustar archive: plain files and folders. Throws on anything else (links, a broken checksum, a truncated file).
+ */
 export function readTar(archive: Buffer): TarEntry[] {
   const entries: TarEntry[] = []
   let at = 0

@@ -1,9 +1,10 @@
-// A TCP proxy in front of one broker that causes faults, for tests of clients in a real or simulated World. Clients keep using it, because
-// it replaces the addresses in responses by its own. With `nodes` the broker looks like several, whose leaders and coordinators can move.
+// A TCP proxy in front of one broker that causes faults, for tests of clients in a real or simulated World. Clients
+// keep using it, because it replaces the addresses in responses by its own. With `nodes` the broker looks like several,
+// whose leaders and coordinators can move.
 //
-// Faults by method: `cut`, `up` and `down` (stall, late, pieces), `stopNode` (refuses), `moveLeader`, `moveCoordinator`. Faults by
-// request: `fault` is called for each. The proxy uses no random numbers; tests choose faults by their own seed, which makes them
-// repeatable.
+// Faults by method: `cut`, `up` and `down` (stall, late, pieces), `stopNode` (refuses), `moveLeader`,
+// `moveCoordinator`. Faults by request: `fault` is called for each. The proxy uses no random numbers; tests choose
+// faults by their own seed, which makes them repeatable.
 import type { DecodedRequestHeader } from '@odradek/protocol'
 import type { Listener, Socket, World } from '@odradek/world'
 import type { LaneConditions } from './lane.ts'

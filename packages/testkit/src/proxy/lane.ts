@@ -1,5 +1,5 @@
-// One direction of a proxied connection. Data waits here while the lane is stalled or late, and is sent in order, in small pieces when
-// requested. Above WAITING_BYTES_MAX waiting bytes the source is paused.
+// One direction of a proxied connection. Data waits here while the lane is stalled or late, and is sent in order, in
+// small pieces when requested. Above WAITING_BYTES_MAX waiting bytes the source is paused.
 import type { Socket, TimerHandle, World } from '@odradek/world'
 
 const WAITING_BYTES_MAX = 1 << 20

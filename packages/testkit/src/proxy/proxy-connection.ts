@@ -1,5 +1,5 @@
-// One connection through the proxy. Requests and responses are cut into frames, so that a response can be dropped, truncated, delayed or
-// changed. Responses are sent in the order of the requests, including those of the proxy itself.
+// One connection through the proxy. Requests and responses are cut into frames, so that a response can be dropped,
+// truncated, delayed or changed. Responses are sent in the order of the requests, including those of the proxy itself.
 import { apiKeys, decodeRequestHeader, decodeResponseHeader, encodeResponseFrame } from '@odradek/protocol'
 import { FrameReader } from '@odradek/transport'
 import type { Socket, SocketHandlers } from '@odradek/world'

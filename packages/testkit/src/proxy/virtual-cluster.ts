@@ -1,5 +1,5 @@
-// Makes one broker look like several. Responses contain the addresses of the proxy's nodes. Leaders and coordinators are distributed over
-// them, and move on request. A request to the wrong node gets the error that a broker would send.
+// Makes one broker look like several. Responses contain the addresses of the proxy's nodes. Leaders and coordinators
+// are distributed over them, and move on request. A request to the wrong node gets the error that a broker would send.
 import {
   AddOffsetsToTxnResponse,
   AddPartitionsToTxnResponse,

@@ -1,5 +1,5 @@
-// Runs a scenario once for each kind of disk call that it makes, and fails the first call of that kind. A kind is an operation on a path
-// without its numbers and ids, so the scenario may grow without a run for each of its segments.
+// Runs a scenario once for each kind of disk call that it makes, and fails the first call of that kind. A kind is an
+// operation on a path without its numbers and ids, so the scenario may grow without a run for each of its segments.
 import assert from 'node:assert/strict'
 import { createDiskError } from '@odradek/world'
 import type { SimNode, Simulation } from '@odradek/world/sim'

@@ -1,5 +1,5 @@
-// Faults as a list that is drawn before the run, so that it can be printed, saved, reduced and repeated. Each type has its own random
-// stream, so that removing one does not change the others.
+// Faults as a list that is drawn before the run, so that it can be printed, saved, reduced and repeated. Each type has
+// its own random stream, so that removing one does not change the others.
 
 import { createPrng } from '@odradek/base'
 import type { World } from '@odradek/world'
@@ -68,8 +68,8 @@ export function drawFaultPlan(options: FaultPlanOptions): PlannedFault[] {
 type Restart = (node: SimNode, world: World) => void
 
 /**
- * Schedules the faults of the plan. `onRestart` starts the software of a crashed node in its new world. `isAllowed` is called when a fault
- * is due, because a guarantee may only hold for a limited number of simultaneous faults.
+ * Schedules the faults of the plan. `onRestart` starts the software of a crashed node in its new world. `isAllowed` is
+ * called when a fault is due, because a guarantee may only hold for a limited number of simultaneous faults.
  */
 export function scheduleFaults(
   sim: Simulation,

@@ -1,5 +1,5 @@
-// The smallest part of a plan of faults with which a run still fails (delta debugging): halves are left out first, then quarters, down to
-// single faults.
+// The smallest part of a plan of faults with which a run still fails (delta debugging): halves are left out first, then
+// quarters, down to single faults.
 import type { PlannedFault } from './fault-plan.ts'
 
 const RUNS_MAX = 60

@@ -1,5 +1,5 @@
-// The real broker on a node of the simulated world, under its host name, with its log on that node's disk. It can be killed and restarted
-// on the same disk.
+// The real broker on a node of the simulated world, under its host name, with its log on that node's disk. It can be
+// killed and restarted on the same disk.
 import { randomUuid } from '@odradek/base'
 import { BrokerServer } from '@odradek/broker'
 import { developmentProperties, loadBrokerConfig } from '@odradek/config'

@@ -1,5 +1,5 @@
-// Runs scenarios in the simulated world. A failure names its seed and the command that repeats it; SIM_LOG=DEBUG prints the nodes' logs
-// and SIM_TRACE=1 every event.
+// Runs scenarios in the simulated world. A failure names its seed and the command that repeats it; SIM_LOG=DEBUG prints
+// the nodes' logs and SIM_TRACE=1 every event.
 
 import type { LogLevel } from '@odradek/world'
 import { createSimulation, type Simulation, SimulationFailure, type SimulationOptions } from '@odradek/world/sim'

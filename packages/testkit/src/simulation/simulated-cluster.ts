@@ -1,6 +1,6 @@
-// Real brokers and a real client in virtual time, for tests of the parts that are built on Kafka. A scenario is an async
-// function. It makes requests fail with `inject`, and acts between two requests with `before`. A fault without
-// an effect, `{}`, counts requests.
+// Real brokers and a real client in virtual time, for tests of the parts that are built on Kafka. A scenario is an
+// async function. It makes requests fail with `inject`, and acts between two requests with `before`. A fault without an
+// effect, `{}`, counts requests.
 import assert from 'node:assert/strict'
 import { BrokerServer, type InterceptedRequest, isNodeClientId, type RequestInterceptor } from '@odradek/broker'
 import { type Admin, type ConsumerRecord, Kafka, type KafkaOptions } from '@odradek/client'

@@ -21,10 +21,11 @@ const LAST_LINUX_SEED = 1_000_000
 type Scenario = (sim: Simulation, seed: number, faults: readonly PlannedFault[]) => Promise<void>
 
 /**
- * One test that runs a scenario with many seeds; the first seed runs twice to check that it is deterministic. SEEDS selects others:
- * `SEEDS=17`, `SEEDS=1-5000`, `SEEDS=3,17,200-300`. Without it, ODRADEK_TEST_SECONDS continues the sweep with further seeds for that time.
- * FAULTS, as printed for a failed seed, replaces the faults of the seed. ODRADEK_PLAIN_SWEEPS runs without the test runner: all sweeps
- * (`1`), or those whose title contains the text. SIM_KEEP_GOING prints a line for each failed seed and continues.
+ * One test that runs a scenario with many seeds; the first seed runs twice to check that it is deterministic. SEEDS
+ * selects others: `SEEDS=17`, `SEEDS=1-5000`, `SEEDS=3,17,200-300`. Without it, ODRADEK_TEST_SECONDS continues the
+ * sweep with further seeds for that time. FAULTS, as printed for a failed seed, replaces the faults of the seed.
+ * ODRADEK_PLAIN_SWEEPS runs without the test runner: all sweeps (`1`), or those whose title contains the text.
+ * SIM_KEEP_GOING prints a line for each failed seed and continues.
  */
 export function sweepSeeds(title: string, options: SweepOptions, scenario: Scenario): void {
   const chosen = parseSeeds(process.env.SEEDS)

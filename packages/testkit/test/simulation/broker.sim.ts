@@ -1,6 +1,6 @@
-// The real broker in the simulated world: requests are Kafka's bytes over a network of randomly sized segments, the log directory is a disk
-// that tears writes. It is killed or loses power at any effect; afterwards the acknowledged records must exist once and in order, as far as
-// the durability setting promises it.
+// The real broker in the simulated world: requests are Kafka's bytes over a network of randomly sized segments, the log
+// directory is a disk that tears writes. It is killed or loses power at any effect; afterwards the acknowledged records
+// must exist once and in order, as far as the durability setting promises it.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

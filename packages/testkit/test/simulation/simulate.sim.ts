@@ -92,8 +92,8 @@ describe('fault plans', () => {
   })
 })
 
-// A whole small system under all faults: a counter on each node that is written to its disk and then sent to the others. A sent number is
-// never higher than the number on its disk after a restart.
+// A whole small system under all faults: a counter on each node that is written to its disk and then sent to the
+// others. A sent number is never higher than the number on its disk after a restart.
 class Counter {
   readonly world: World
   value = 0

@@ -1,4 +1,5 @@
-// SaslHandshake and SaslAuthenticate (KIP-43, KIP-152, KIP-368) on a connection, for the first authentication and later ones.
+// SaslHandshake and SaslAuthenticate (KIP-43, KIP-152, KIP-368) on a connection, for the first authentication and later
+// ones.
 import {
   ErrorCode,
   type Input,

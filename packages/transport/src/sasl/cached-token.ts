@@ -1,5 +1,6 @@
-// One token for all connections of a client. A JWT contains its expiry: it is used for most of its lifetime and then replaced (according
-// to sasl.login.refresh.*). Any other token is requested each time. Simultaneous callers share one request.
+// One token for all connections of a client. A JWT contains its expiry: it is used for most of its lifetime and then
+// replaced (according to sasl.login.refresh.*). Any other token is requested each time. Simultaneous callers share one
+// request.
 import { errorText, OdradekError } from '@odradek/base'
 import type { AdminSettings } from '@odradek/config'
 import type { OAuthToken, TokenSource } from '@odradek/security'
@@ -59,7 +60,9 @@ export class CachedToken implements TokenSource {
     return token
   }
 
-  /** A token is refreshed after a share of its lifetime, but neither right after its issue nor too close to its expiry. */
+  /**
+   * A token is refreshed after a share of its lifetime, but neither right after its issue nor too close to its expiry.
+   */
   #refreshTime(issuedAtMs: number, expiresAtMs: number): number {
     const settings = this.#settings
     const jitter = settings['sasl.login.refresh.window.jitter'] * (this.#world.random.below(1001) / 1000)

@@ -1,5 +1,5 @@
-// The client's side of SASL/GSSAPI (RFC 4752), and the options of Krb5LoginModule. As in Apache Kafka there is no security
-// layer: Kerberos proves the names, and TLS protects the traffic.
+// The client's side of SASL/GSSAPI (RFC 4752), and the options of Krb5LoginModule. As in Apache Kafka there is no
+// security layer: Kerberos proves the names, and TLS protects the traffic.
 import { OdradekError } from '@odradek/base'
 import type { AdminSettings } from '@odradek/config'
 import { authenticationFailed, type JaasEntry } from '@odradek/security'

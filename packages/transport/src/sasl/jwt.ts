@@ -15,7 +15,9 @@ export function jwtTimes(token: string): JwtTimes | undefined {
   return { expiresAtMs: exp * 1000, issuedAtMs: typeof iat === 'number' && iat < exp ? iat * 1000 : undefined }
 }
 
-/** A token without a signature (`alg: none`) for development, like that of Kafka's own login without further settings. */
+/**
+ * A token without a signature (`alg: none`) for development, like that of Kafka's own login without further settings.
+ */
 export function unsecuredJwt(claims: Readonly<Record<string, unknown>>): string {
   const part = (value: unknown): string => Buffer.from(JSON.stringify(value)).toString('base64url')
   return `${part({ alg: 'none' })}.${part(claims)}.`

@@ -1,5 +1,5 @@
-// The sources of OAUTHBEARER tokens when no function provides them: an endpoint with the client credentials grant (RFC 6749, 4.4), a file,
-// or, for development, an unsigned token from the options of the login module.
+// The sources of OAUTHBEARER tokens when no function provides them: an endpoint with the client credentials grant (RFC
+// 6749, 4.4), a file, or, for development, an unsigned token from the options of the login module.
 
 import { fileURLToPath } from 'node:url'
 import { errorText, OdradekError } from '@odradek/base'

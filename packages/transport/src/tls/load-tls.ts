@@ -1,5 +1,5 @@
-// Converts Kafka's ssl.* settings to the options of a TLS connection. Stores are PEM (in the setting or in a file), PKCS #12, JKS or
-// JCEKS. The last three are told apart by their content, as in Java.
+// Converts Kafka's ssl.* settings to the options of a TLS connection. Stores are PEM (in the setting or in a file),
+// PKCS #12, JKS or JCEKS. The last three are told apart by their content, as in Java.
 import { createPrivateKey, hash, type KeyObject, X509Certificate } from 'node:crypto'
 import { errorText, fileText } from '@odradek/base'
 import type { AdminSettings } from '@odradek/config'
@@ -44,8 +44,8 @@ const versions: readonly string[] = ['TLSv1.2', 'TLSv1.3'] satisfies Version[]
 const suiteVersion = (suite: string): Version => (/^TLS_(AES|CHACHA20)_/.test(suite) ? 'TLSv1.3' : 'TLSv1.2')
 
 /**
- * Like `loadTls`, for repeated calls. The files are read each time, but decrypted only after a change, because the key derivation of a
- * store blocks the event loop for up to half a second. Without a change the result is the same object.
+ * Like `loadTls`, for repeated calls. The files are read each time, but decrypted only after a change, because the key
+ * derivation of a store blocks the event loop for up to half a second. Without a change the result is the same object.
  */
 export function tlsLoader(readFile: ReadFile, use?: KeyUse): (settings: TlsSettings) => Promise<TlsOptions> {
   let last: { readonly source: string; readonly options: Promise<TlsOptions> } | undefined
@@ -242,8 +242,8 @@ function readStore(
 }
 
 /**
- * TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256 → ECDHE-RSA-AES128-GCM-SHA256, the name that node:tls expects. Names of TLS 1.3 are the same in
- * both.
+ * TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256 → ECDHE-RSA-AES128-GCM-SHA256, the name that node:tls expects. Names of TLS 1.3
+ * are the same in both.
  */
 function openSslName(name: string): string {
   const [, exchange, cipher] = /^TLS_(.+)_WITH_(.+)$/.exec(name) ?? []

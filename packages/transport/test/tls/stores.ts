@@ -1,5 +1,5 @@
-// Stores that openssl and keytool made of one authority (`root`) and one certificate (`leaf`); their password is store-secret, that of the
-// JKS key and of the encrypted PEM key is key-secret.
+// Stores that openssl and keytool made of one authority (`root`) and one certificate (`leaf`); their password is
+// store-secret, that of the JKS key and of the encrypted PEM key is key-secret.
 
 const bytes = (base64: string): Buffer => Buffer.from(base64, 'base64')
 

@@ -1,5 +1,6 @@
-// A disk in memory without faults, for brokers without persistent data. Every operation takes effect immediately, and its promise resolves
-// in the same turn. Written bytes are copied and counted: above `maxBytes` a write fails with ENOSPC, as on a full disk.
+// A disk in memory without faults, for brokers without persistent data. Every operation takes effect immediately, and
+// its promise resolves in the same turn. Written bytes are copied and counted: above `maxBytes` a write fails with
+// ENOSPC, as on a full disk.
 
 import { createDiskError } from '../disk-error.ts'
 import type { Disk, DiskFile, FileStat, OpenMode } from '../ports.ts'

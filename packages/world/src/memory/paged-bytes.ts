@@ -1,5 +1,6 @@
-// The content of a file in memory, in blocks that are allocated on their first write, so that the holes of a preallocated index cost
-// nothing. A block starts small and doubles up to BLOCK_BYTES, so that a thousand small files stay small.
+// The content of a file in memory, in blocks that are allocated on their first write, so that the holes of a
+// preallocated index cost nothing. A block starts small and doubles up to BLOCK_BYTES, so that a thousand small files
+// stay small.
 
 const BLOCK_BYTES = 64 * 1024
 const FIRST_BYTES = 256

@@ -14,9 +14,10 @@ export const nodeClock: Clock = {
   monotonicMs: () => performance.now()
 }
 
-// Node's timers count whole ms of the event loop's own clock. They may fire a fraction of a ms early, and fire at once for a delay above
-// 2^31-1; both are corrected by checking the clock. After the process was suspended, timers fire before sockets are read. Here pending
-// data is read first, so that a response or heartbeat that has arrived is not too late.
+// Node's timers count whole ms of the event loop's own clock. They may fire a fraction of a ms early, and fire at once
+// for a delay above 2^31-1; both are corrected by checking the clock. After the process was suspended, timers fire
+// before sockets are read. Here pending data is read first, so that a response or heartbeat that has arrived is not too
+// late.
 class NodeTimer implements TimerHandle {
   readonly #deadline: number
   #callback: (() => void) | undefined

@@ -35,7 +35,8 @@ class Decoder {
   decode(input: Buffer, outputBytesMax: number): Promise<Buffer | undefined> {
     const stream = this.#stream
     stream.reset()
-    // The output begins at the start of the stream's buffer again. A Node release without this field only allocates more.
+    // The output begins at the start of the stream's buffer again. A Node release without this field only allocates
+    // more.
     Object.assign(stream, { _outOffset: 0 })
     this.#roomBytes = outputBytesMax
     const readBefore = stream.bytesWritten

@@ -129,8 +129,8 @@ const stateless: Omit<Disk, 'open' | 'mkdir' | 'writeFileAtomic'> = {
 }
 
 /**
- * Creates a folder and its parents; returns false when it existed. Node's own `recursive` is not used: it never returns for folders such
- * as those in /proc, which refuse new entries with ENOENT.
+ * Creates a folder and its parents; returns false when it existed. Node's own `recursive` is not used: it never returns
+ * for folders such as those in /proc, which refuse new entries with ENOENT.
  */
 export function makeFolder(path: string, mode?: number): boolean {
   if (isFolder(path)) return false
@@ -170,7 +170,10 @@ async function removeTreeInOrder(path: string): Promise<void> {
   await fsp.rm(path, { recursive: true, force: true })
 }
 
-/** Zero copy needs O_NOATIME here, because a new access time waits for the journal. Only the owner of a file may use that flag. */
+/**
+ * Zero copy needs O_NOATIME here, because a new access time waits for the journal. Only the owner of a file may use
+ * that flag.
+ */
 async function openIsolated(
   path: string,
   mode: OpenMode,

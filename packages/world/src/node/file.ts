@@ -1,6 +1,6 @@
-// An open file over node:fs. Operations run on libuv's threads, positional, so that they need no order among themselves.
-// The descriptor is closed only after the last operation in flight: its number may be reused for another file at once,
-// and a late write would go there.
+// An open file over node:fs. Operations run on libuv's threads, positional, so that they need no order among
+// themselves. The descriptor is closed only after the last operation in flight: its number may be reused for another
+// file at once, and a late write would go there.
 
 import * as fs from 'node:fs'
 import { createDiskError } from '../disk-error.ts'

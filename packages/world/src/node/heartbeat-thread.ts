@@ -1,5 +1,6 @@
-// One thread for the process, which sends the heartbeats of group members while the event loop is blocked. It starts with the first
-// member, ends some time after the last one, and never keeps the process alive. Each member has a channel of its own to it.
+// One thread for the process, which sends the heartbeats of group members while the event loop is blocked. It starts
+// with the first member, ends some time after the last one, and never keeps the process alive. Each member has a
+// channel of its own to it.
 import { isIP } from 'node:net'
 import type { MessagePort, Worker } from 'node:worker_threads'
 import type {

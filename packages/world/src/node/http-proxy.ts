@@ -1,5 +1,5 @@
-// Chooses the proxy for a URL. Java's system properties come first. HTTP_PROXY, HTTPS_PROXY and NO_PROXY apply only when Node's own
-// switch for them is on, because many machines have them set for other programs.
+// Chooses the proxy for a URL. Java's system properties come first. HTTP_PROXY, HTTPS_PROXY and NO_PROXY apply only
+// when Node's own switch for them is on, because many machines have them set for other programs.
 import { BlockList, isIP } from 'node:net'
 import { environmentProperties } from './java-properties.ts'
 

@@ -1,5 +1,6 @@
-// The one HTTP server: node:http for connections that lazy-listener.ts has accepted, in this process or in its parent. It limits
-// connections, headers and times, adds TLS, and streams responses with backpressure. Handlers limit the bodies that they read.
+// The one HTTP server: node:http for connections that lazy-listener.ts has accepted, in this process or in its parent.
+// It limits connections, headers and times, adds TLS, and streams responses with backpressure. Handlers limit the
+// bodies that they read.
 import { once } from 'node:events'
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
@@ -50,7 +51,8 @@ export function createHttpServer(options: NodeHttpServerOptions, handler: HttpHa
     const begin = (): void => void respond(handler, request, response).catch(() => response.destroy())
     const waiting = connections.onRequest(socket, response)
     if (isSingle) response.shouldKeepAlive = false
-    // Node would call the handler for all pipelined requests at once. A response gets the socket when the previous one has ended.
+    // Node would call the handler for all pipelined requests at once. A response gets the socket when the previous one
+    // has ended.
     if (waiting > PIPELINED_MAX) closeWithoutParsing(socket)
     else if (response.socket === null) response.once('socket', () => queueMicrotask(begin))
     else begin()
@@ -135,7 +137,10 @@ class Connections {
     return earlier
   }
 
-  /** Ends a connection of the address with the most, a silent one if it has one, so that no peer can shut the others out. */
+  /**
+   * Ends a connection of the address with the most, a silent one if it has one, so that no peer can shut the others
+   * out.
+   */
   #evict(): void {
     const [address, sockets] = this.#byAddress.entries().reduce((a, b) => (b[1].size > a[1].size ? b : a))
     const socket = sockets.values().find((each) => !this.#withRequest.has(each)) ?? [...sockets][0]
@@ -151,14 +156,18 @@ class Connections {
   }
 }
 
-/** Node would parse the rest of the received chunk, which may hold thousands of requests. Its parser stops at the result of an upgrade. */
+/**
+ * Node would parse the rest of the received chunk, which may hold thousands of requests. Its parser stops at the result
+ * of an upgrade.
+ */
 function closeWithoutParsing(socket: Socket & { parser?: { onIncoming: unknown } | null }): void {
   if (socket.parser) socket.parser.onIncoming = () => PARSER_STOPS
   socket.destroy()
 }
 
 function acceptWebSockets(server: Server, onWebSocket: (upgrade: Upgrade) => Promise<void>): void {
-  // Older releases of Node cannot tell the kinds of upgrades apart, and serve no WebSockets so that ordinary requests work.
+  // Older releases of Node cannot tell the kinds of upgrades apart, and serve no WebSockets so that ordinary requests
+  // work.
   if (!('shouldUpgradeCallback' in server)) return
   server.on('upgrade', (request, socket, head) => {
     const gone = new AbortController()

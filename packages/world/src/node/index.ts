@@ -46,13 +46,22 @@ export interface NodeWorldOptions {
   disk?: Disk
   /** Certificates, keys and the audit log are files of the machine, whatever `disk` is. */
   usesMachineFiles?: boolean
-  /** Lets the default disk lend regions of files. It uses node:ffi, whose warning a program that embeds a broker would print. */
+  /**
+   * Lets the default disk lend regions of files. It uses node:ffi, whose warning a program that embeds a broker would
+   * print.
+   */
   zeroCopy?: boolean
-  /** With it the default disk uses the event loop only while it is busy, and a thread then reports a hang on standard output. */
+  /**
+   * With it the default disk uses the event loop only while it is busy, and a thread then reports a hang on standard
+   * output.
+   */
   createDiskWatch?(logger: Logger): LoopWatch
   /** Default: the machine's time. */
   clock?: Clock & Timers
-  /** Called after the halt was logged. Default: the process exits with code 1. An embedding program passes its own function. */
+  /**
+   * Called after the halt was logged. Default: the process exits with code 1. An embedding program passes its own
+   * function.
+   */
   onHalt?(reason: string, error?: unknown): void
 }
 
@@ -83,7 +92,9 @@ export function createNodeWorld(options: NodeWorldOptions = {}): World {
   }
 }
 
-/** The options of node:tls that give a library with its own connections the trust store of KAFKA_OPTS, if there is one. */
+/**
+ * The options of node:tls that give a library with its own connections the trust store of KAFKA_OPTS, if there is one.
+ */
 export async function processTrust(): Promise<{ ca: string[]; allowPartialTrustChain: true } | undefined> {
   const authorities = (await import('./tls/process-trust.ts')).processAuthorities()
   return authorities && { ca: [...authorities], allowPartialTrustChain: true }

@@ -1,5 +1,5 @@
-// A disk for a node with several directories, of which one may hang. No operation runs in the event loop, and the operations under one
-// directory never occupy all of libuv's threads, so that the other directories continue.
+// A disk for a node with several directories, of which one may hang. No operation runs in the event loop, and the
+// operations under one directory never occupy all of libuv's threads, so that the other directories continue.
 import { Semaphore } from '@odradek/base'
 import type { Disk, DiskFile } from '../ports.ts'
 

@@ -1,4 +1,5 @@
-// A listening socket whose server is loaded at the first connection, so that a port without visitors costs only this socket.
+// A listening socket whose server is loaded at the first connection, so that a port without visitors costs only this
+// socket.
 import { type AddressInfo, createServer, type Socket } from 'node:net'
 import { isWildcard } from '@odradek/base'
 import type { Listener, ListenOptions } from '../ports.ts'

@@ -5,11 +5,18 @@ export interface LinuxCalls {
   isCached(file: number, position: number, length: number): boolean
   /** `random` turns off reading ahead for this descriptor, and `dontNeed` drops the whole pages of the range. */
   advise(file: number, position: number, length: number, advice: keyof typeof ADVICE): void
-  /** Returns the number of bytes that the socket has taken: 0 when it is full or has failed, and at the end of the file. */
+  /**
+   * Returns the number of bytes that the socket has taken: 0 when it is full or has failed, and at the end of the file.
+   */
   sendfile(socket: number, file: number, position: number, length: number): number
-  /** Like `sendfile` for bytes in memory. The kernel keeps them back for what follows, which saves the peer a wake-up. */
+  /**
+   * Like `sendfile` for bytes in memory. The kernel keeps them back for what follows, which saves the peer a wake-up.
+   */
   sendMore(socket: number, bytes: Buffer): number
-  /** Reads without waiting for a lock of the file. Returns -1 when it would have to, and when the file system cannot do that. */
+  /**
+   * Reads without waiting for a lock of the file. Returns -1 when it would have to, and when the file system cannot do
+   * that.
+   */
   readAtOnce(file: number, position: number, target: Buffer): number
   setBufferBytes(socket: number, buffer: 'send' | 'receive', bytes: number): void
 }
@@ -111,7 +118,8 @@ function wrap(ffi: Ffi): LinuxCalls {
   const pages = Buffer.allocUnsafeSlow(PAGES_PER_CALL)
   const positionArgument = Buffer.allocUnsafeSlow(8)
   const vector = Buffer.allocUnsafeSlow(16)
-  // The mapping is never touched, so a failing disk cannot raise SIGBUS. Unlike cachestat, mincore leaves out pages that are still being read.
+  // The mapping is never touched, so a failing disk cannot raise SIGBUS. Unlike cachestat, mincore leaves out pages
+  // that are still being read.
   const arePagesCached = (file: number, firstPage: number, count: number): boolean => {
     const length = BigInt(count * pageBytes)
     const address = libc.mmap(0n, length, PROT_READ, MAP_SHARED, file, BigInt(firstPage * pageBytes))

@@ -9,7 +9,9 @@ const CONTROLS = /(?![\t\n])\p{Cc}|\n(?!\t| {2}|Caused by: )/gu
 export interface NodeLoggerOptions {
   /** Omits lines below this level. Default `INFO`. */
   level?: LogLevel | 'OFF'
-  /** Levels by logger name. A name also applies to the loggers below it (`kafka.server` to `kafka.server.KafkaServer`). */
+  /**
+   * Levels by logger name. A name also applies to the loggers below it (`kafka.server` to `kafka.server.KafkaServer`).
+   */
   levels?: ReadonlyMap<string, LogLevel | 'OFF'>
   /** `text` is Kafka's format, `json` writes one object for each line. Default `text`. */
   format?: 'text' | 'json'
@@ -105,8 +107,8 @@ function formatText(date: Date, level: LogLevel, logger: string, message: string
 }
 
 /**
- * Messages may contain data from clients. It must neither start a line that looks like a log line nor control a terminal. Indented lines
- * and lines with the cause of an error are kept.
+ * Messages may contain data from clients. It must neither start a line that looks like a log line nor control a
+ * terminal. Indented lines and lines with the cause of an error are kept.
  */
 function harmless(text: string): string {
   if (!CONTROL.test(text)) return text

@@ -12,8 +12,8 @@ const MESSAGE =
   'A write to the disk has not returned for 5 s. This node responds to nothing until it does, and other in-sync replicas take over its partitions; check the disk'
 
 /**
- * The thread needs no module, so it starts even when the program is on the hanging disk. It counts its pauses instead of reading a clock,
- * because a stopped process is no hanging disk.
+ * The thread needs no module, so it starts even when the program is on the hanging disk. It counts its pauses instead
+ * of reading a clock, because a stopped process is no hanging disk.
  */
 const THREAD = `
 const { sequence, pauseMs, descriptor, text } = process.getBuiltinModule('node:worker_threads').workerData

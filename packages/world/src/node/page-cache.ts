@@ -1,12 +1,15 @@
-// Access to the cached bytes of one open file, and the regions of it that sockets send. A region keeps the descriptor open, because its
-// number could otherwise be given to another file.
+// Access to the cached bytes of one open file, and the regions of it that sockets send. A region keeps the descriptor
+// open, because its number could otherwise be given to another file.
 
 import * as fs from 'node:fs'
 import { assert } from '@odradek/base'
 import type { FileRegion, PageCache } from '../ports.ts'
 import type { LinuxCalls } from './linux-calls.ts'
 
-/** How long regions keep a closed file open. Clients give up a request after this time, and a deleted file must free its space. */
+/**
+ * How long regions keep a closed file open. Clients give up a request after this time, and a deleted file must free its
+ * space.
+ */
 export const REGION_GRACE_MS = 30_000
 /** Pages that were cached this recently count as cached, so that one fetch asks the kernel once. */
 const CACHED_MS = 5

@@ -1,4 +1,5 @@
-// The sources of config.providers: the environment and small files, which are read synchronously before a process does anything else.
+// The sources of config.providers: the environment and small files, which are read synchronously before a process does
+// anything else.
 import { readFileSync, statSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { fileText } from '@odradek/base'

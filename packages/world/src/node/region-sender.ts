@@ -1,5 +1,6 @@
-// Writes buffers and regions of files to one socket, in their order. A region goes by sendfile(2) while node:net has nothing queued.
-// Node cannot tell when a socket has room again, so a small ordinary write follows when it is full, and its callback continues.
+// Writes buffers and regions of files to one socket, in their order. A region goes by sendfile(2) while node:net has
+// nothing queued. Node cannot tell when a socket has room again, so a small ordinary write follows when it is full, and
+// its callback continues.
 
 import type * as net from 'node:net'
 import type { FileRegion } from '../ports.ts'

@@ -1,5 +1,5 @@
-// Metrics of this process, with the names of exporters for Node processes, and with the names of a JVM and of Linux that dashboards for
-// Apache Kafka read.
+// Metrics of this process, with the names of exporters for Node processes, and with the names of a JVM and of Linux
+// that dashboards for Apache Kafka read.
 import { readdirSync, readFileSync } from 'node:fs'
 import { monitorEventLoopDelay, PerformanceObserver, performance } from 'node:perf_hooks'
 import { zeroCopy } from './linux-calls.ts'
@@ -7,7 +7,10 @@ import { zeroCopy } from './linux-calls.ts'
 const NANOS_PER_SECOND = 1e9
 const LAG_SAMPLE_MS = 20
 
-/** Starts to measure this process. Each call returns the current values; those of the event loop cover the time since the previous call. */
+/**
+ * Starts to measure this process. Each call returns the current values; those of the event loop cover the time since
+ * the previous call.
+ */
 export function createRuntimeMetrics(machineShare = 1): () => Record<string, number> {
   // Samples are half of an idle broker's work, so the brokers of a machine together take as many as a single one.
   const resolution = Math.ceil(LAG_SAMPLE_MS / machineShare)

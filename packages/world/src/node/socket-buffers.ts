@@ -1,4 +1,5 @@
-// The sizes of a TCP socket's buffers in the kernel, for which node:net has no call. Loaded only for a connection that sets them.
+// The sizes of a TCP socket's buffers in the kernel, for which node:net has no call. Loaded only for a connection that
+// sets them.
 import type { Socket } from 'node:net'
 import type { SocketBuffers } from '../ports.ts'
 import { type LinuxCalls, loadLinuxCalls } from './linux-calls.ts'

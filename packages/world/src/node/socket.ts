@@ -1,6 +1,6 @@
-// A TCP socket based on node:net. Data is read directly into the owner's buffer when there is one, otherwise into a buffer that all
-// sockets of the network share. A write of several buffers becomes one writev. Every error leads to exactly one onClose: the socket has an
-// 'error' listener from the beginning.
+// A TCP socket based on node:net. Data is read directly into the owner's buffer when there is one, otherwise into a
+// buffer that all sockets of the network share. A write of several buffers becomes one writev. Every error leads to
+// exactly one onClose: the socket has an 'error' listener from the beginning.
 
 import * as net from 'node:net'
 import type { TLSSocket } from 'node:tls'
@@ -31,7 +31,8 @@ export interface ReadHook {
 }
 
 /**
- * The read hook of a socket. node:net only accepts it when the socket is created, so it is connected to its {@link NodeSocket} afterwards.
+ * The read hook of a socket. node:net only accepts it when the socket is created, so it is connected to its {@link
+ * NodeSocket} afterwards.
  */
 export class ReadBuffers implements ReadHook {
   readonly #scratch: Buffer
@@ -56,8 +57,8 @@ export class ReadBuffers implements ReadHook {
 }
 
 /**
- * Moves the connection of an accepted, paused socket to a new one that reads with `hook`, because servers have no option for that. The
- * handle is a private field, so test/node/network.test.ts fails when a release of Node changes it.
+ * Moves the connection of an accepted, paused socket to a new one that reads with `hook`, because servers have no
+ * option for that. The handle is a private field, so test/node/network.test.ts fails when a release of Node changes it.
  */
 export function adopt(accepted: net.Socket, options: net.SocketConstructorOpts, hook: ReadBuffers): net.Socket {
   // Bun's handle stays bound to its first socket.
@@ -183,7 +184,8 @@ export class NodeSocket implements Socket {
       for (const buffer of buffers) if (buffer.length > 0) socket.write(buffer)
       socket.uncork()
     }
-    // The result of the stream's `write` is not used, because it counts corked bytes that the kernel has accepted in the meantime.
+    // The result of the stream's `write` is not used, because it counts corked bytes that the kernel has accepted in
+    // the meantime.
     if (this.bufferedBytes < socket.writableHighWaterMark) return true
     this.#needsDrain = true
     return false

@@ -8,7 +8,10 @@ import { nodeClock, nodeTimers } from './clock.ts'
 
 /** More timers than this in one step mean an endless loop. */
 const FIRED_MAX = 1_000_000
-/** The number of turns of the event loop that a timer's work (answers in memory, waiting requests) gets before the time advances. */
+/**
+ * The number of turns of the event loop that a timer's work (answers in memory, waiting requests) gets before the time
+ * advances.
+ */
 const TURNS = 3
 /** The longest advance without strides. */
 const EXACT_MS_MAX = 15 * 60_000
@@ -53,8 +56,8 @@ export class TestClock implements Clock, Timers {
   }
 
   /**
-   * The largest speed compared with the machine's clock: nodes need real time for their requests to each other, and would otherwise
-   * consider each other dead.
+   * The largest speed compared with the machine's clock: nodes need real time for their requests to each other, and
+   * would otherwise consider each other dead.
    */
   limitSpeed(speedMax: number): void {
     this.#speedMax = Math.min(this.#speedMax, speedMax)

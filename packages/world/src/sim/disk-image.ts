@@ -1,10 +1,12 @@
-// The content of a simulated disk in two versions: the current one, and the one after a power loss. Operations that are not synced yet lie
-// between them, in order. A file's data and size become durable by a sync of the file; an entry of a folder (created, renamed, removed) by
-// a sync of that folder, and by nothing else. After a power loss:
+// The content of a simulated disk in two versions: the current one, and the one after a power loss. Operations that are
+// not synced yet lie between them, in order. A file's data and size become durable by a sync of the file; an entry of a
+// folder (created, renamed, removed) by a sync of that folder, and by nothing else. After a power loss:
 // - each written sector of an unsynced write is kept or lost by itself, so that a write may be torn;
-// - sizes (of growing writes and truncations) are kept up to some operation of the file and lost from there on, independently of the data:
+// - sizes (of growing writes and truncations) are kept up to some operation of the file and lost from there on,
+//   independently of the data:
 // a kept size with lost data shows zeros, or older data at that place;
-// - changes of names are kept up to some change of their folder and lost from there on, each folder by itself; a rename between two
+// - changes of names are kept up to some change of their folder and lost from there on, each folder by itself; a rename
+//   between two
 // folders is one change of both. This file has no faults, no time and no promises: see storage.ts.
 
 import type { Prng } from '@odradek/base'

@@ -1,6 +1,6 @@
-// The simulated network: hosts, listeners, connections and faults between two hosts. Links have a direction, so that a partition may be
-// one-way. TCP keeps data for a broken link and sends it again when the link is repaired; lost data ends the connection and never leaves a
-// gap.
+// The simulated network: hosts, listeners, connections and faults between two hosts. Links have a direction, so that a
+// partition may be one-way. TCP keeps data for a broken link and sends it again when the link is repaired; lost data
+// ends the connection and never leaves a gap.
 
 import { isLocalOnly, isLoopback, type Prng } from '@odradek/base'
 import { createDiskError } from '../disk-error.ts'
@@ -48,7 +48,10 @@ const DEFAULT_CONDITIONS: NetworkConditions = {
 const CONNECT_TIMEOUT_MS = 127_000
 const FIRST_EPHEMERAL_PORT = 49_152
 
-/** The TLS identity of a host: the content of its certificate, and the text that clients must have in their `ca` to trust it. */
+/**
+ * The TLS identity of a host: the content of its certificate, and the text that clients must have in their `ca` to
+ * trust it.
+ */
 export interface SimCertificate {
   readonly names: readonly string[]
   readonly issuer: string

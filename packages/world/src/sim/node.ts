@@ -1,4 +1,5 @@
-// A simulated machine with one process. The process can be killed, lose power, be suspended and restart; disk and name of the machine stay.
+// A simulated machine with one process. The process can be killed, lose power, be suspended and restart; disk and name
+// of the machine stay.
 
 import { assert } from '@odradek/base'
 import type { World } from '../ports.ts'

@@ -1,5 +1,5 @@
-// One run of a simulated node, from start to crash. Its timers, disk operations and sockets belong to it: after its death none of their
-// callbacks runs, and operations of code that is still on the stack have no effect.
+// One run of a simulated node, from start to crash. Its timers, disk operations and sockets belong to it: after its
+// death none of their callbacks runs, and operations of code that is still on the stack have no effect.
 
 import type { Prng } from '@odradek/base'
 import { FILE_IN_USE, patientDisk } from '../patient-disk.ts'
@@ -35,7 +35,10 @@ export class SimProcess {
     return this.simulation.schedule(delayMs, label, callback, this)
   }
 
-  /** Called before every effect that is visible outside. False means that the process is dead and the effect must not happen. */
+  /**
+   * Called before every effect that is visible outside. False means that the process is dead and the effect must not
+   * happen.
+   */
   effect(): boolean {
     if (this.isAlive) this.node.onEffect(this)
     return this.isAlive

@@ -1,4 +1,5 @@
-// The disk interface of one simulated process. After the death of the process its operations have no effect and never settle.
+// The disk interface of one simulated process. After the death of the process its operations have no effect and never
+// settle.
 
 import { dirname } from 'node:path/posix'
 import type { Prng } from '@odradek/base'

@@ -1,5 +1,5 @@
-// Zero copy in a simulation. A region refers to its file until the peer has the bytes, as the pages in a real kernel do, so a change of
-// lent bytes reaches the peer.
+// Zero copy in a simulation. A region refers to its file until the peer has the bytes, as the pages in a real kernel
+// do, so a change of lent bytes reaches the peer.
 import { assert } from '@odradek/base'
 import type { FileRegion, PageCache } from '../ports.ts'
 import type { Inode } from './disk-image.ts'

@@ -1,7 +1,7 @@
 // The simulated world: virtual time, machines, wires and disks, all drawn from one seed. Events run one by one in the
 // order of their virtual times; between two of them every promise settles, because each runs in a macrotask of its own
-// (the real setImmediate): Node empties the queue of microtasks in between, in a fixed order, and reports unhandled rejections. It does
-// so also between the callbacks of one round of its event loop, so many are queued at once.
+// (the real setImmediate): Node empties the queue of microtasks in between, in a fixed order, and reports unhandled
+// rejections. It does so also between the callbacks of one round of its event loop, so many are queued at once.
 
 import { createPrng, type Prng } from '@odradek/base'
 import type { LogLevel } from '../ports.ts'
@@ -122,7 +122,10 @@ export class Simulation {
     return [...this.#nodes.values()]
   }
 
-  /** Adds a check that runs after every event and throws when the invariant is violated. Returns a function that removes the check. */
+  /**
+   * Adds a check that runs after every event and throws when the invariant is violated. Returns a function that removes
+   * the check.
+   */
   addInvariant(name: string, check: () => void): () => void {
     const invariant = { name, check }
     this.#invariants.add(invariant)
@@ -164,7 +167,10 @@ export class Simulation {
     else this.fail(new Error(`${node.name} halted: ${reason}`, { cause: error }))
   }
 
-  /** Runs events until `until` returns true, the time is over, or no event is left. Rejects with a {@link SimulationFailure}. */
+  /**
+   * Runs events until `until` returns true, the time is over, or no event is left. Rejects with a {@link
+   * SimulationFailure}.
+   */
   async run(options: RunOptions = {}): Promise<void> {
     if (this.#isRunning) throw new Error('the simulation runs already')
     if (this.#failure !== undefined) throw this.#failure

@@ -24,7 +24,9 @@ export function connectSockets(
   return { client, server }
 }
 
-/** One end of a connection, which behaves like a real socket: when the peer closes its side, this side is closed too. */
+/**
+ * One end of a connection, which behaves like a real socket: when the peer closes its side, this side is closed too.
+ */
 export class SimSocket implements Socket {
   readonly host: SimHost
   readonly localAddress: string

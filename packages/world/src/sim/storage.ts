@@ -1,6 +1,6 @@
-// The disk of a simulated machine: a DiskImage with time and faults. It outlives the processes that use it; each has its own interface to
-// it (sim-disk.ts). An operation takes effect when it completes, so that operations in progress at a crash may take effect completely,
-// partly or not at all.
+// The disk of a simulated machine: a DiskImage with time and faults. It outlives the processes that use it; each has
+// its own interface to it (sim-disk.ts). An operation takes effect when it completes, so that operations in progress at
+// a crash may take effect completely, partly or not at all.
 
 import type { Prng } from '@odradek/base'
 import { createDiskError } from '../disk-error.ts'
@@ -96,7 +96,10 @@ export class SimStorage {
   isReadOnly = false
   /** The bytes of all regions that were lent for zero copy. */
   lentBytes = 0
-  /** Folders whose file system other programs have filled up to the last blocks: it reports no free space, and still takes writes. */
+  /**
+   * Folders whose file system other programs have filled up to the last blocks: it reports no free space, and still
+   * takes writes.
+   */
   readonly filledFolders = new Set<string>()
   readonly #inFlight = new Set<Submission<unknown>>()
   #planned: (PlannedDiskFault & { times: number })[] = []

@@ -1,5 +1,5 @@
-// A hash of all events. Equal seeds must give equal hashes; otherwise something outside the simulation had an influence. The last entries
-// are kept as text for the report of a failure.
+// A hash of all events. Equal seeds must give equal hashes; otherwise something outside the simulation had an
+// influence. The last entries are kept as text for the report of a failure.
 
 import { crc32c } from '@odradek/base'
 

@@ -1,4 +1,5 @@
-// Rare behaviour of the kernel: short writes and reads, a descriptor closed during a write. node:fs is wrapped to do it always.
+// Rare behaviour of the kernel: short writes and reads, a descriptor closed during a write. node:fs is wrapped to do it
+// always.
 
 import assert from 'node:assert/strict'
 import fs from 'node:fs'

@@ -7,7 +7,8 @@ describe('node timers', () => {
   const { clock, timers } = createNodeWorld({ logLevel: 'OFF' })
 
   test('never fire early', async () => {
-    // About one in twenty plain setTimeout calls fires early, by a fraction of a ms that depends on its start within a ms.
+    // About one in twenty plain setTimeout calls fires early, by a fraction of a ms that depends on its start within a
+    // ms.
     const early: number[] = []
     const fired: Promise<void>[] = []
     for (let index = 0; index < 200; index++) {

@@ -1,5 +1,6 @@
-// One session of a broker in ZooKeeper, and the znodes through which brokers find each other: the id of the cluster, and an ephemeral claim
-// for each broker.id. A lost connection ends the use of a session; the next session replaces its ephemeral znodes.
+// One session of a broker in ZooKeeper, and the znodes through which brokers find each other: the id of the cluster,
+// and an ephemeral claim for each broker.id. A lost connection ends the use of a session; the next session replaces its
+// ephemeral znodes.
 import { formatAddress, OdradekError } from '@odradek/base'
 import type { World } from '@odradek/world'
 import { type Change, CreateFlag, parseServers, ZkError, ZooKeeperClient } from '../client.ts'
@@ -14,7 +15,10 @@ export const refused = (message: string): OdradekError => new OdradekError('ZOOK
 const CLUSTER_ID = '/cluster/id'
 const CLAIMS = '/cluster/members'
 const SEQUENCE = '/brokers/seqid'
-/** Apache Kafka ends when its cluster has an unknown feature. It would otherwise elect a controller of its own on these znodes. */
+/**
+ * Apache Kafka ends when its cluster has an unknown feature. It would otherwise elect a controller of its own on these
+ * znodes.
+ */
 const FEATURES = {
   version: 1,
   status: 1,
@@ -25,7 +29,9 @@ export interface Claim {
   readonly nodeId: number
   /** The address of the quorum listener. */
   readonly address: string
-  /** The machine, the path and the token of the metadata directory. A copy of the directory has another machine or path. */
+  /**
+   * The machine, the path and the token of the metadata directory. A copy of the directory has another machine or path.
+   */
   readonly owner: string
 }
 
@@ -33,7 +39,10 @@ export class BrokerRegistry {
   readonly client: ZooKeeperClient
   readonly #world: World
   readonly #connect: string
-  /** The ephemeral znodes of this session. Session ids of Apache ZooKeeper exceed 2^53, so the owner in a stat cannot be compared. */
+  /**
+   * The ephemeral znodes of this session. Session ids of Apache ZooKeeper exceed 2^53, so the owner in a stat cannot be
+   * compared.
+   */
   readonly #held = new Set<string>()
 
   static async open(world: World, { connect, sessionTimeoutMs }: OldSettings): Promise<BrokerRegistry> {
@@ -50,7 +59,10 @@ export class BrokerRegistry {
     this.client = client
   }
 
-  /** Undefined where no cluster meets yet. Rejects for the znodes of Apache Kafka, and for a cluster other than `expected`. */
+  /**
+   * Undefined where no cluster meets yet. Rejects for the znodes of Apache Kafka, and for a cluster other than
+   * `expected`.
+   */
   async clusterId(expected?: string): Promise<string | undefined> {
     const { client } = this
     // These are read before the id, because a founder writes them after it.
@@ -113,7 +125,10 @@ export class BrokerRegistry {
     this.#checkOwner(claim, await readText(this.client, `${CLAIMS}/${claim.nodeId}`))
   }
 
-  /** The caller holds the lock of its directory, so an existing claim of the same owner is left from a dead process or session. */
+  /**
+   * The caller holds the lock of its directory, so an existing claim of the same owner is left from a dead process or
+   * session.
+   */
   async claim(claim: Claim): Promise<void> {
     await this.hold(`${CLAIMS}/${claim.nodeId}`, JSON.stringify(claim), (found) => this.#checkOwner(claim, found))
   }
@@ -139,7 +154,10 @@ export class BrokerRegistry {
   }
 }
 
-/** One address for each running broker, of Odradek or of Apache Kafka: its listener without security, or else its first one. */
+/**
+ * One address for each running broker, of Odradek or of Apache Kafka: its listener without security, or else its first
+ * one.
+ */
 export async function registeredBrokers(world: World, servers: string): Promise<string[]> {
   const client = await ZooKeeperClient.connect({ world, servers })
   try {

@@ -1,5 +1,6 @@
-// The znodes that the active controller writes, for one epoch and one session. Each write checks the version of /controller_epoch, so a
-// deposed controller cannot overwrite the view of its successor. After any failure the owner begins a new view, which reads the znodes again.
+// The znodes that the active controller writes, for one epoch and one session. Each write checks the version of
+// /controller_epoch, so a deposed controller cannot overwrite the view of its successor. After any failure the owner
+// begins a new view, which reads the znodes again.
 import { OdradekError } from '@odradek/base'
 import type { MetadataImage } from '@odradek/metadata'
 import { type Change, CreateFlag, ZkError, type ZooKeeperClient } from '../client.ts'
@@ -8,7 +9,10 @@ import { buildBranches, controllerText, EMPTY_FOLDERS, SHOWN_FOLDERS, type Znode
 
 const CONTROLLER = '/controller'
 const EPOCH = '/controller_epoch'
-/** ZooKeeper closes the connection at a request of 1 MiB. A batch ends at its limit, and its last znode may have the largest size. */
+/**
+ * ZooKeeper closes the connection at a request of 1 MiB. A batch ends at its limit, and its last znode may have the
+ * largest size.
+ */
 const BATCH_BYTES = 64 * 1024
 const ZNODE_BYTES_MAX = 900 * 1024
 /** The size of a change without its path and data. */

@@ -1,6 +1,7 @@
-// The steps of a broker before its node starts: it finds its cluster in ZooKeeper or founds one, claims its broker.id, and formats new log
-// directories. Only the broker whose proposal became /cluster/id formats itself as a voter, and only once, so one meeting place never gives
-// two quorums. Every step can be repeated after a crash or a lost connection. docs/internals/brokers-on-zookeeper.md has the reasons.
+// The steps of a broker before its node starts: it finds its cluster in ZooKeeper or founds one, claims its broker.id,
+// and formats new log directories. Only the broker whose proposal became /cluster/id formats itself as a voter, and
+// only once, so one meeting place never gives two quorums. Every step can be repeated after a crash or a lost
+// connection. docs/internals/brokers-on-zookeeper.md has the reasons.
 import { OdradekError, randomUuid, type Uuid } from '@odradek/base'
 import type { ConfigTexts, HostPort } from '@odradek/config'
 import { formatStorage, storageDirectories } from '@odradek/metadata'
@@ -14,7 +15,10 @@ import { type Member, readOwnDirectories, writeMember } from './own-directories.
 
 /** The pause between two attempts to reach ZooKeeper. */
 export const RETRY_MS = 250
-/** Running brokers get this time to write their cluster id into a ZooKeeper that came back empty, before a new broker founds a cluster. */
+/**
+ * Running brokers get this time to write their cluster id into a ZooKeeper that came back empty, before a new broker
+ * founds a cluster.
+ */
 const FOUNDING_DELAY_MS = 4 * RETRY_MS
 /** A wait of this length is explained in the log. */
 export const EXPLAIN_AFTER_MS = 5_000
@@ -130,7 +134,8 @@ async function join(
 ): Promise<Meeting> {
   const { world, settings, registry } = attempt
   const { clusterId, nodeId, owner } = ids
-  // The proposal follows from the directory, so a founder that crashed before it formatted knows its role, and an emptied directory has none.
+  // The proposal follows from the directory, so a founder that crashed before it formatted knows its role, and an
+  // emptied directory has none.
   const isFounder = !member.hasJoined && clusterId === idFrom(owner)
   // The claim comes after the wait, so that a broker with a doubled id cannot take it from the founder.
   if (!member.hasJoined && !isFounder) await untilControlled(attempt, clusterId)
@@ -156,7 +161,10 @@ async function join(
   return { registry, clusterId, directoryId: meta?.directoryId ?? '', claim, added }
 }
 
-/** New directories are bound only to a cluster that runs, because the znodes may have outlived all copies of the metadata log. */
+/**
+ * New directories are bound only to a cluster that runs, because the znodes may have outlived all copies of the
+ * metadata log.
+ */
 async function untilControlled({ world, settings, registry }: Attempt, clusterId: string): Promise<void> {
   const advice =
     `Cluster ${clusterId} at ${settings.connect} has no controller, and ${settings.config.metadataLogDir} has none of its metadata: ` +

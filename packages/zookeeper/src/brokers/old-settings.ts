@@ -1,5 +1,5 @@
-// Turns the settings of a Kafka 3 broker on ZooKeeper into those of a node that is broker and controller. The node gets one more listener,
-// for the metadata quorum, with the host and the security of the listener between brokers.
+// Turns the settings of a Kafka 3 broker on ZooKeeper into those of a node that is broker and controller. The node gets
+// one more listener, for the metadata quorum, with the host and the security of the listener between brokers.
 import { formatAddress, isLoopback, OdradekError } from '@odradek/base'
 import type { BrokerConfig, ConfigTexts, Endpoint } from '@odradek/config'
 import { parseServers } from '../client.ts'
@@ -124,7 +124,10 @@ export class OldSettings {
         added.set(`listener.name.${LISTENER.toLowerCase()}.${name.slice(prefix.length)}`, text)
   }
 
-  /** A listener without a host is advertised under the name of the machine, unless the cluster meets on the loopback interface. */
+  /**
+   * A listener without a host is advertised under the name of the machine, unless the cluster meets on the loopback
+   * interface.
+   */
   #named(endpoint: Endpoint): Endpoint {
     const isLocal = parseServers(this.connect).addresses.every(({ host }) => isLoopback(host))
     return endpoint.host !== '' || isLocal ? endpoint : { ...endpoint, host: this.hostName }

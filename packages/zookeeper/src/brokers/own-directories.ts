@@ -1,4 +1,5 @@
-// The log directories of a broker that meets others in ZooKeeper. They are those of any node, with one more file beside the metadata log.
+// The log directories of a broker that meets others in ZooKeeper. They are those of any node, with one more file beside
+// the metadata log.
 import { isUuid, type Uuid } from '@odradek/base'
 import type { BrokerConfig } from '@odradek/config'
 import { metadataIsMissing, storageDirectories } from '@odradek/metadata'

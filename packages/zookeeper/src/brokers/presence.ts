@@ -1,5 +1,6 @@
-// Keeps a running broker in ZooKeeper: its claim, its znode under /brokers/ids, and the view while it is the active controller. The node
-// never waits for any of this, and serves its clients without ZooKeeper. Rounds look at the newest image, so no changes queue up.
+// Keeps a running broker in ZooKeeper: its claim, its znode under /brokers/ids, and the view while it is the active
+// controller. The node never waits for any of this, and serves its clients without ZooKeeper. Rounds look at the newest
+// image, so no changes queue up.
 import type { MetadataNode } from '@odradek/metadata'
 import { sleep, type TimerHandle, type World } from '@odradek/world'
 import { BrokerRegistry, LOGGER } from './broker-registry.ts'
@@ -42,7 +43,10 @@ export class Presence {
     void this.#repeat('The znodes', () => this.#show())
   }
 
-  /** Resolves when ZooKeeper shows the started node and the quorum has its voters, or after a limit. False when it was closed meanwhile. */
+  /**
+   * Resolves when ZooKeeper shows the started node and the quorum has its voters, or after a limit. False when it was
+   * closed meanwhile.
+   */
   async attach(node: MetadataNode): Promise<boolean> {
     const { claim, clusterId, directoryId } = this.#meeting
     this.#explanation.cancel()

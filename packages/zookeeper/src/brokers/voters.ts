@@ -1,5 +1,5 @@
-// Chooses the brokers that vote in the metadata quorum: one, three or five. controller.quorum.auto.join.enable would make every broker a
-// voter, and a cluster of two would then stop with either of them.
+// Chooses the brokers that vote in the metadata quorum: one, three or five. controller.quorum.auto.join.enable would
+// make every broker a voter, and a cluster of two would then stop with either of them.
 import type { Uuid } from '@odradek/base'
 import { isActive, type MetadataNode } from '@odradek/metadata'
 import {
@@ -12,7 +12,9 @@ import {
 const VOTERS_MAX = 5
 const CHANGE_TIMEOUT_MS = 5_000
 
-/** The broker that becomes a voter next. Voters are added only when the active brokers suffice for the next odd number. */
+/**
+ * The broker that becomes a voter next. Voters are added only when the active brokers suffice for the next odd number.
+ */
 export function nextVoter({
   voters,
   active
@@ -25,7 +27,10 @@ export function nextVoter({
   return voters.length < VOTERS_MAX && candidates.length >= needed ? Math.min(...candidates) : undefined
 }
 
-/** Asks the leader for the change that this node needs, if any. True when the quorum needs no change; a refused one is asked for again. */
+/**
+ * Asks the leader for the change that this node needs, if any. True when the quorum needs no change; a refused one is
+ * asked for again.
+ */
 export async function settleVote(
   node: Pick<MetadataNode, 'image' | 'membership' | 'askQuorumLeader'>,
   self: { nodeId: number; directoryId: Uuid; clusterId: string }

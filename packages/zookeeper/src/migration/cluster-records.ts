@@ -1,4 +1,5 @@
-// Converts the metadata of an old cluster to records for the metadata log of a new one. Data that cannot be converted is reported.
+// Converts the metadata of an old cluster to records for the metadata log of a new one. Data that cannot be converted
+// is reported.
 
 import { OdradekError, type Uuid } from '@odradek/base'
 import {
@@ -65,7 +66,9 @@ function migratedTopicId(clusterId: string, { name, topicId }: OldTopic): Uuid {
   return topicId ?? idFrom(`${clusterId} topic ${name}`)
 }
 
-/** Partitions begin without a leader: the first in-sync broker that registers leads, in an epoch above those in its log. */
+/**
+ * Partitions begin without a leader: the first in-sync broker that registers leads, in an epoch above those in its log.
+ */
 function topicRecords({ name, partitions }: OldTopic, topicId: Uuid, version: MetadataVersionLevel): MetadataRecord[] {
   return [
     metadataRecord('TopicRecord', 0, { name, topicId }),

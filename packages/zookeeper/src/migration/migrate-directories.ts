@@ -1,5 +1,6 @@
-// Converts the log directories of a stopped broker of Kafka 2 or 3 into those of a KRaft node. The logs stay unchanged. meta.properties is replaced,
-// and its old version is kept beside it; bootstrap.checkpoint is added. All of it can be undone until the new cluster has run.
+// Converts the log directories of a stopped broker of Kafka 2 or 3 into those of a KRaft node. The logs stay unchanged.
+// meta.properties is replaced, and its old version is kept beside it; bootstrap.checkpoint is added. All of it can be
+// undone until the new cluster has run.
 import { OdradekError, type Uuid } from '@odradek/base'
 import { type BrokerConfig, loadBrokerConfig } from '@odradek/config'
 import { formatStorage, type MetadataRecord, releaseMetadataVersion, storageDirectories } from '@odradek/metadata'
@@ -23,8 +24,8 @@ import { clusterRecords } from './cluster-records.ts'
 import type { OldCluster } from './read-cluster.ts'
 
 /**
- * With eligible leader replicas, a broker that is new to the quorum counts as one that lost its records, and leads nothing. The feature can
- * be turned on when all brokers have registered, as in an upgraded cluster.
+ * With eligible leader replicas, a broker that is new to the quorum counts as one that lost its records, and leads
+ * nothing. The feature can be turned on when all brokers have registered, as in an upgraded cluster.
  */
 const WITHOUT_ELR: ReadonlyMap<string, number> = new Map([['eligible.leader.replicas.version', 0]])
 const METADATA_LOG = partitionName(METADATA_TOPIC, 0)
@@ -80,7 +81,8 @@ export async function planMigration({
   for (const { path, topic, topicId: found } of own.values()) {
     const topicId = topicIds.get(topic) as Uuid
     if (found === undefined) withoutId.push({ path, topicId })
-    // The tools with --zookeeper of older releases erase the id in ZooKeeper, and the controller then assigns another one.
+    // The tools with --zookeeper of older releases erase the id in ZooKeeper, and the controller then assigns another
+    // one.
     else if (found !== topicId)
       throw refused(
         `${path} has the topic id ${found}, which topic ${topic} does not have in ZooKeeper, so the new broker would set this log aside. ` +
@@ -94,7 +96,10 @@ export async function planMigration({
   return { records, directories, withoutId, summary: summarize(cluster, records, own.size, config), leftOut }
 }
 
-/** The settings of a node of which only the old log directories are known. They get formatted for any role in a quorum of fixed voters. */
+/**
+ * The settings of a node of which only the old log directories are known. They get formatted for any role in a quorum
+ * of fixed voters.
+ */
 export async function configOfDirectories(world: World, logDirs: string): Promise<BrokerConfig> {
   const nodeConfig = (nodeId: number): BrokerConfig => {
     const quorum = { 'controller.listener.names': 'CONTROLLER', 'controller.quorum.bootstrap.servers': 'localhost:0' }
@@ -140,7 +145,10 @@ async function readLogs({ disk }: World, directories: readonly string[]): Promis
   return logs
 }
 
-/** The logs that ZooKeeper assigns to this node. An in-sync replica without its log could lead, and the others would truncate theirs to match. */
+/**
+ * The logs that ZooKeeper assigns to this node. An in-sync replica without its log could lead, and the others would
+ * truncate theirs to match.
+ */
 function ownLogs(logs: Logs, { nodeId, isBroker }: BrokerConfig, { topics }: OldCluster, leftOut: string[]): Logs {
   const own: Logs = new Map()
   const [lost, missing]: string[][] = [[], []]
@@ -314,7 +322,10 @@ export async function undoMigration(world: World, config: BrokerConfig): Promise
   return migrated
 }
 
-/** meta.properties goes first: with it and without bootstrap.checkpoint, a node would start a cluster that has no topics. */
+/**
+ * meta.properties goes first: with it and without bootstrap.checkpoint, a node would start a cluster that has no
+ * topics.
+ */
 async function unformat({ disk }: World, directory: string): Promise<void> {
   for (const name of [META_PROPERTIES, METADATA_LOG, 'bootstrap.checkpoint']) {
     await disk.removeTree(`${directory}/${name}`)

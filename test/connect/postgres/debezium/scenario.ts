@@ -230,8 +230,9 @@ CREATE TABLE finish (id int PRIMARY KEY); INSERT INTO finish VALUES (0);
 CREATE PUBLICATION dbz_publication FOR ALL TABLES`
 
 /**
- * Each item is a transaction. Debezium reads the catalog when a table's next change arrives, which may be before that transaction is visible
- * or after all later ones. So a definition has a transaction of its own, and none changes an existing column or key.
+ * Each item is a transaction. Debezium reads the catalog when a table's next change arrives, which may be before that
+ * transaction is visible or after all later ones. So a definition has a transaction of its own, and none changes an
+ * existing column or key.
  */
 export const CHANGES: readonly string[] = [
   typedRows(10),
@@ -531,8 +532,8 @@ export const sinkSetup = (schema: string): string =>
   `CREATE SCHEMA ${schema}; CREATE TABLE ${schema}.existing_plain_public_rare (LIKE rare INCLUDING ALL)`
 
 /**
- * Requests for snapshots, with the number of rows that each gives. Debezium follows the topic in a thread of its own, so that request comes
- * first, while no snapshot is ending.
+ * Requests for snapshots, with the number of rows that each gives. Debezium follows the topic in a thread of its own,
+ * so that request comes first, while no snapshot is ending.
  */
 export const SIGNALS = {
   kafka: {

@@ -1,10 +1,13 @@
-// Decides what the total retention removes of a tiered partition: how far its start offset moves, and which remote segments are deleted.
-// Pure functions of the log and of the metadata; only the leader acts on them.
+// Decides what the total retention removes of a tiered partition: how far its start offset moves, and which remote
+// segments are deleted. Pure functions of the log and of the metadata; only the leader acts on them.
 import type { RemoteLogMetadataCache, RemoteSegment } from '@odradek/remote'
 import type { PartitionLog } from '@odradek/storage'
 import { firstKnownOffset, lastLeaderEpoch, type RemoteSpan, spanIn, spansFrom } from '../metadata/lineage.ts'
 
-/** The start offset after retention. Segments below `overdueOffset` have had their turn to be copied, and expire without a copy. */
+/**
+ * The start offset after retention. Segments below `overdueOffset` have had their turn to be copied, and expire without
+ * a copy.
+ */
 export function retainedStartOffset(
   segments: RemoteLogMetadataCache,
   log: PartitionLog,
@@ -81,14 +84,18 @@ export function isObsolete(segment: RemoteSegment, log: PartitionLog, leadership
   // This broker may not know yet that it was deposed.
   if (lastLeaderEpoch(segment) > leaderEpoch) return false
   if (segment.state === 'COPY_SEGMENT_STARTED') {
-    // A former leader may still finish its copy, and replicas would rely on it. So it goes only when other copies have its records.
+    // A former leader may still finish its copy, and replicas would rely on it. So it goes only when other copies have
+    // its records.
     const isNeedless = segment.endOffset < state.copiedEndOffset || isExpiredOutsideLog(segment, log, now)
     return isNeedless && (segment.brokerId === nodeId || now - segment.eventTimestampMs >= copyGraceMs)
   }
   return isUnwanted(segment, log, now)
 }
 
-/** Records that an unclean election has replaced stay for their retention, because the replica that has them may be elected again. */
+/**
+ * Records that an unclean election has replaced stay for their retention, because the replica that has them may be
+ * elected again.
+ */
 function isExpiredOutsideLog(segment: RemoteSegment, log: PartitionLog, now: number): boolean {
   if (!isExpired(segment, log, now)) return false
   const offset = Math.max(log.logStartOffset, firstKnownOffset(segment))

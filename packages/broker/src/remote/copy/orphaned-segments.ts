@@ -1,5 +1,6 @@
-// Deletes the remote segments of topics that were deleted, or whose tiered storage was switched off. The last leader of a partition does it
-// at once. The leaders of `__remote_log_metadata` look for what it has left, because it may have crashed, or the store was away.
+// Deletes the remote segments of topics that were deleted, or whose tiered storage was switched off. The last leader of
+// a partition does it at once. The leaders of `__remote_log_metadata` look for what it has left, because it may have
+// crashed, or the store was away.
 
 import type { MetadataImage } from '@odradek/metadata'
 import { hasRemoteStorageEnabled, predatesRecovery } from '@odradek/metadata'
@@ -39,7 +40,10 @@ export class OrphanedSegments {
     if (this.#isOrphaned(partition)) await this.#delete(await this.#services.metadata.catchUp(partition))
   }
 
-  /** Checks the partitions whose records are in one partition of the metadata topic. One that cannot be deleted holds up no other. */
+  /**
+   * Checks the partitions whose records are in one partition of the metadata topic. One that cannot be deleted holds up
+   * no other.
+   */
   async sweep(index: number): Promise<void> {
     const { metadata, world } = this.#services
     const errors: unknown[] = []
@@ -75,7 +79,8 @@ export class OrphanedSegments {
     const { metadata, world } = this.#services
     const { topicIdPartition } = segments
     const isOrphaned = (): boolean => this.#isOrphaned(topicIdPartition)
-    // The list comes before the check, so that it has no segment that was copied after tiered storage was switched on again.
+    // The list comes before the check, so that it has no segment that was copied after tiered storage was switched on
+    // again.
     const all = segments.segments()
     if (all.length > 0) {
       if (!(await this.#cluster.whenCaughtUp(CATCH_UP_MS))) throw new Error('the active controller does not respond')
@@ -88,7 +93,10 @@ export class OrphanedSegments {
     if (this.#cluster.image.topicById(topicIdPartition.topicId) === undefined) metadata.forget(topicIdPartition)
   }
 
-  /** A restored cluster does not know the copies that were made after its backup. A store that cannot list them keeps them. */
+  /**
+   * A restored cluster does not know the copies that were made after its backup. A store that cannot list them keeps
+   * them.
+   */
   async #findUnlisted(partition: TopicIdPartition, listed: readonly RemoteSegment[]): Promise<RemoteSegment[]> {
     const { storage, closing } = this.#services
     if (this.#cluster.image.topicById(partition.topicId) !== undefined) return []

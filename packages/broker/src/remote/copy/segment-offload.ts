@@ -1,5 +1,6 @@
-// Lets a replica delete local segments, for one leader epoch. A segment goes only when the store has just returned all its batches. When
-// the copies that should have them do not, the replica copies its own segment, also as a follower: it may have the last one.
+// Lets a replica delete local segments, for one leader epoch. A segment goes only when the store has just returned all
+// its batches. When the copies that should have them do not, the replica copies its own segment, also as a follower: it
+// may have the last one.
 import { assertDeletable, type DeletionGrounds, type OffsetSpan } from '@odradek/base'
 import type { RemoteSegment, TopicIdPartition } from '@odradek/remote'
 import { deleteOldSegments, findOffsetGaps, type PartitionLog, type Segment } from '@odradek/storage'
@@ -130,7 +131,9 @@ export class SegmentOffload {
     return grounds
   }
 
-  /** A leader has copied the records below `committedOffset`, which a returning follower may not know to be committed. */
+  /**
+   * A leader has copied the records below `committedOffset`, which a returning follower may not know to be committed.
+   */
   async #copyAgain(local: Segment, committedOffset: number): Promise<void> {
     const { world, config, log: logger } = this.#services
     const { log, checks, copier } = this.#replica

@@ -1,6 +1,6 @@
-// Decides which remote segments hold the records of a log. Two logs with the same leader epoch at an offset have the same records up to it,
-// so a segment counts as far as its epochs equal those of the log. After an unclean election the store also has records that the log
-// has replaced, and a segment may count only up to its middle.
+// Decides which remote segments hold the records of a log. Two logs with the same leader epoch at an offset have the
+// same records up to it, so a segment counts as far as its epochs equal those of the log. After an unclean election the
+// store also has records that the log has replaced, and a segment may count only up to its middle.
 import type { OffsetSpan } from '@odradek/base'
 import type { RemoteLogMetadataCache, RemoteSegment } from '@odradek/remote'
 import type { PartitionLog } from '@odradek/storage'
@@ -98,7 +98,10 @@ export function subtract(span: OffsetSpan, others: readonly OffsetSpan[]): Offse
   return startOffset < span.endOffset ? [...parts, { startOffset, endOffset: span.endOffset }] : parts
 }
 
-/** The first local offset that has to be copied. A copy counts if it matches to its end, because a new replica begins at such an end. */
+/**
+ * The first local offset that has to be copied. A copy counts if it matches to its end, because a new replica begins at
+ * such an end.
+ */
 export function copiedEndOffset(segments: RemoteLogMetadataCache, log: Lineage): number {
   for (let offset = log.localLogStartOffset; ; ) {
     const next = segments.firstSegmentFrom(offset, (segment) => matchingEnd(segment, log, offset) > segment.endOffset)

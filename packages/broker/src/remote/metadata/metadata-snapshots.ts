@@ -1,5 +1,6 @@
-// `__remote_log_metadata` keeps the records of all segments that were ever deleted. A broker therefore saves what it has replayed of each
-// partition of that topic, and its next start replays only the rest. A snapshot is a cache: one that is missing or damaged is passed over.
+// `__remote_log_metadata` keeps the records of all segments that were ever deleted. A broker therefore saves what it
+// has replayed of each partition of that topic, and its next start replays only the rest. A snapshot is a cache: one
+// that is missing or damaged is passed over.
 //
 // The file has record batches. The first record is JSON, and the others are the present segments, each in its state.
 

@@ -1,5 +1,5 @@
-// Reads and writes the partitions of `__remote_log_metadata`: those that this broker leads directly, the others at their leaders, on the
-// inter-broker listener. Each call is one attempt, and rejects with the reason of its failure.
+// Reads and writes the partitions of `__remote_log_metadata`: those that this broker leads directly, the others at
+// their leaders, on the inter-broker listener. Each call is one attempt, and rejects with the reason of its failure.
 
 import { REMOTE_LOG_METADATA_TOPIC } from '@odradek/base'
 import type { MetadataImage, TopicImage } from '@odradek/metadata'
@@ -98,7 +98,10 @@ export class MetadataTopic {
     return records ?? Buffer.alloc(0)
   }
 
-  /** Local segments are deleted because of these records. A power loss of all brokers must not keep the deletion and lose them. */
+  /**
+   * Local segments are deleted because of these records. A power loss of all brokers must not keep the deletion and
+   * lose them.
+   */
   async #flush(index: number): Promise<void> {
     const log = this.#options.replicas.get(REMOTE_LOG_METADATA_TOPIC, index)?.log
     if (log === undefined || !log.isWritable || log.directory.isStalled) return

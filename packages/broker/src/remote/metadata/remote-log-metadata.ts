@@ -1,5 +1,6 @@
-// The remote segments of all partitions, as `__remote_log_metadata` has them. A partition of that topic is read on request, up to its
-// committed end, and only the replay of its records changes what is known here. A writer learns the effect of its record by reading it back.
+// The remote segments of all partitions, as `__remote_log_metadata` has them. A partition of that topic is read on
+// request, up to its committed end, and only the replay of its records changes what is known here. A writer learns the
+// effect of its record by reading it back.
 import { REMOTE_LOG_METADATA_TOPIC, topicIdPartitionKey, type Uuid } from '@odradek/base'
 import { decodeRecords, encodeBatch, iterateBatches } from '@odradek/protocol'
 import {
@@ -89,7 +90,10 @@ export class RemoteLogMetadataManager {
       this.#consumed.get(this.#indexFor(partition))?.byPartition.delete(topicIdPartitionKey(partition))
   }
 
-  /** Writes records of one partition and reads them back. A failed write is repeated while `mayRetry`, and may have taken effect. */
+  /**
+   * Writes records of one partition and reads them back. A failed write is repeated while `mayRetry`, and may have
+   * taken effect.
+   */
   async publish(records: readonly RemoteLogMetadata[], mayRetry: () => boolean): Promise<void> {
     if (records.length === 0) return
     const world = this.#world
@@ -186,7 +190,10 @@ export class RemoteLogMetadataManager {
     await this.#saveSnapshot(consumed)
   }
 
-  /** Returns the offset at which the replay begins. The topic may have been lost or replaced, so it must have the snapshot's last batch. */
+  /**
+   * Returns the offset at which the replay begins. The topic may have been lost or replaced, so it must have the
+   * snapshot's last batch.
+   */
   async #loadSnapshot(consumed: Consumed, endOffset: number): Promise<number> {
     const snapshot = endOffset < SNAPSHOT_RECORDS_MIN ? undefined : await this.#snapshots.load(consumed.index)
     if (snapshot?.lastBatch === undefined || snapshot.nextOffset > endOffset) return 0
@@ -197,7 +204,10 @@ export class RemoteLogMetadataManager {
     return snapshot.nextOffset
   }
 
-  /** A snapshot is due when the records after the last one outnumber its own, so that writing it costs a constant for each record. */
+  /**
+   * A snapshot is due when the records after the last one outnumber its own, so that writing it costs a constant for
+   * each record.
+   */
   async #saveSnapshot(consumed: Consumed): Promise<void> {
     const newCount = consumed.nextOffset - (consumed.snapshotOffset ?? 0)
     if (newCount < SNAPSHOT_RECORDS_MIN) return

@@ -5,7 +5,10 @@ import { lastLeaderEpoch } from './lineage.ts'
 export class RemoteSegments extends RemoteLogMetadataCache {
   /** The end of the highest finished segment whose deletion has begun, unless another copy has replaced it. */
   deletedEndOffset = 0
-  /** The finished copy with the last records of the latest leader epoch, also after its deletion; without its custom metadata. */
+  /**
+   * The finished copy with the last records of the latest leader epoch, also after its deletion; without its custom
+   * metadata.
+   */
   newest: RemoteSegment | undefined
 
   override replay(record: RemoteLogMetadata): string | undefined {

@@ -1,7 +1,8 @@
-// A replica learns where a leader epoch begins from its first batch. One that has replicated a compacted log has later starts than its leader,
-// and lacks the epochs whose batches were all removed. The leader's copies would never count for it, and it would keep all its segments.
-// Such a follower takes the epochs that are stored with a copy, because two logs with the same epoch at an offset have the same history.
-// So does any replica whose own epochs hide remote records, because their file has no checksum.
+// A replica learns where a leader epoch begins from its first batch. One that has replicated a compacted log has later
+// starts than its leader, and lacks the epochs whose batches were all removed. The leader's copies would never count
+// for it, and it would keep all its segments. Such a follower takes the epochs that are stored with a copy, because two
+// logs with the same epoch at an offset have the same history. So does any replica whose own epochs hide remote
+// records, because their file has no checksum.
 import type { Uuid } from '@odradek/base'
 import { EpochCache, type PartitionLog } from '@odradek/storage'
 import { copiedEndOffset, isStored, lastLeaderEpoch } from '../metadata/lineage.ts'

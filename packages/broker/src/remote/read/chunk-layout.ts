@@ -1,4 +1,5 @@
-// Divides a remote segment at entries of its offset index into units of whole batches. A chunk is one or more units. Pure functions.
+// Divides a remote segment at entries of its offset index into units of whole batches. A chunk is one or more units.
+// Pure functions.
 import { countUpTo, type OffsetSpan } from '@odradek/base'
 import { batchSizeAt, RecordDecodeError, readBatchHeader } from '@odradek/protocol'
 import { epochRange, type RemoteSegment, remoteCorrupt } from '@odradek/remote'
@@ -16,7 +17,10 @@ export interface Chunk extends Sized {
   readonly hasTransactions: boolean
 }
 
-/** Unit `i` begins at `positions[i]`, with a batch that begins at or before `offsets[i]`. The last position is the segment's size. */
+/**
+ * Unit `i` begins at `positions[i]`, with a batch that begins at or before `offsets[i]`. The last position is the
+ * segment's size.
+ */
 export interface ChunkLayout extends Sized {
   readonly offsets: readonly number[]
   readonly positions: readonly number[]
@@ -84,7 +88,10 @@ export function divide(segment: RemoteSegment, offsetIndex: Buffer, unitBytes: n
   }
 }
 
-/** Throws for bytes that cannot be the chunk. `isRegular`: its offsets have no gaps, and its epochs are those of the metadata. */
+/**
+ * Throws for bytes that cannot be the chunk. `isRegular`: its offsets have no gaps, and its epochs are those of the
+ * metadata.
+ */
 export function checkChunk(segment: RemoteSegment, { offsets, positions }: ChunkLayout, extent: Extent, bytes: Buffer) {
   const { first: index, end, length } = extent
   if (bytes.length !== length) throw damaged(segment, `it has ${bytes.length} of ${length} bytes`)

@@ -1,5 +1,5 @@
-// Reuses the memory of chunks that have left the cache: a new MiB costs more in page faults and collections than its read. The cache and
-// each unsent response hold a chunk. One whose holder never lets go is collected as garbage.
+// Reuses the memory of chunks that have left the cache: a new MiB costs more in page faults and collections than its
+// read. The cache and each unsent response hold a chunk. One whose holder never lets go is collected as garbage.
 
 const STEP_BYTES = 256 * 1024
 const REUSED_BYTES_MIN = 1024 * 1024

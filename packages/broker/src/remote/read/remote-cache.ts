@@ -1,5 +1,5 @@
-// Keeps what was read from the remote store, within a budget of bytes. Spent entries leave first, then those unused for longest.
-// Concurrent readers of one key share its load, and a failed load is not kept.
+// Keeps what was read from the remote store, within a budget of bytes. Spent entries leave first, then those unused for
+// longest. Concurrent readers of one key share its load, and a failed load is not kept.
 import type { World } from '@odradek/world'
 
 export interface Sized {

@@ -1,4 +1,5 @@
-// Parses the indexes of a remote segment. Not every store has checksums, so bytes that make no sense count as a damaged copy.
+// Parses the indexes of a remote segment. Not every store has checksums, so bytes that make no sense count as a damaged
+// copy.
 import type { RemoteSegment } from '@odradek/remote'
 import {
   type AbortedTxn,

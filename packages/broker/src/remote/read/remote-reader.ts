@@ -1,5 +1,6 @@
-// Serves the remote records of one partition. A read is a synchronous attempt on the caches, which returns either records or the promise
-// of the one thing that it lacks. A fetch never waits for that promise: it goes on with its other partitions, and is woken later.
+// Serves the remote records of one partition. A read is a synchronous attempt on the caches, which returns either
+// records or the promise of the one thing that it lacks. A fetch never waits for that promise: it goes on with its
+// other partitions, and is woken later.
 
 import { countUpTo, errorText } from '@odradek/base'
 import { ErrorCode, forEachRecord, iterateBatches, type RecordBatch } from '@odradek/protocol'

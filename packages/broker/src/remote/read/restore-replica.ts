@@ -1,7 +1,7 @@
-// A follower whose next records are only in the remote store does not copy them. It continues after a remote segment, with the leader
-// epochs and the producer state that were stored with it, so that the time does not depend on the remote size.
-// It skips records that its leader has on disk only when the store has returned them, because a reassignment may
-// remove that disk next. Earlier records were read back when the leader deleted or skipped them.
+// A follower whose next records are only in the remote store does not copy them. It continues after a remote segment,
+// with the leader epochs and the producer state that were stored with it, so that the time does not depend on the
+// remote size. It skips records that its leader has on disk only when the store has returned them, because a
+// reassignment may remove that disk next. Earlier records were read back when the leader deleted or skipped them.
 import { isRemoteLoss, type RemoteSegment, remoteCorrupt } from '@odradek/remote'
 import { type LogHistory, parseProducerSnapshot } from '@odradek/storage'
 import type { TieredLeader } from '../../replica/replica-fetcher.ts'

@@ -1,8 +1,10 @@
-// A replica with an empty log may be elected for a partition that has records in the store: all disks were lost, or the election was
-// unclean. It must not give their offsets to new records, so it continues after the newest remote segment before it leads.
+// A replica with an empty log may be elected for a partition that has records in the store: all disks were lost, or the
+// election was unclean. It must not give their offsets to new records, so it continues after the newest remote segment
+// before it leads.
 //
-// `__remote_log_metadata` may have been lost with the same disks. A log that was created in place of a missing one therefore has a marker
-// file, and its segments are then looked up in the store. Other logs never wait for the store unless they lack its records.
+// `__remote_log_metadata` may have been lost with the same disks. A log that was created in place of a missing one
+// therefore has a marker file, and its segments are then looked up in the store. Other logs never wait for the store
+// unless they lack its records.
 import type { RemoteSegment, TopicIdPartition } from '@odradek/remote'
 import { EpochCache, RECREATED_LOG_FILE } from '@odradek/storage'
 import { segmentUpdate } from '../copy/delete-segments.ts'
@@ -44,7 +46,10 @@ export async function resumeLeader(
   if (isRecreated) await world.disk.unlink(marker)
 }
 
-/** Publishes the segments that only the store knows. Both records of a segment are in one batch, so that none stays unfinished. */
+/**
+ * Publishes the segments that only the store knows. Both records of a segment are in one batch, so that none stays
+ * unfinished.
+ */
 async function recoverMetadata(services: RemoteServices, id: TopicIdPartition, signal: AbortSignal): Promise<void> {
   const { metadata, storage, world } = services
   const known = new Set((await metadata.catchUp(id)).segments().map(({ segmentId }) => segmentId))

@@ -1,5 +1,6 @@
-// Reads remote segments in chunks of whole batches. Each is one ranged request, and every batch is checked before any of its chunk is
-// served. Chunks get smaller when many partitions are read, so that each reader's chunk stays in the cache until it has been sent.
+// Reads remote segments in chunks of whole batches. Each is one ranged request, and every batch is checked before any
+// of its chunk is served. Chunks get smaller when many partitions are read, so that each reader's chunk stays in the
+// cache until it has been sent.
 import { FairShare } from '@odradek/base'
 import { type IndexType, isRemoteNotFound, type RemoteSegment } from '@odradek/remote'
 import { type AbortedTxn, parseProducerSnapshot } from '@odradek/storage'
@@ -93,7 +94,10 @@ export class SegmentChunks {
     if (ttlMs >= 0) this.indexes.trim(ttlMs)
   }
 
-  /** A segment that fits into one chunk needs no index. `isNarrow`: it has damage, which must spoil no more than its own unit. */
+  /**
+   * A segment that fits into one chunk needs no index. `isNarrow`: it has damage, which must spoil no more than its own
+   * unit.
+   */
   layout(segment: RemoteSegment, { mayLoad, isNarrow }: Access): ChunkLayout | Promise<ChunkLayout> | undefined {
     const key = `${segment.segmentId} ${isNarrow ? 'units' : 'layout'}`
     if (!mayLoad && this.indexes.peek(key) === undefined) return undefined
@@ -201,7 +205,8 @@ export class SegmentChunks {
     const range = { position: extent.position, length: extent.length, allocate: this.memory.allocate }
     const fetch = () => run(() => storage.fetchSegment(segment, range, closing))
     const { chunk, isRegular } = checkChunk(segment, layout, extent, await fetch())
-    // No CRC covers offsets and leader epochs. A topic that was once compacted has gaps, and a second read tells them from damage.
+    // No CRC covers offsets and leader epochs. A topic that was once compacted has gaps, and a second read tells them
+    // from damage.
     if (!isRegular && !chunk.bytes.equals(await fetch())) throw damaged(segment, 'two reads return different bytes')
     return chunk
   }

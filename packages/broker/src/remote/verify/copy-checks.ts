@@ -1,6 +1,6 @@
-// What one replica has seen of the remote segments of its partition: evidence that offsets are in the store, and the copies that are
-// missing or damaged. A failed read or a scrub raises a suspicion, and reading the copy again settles it. Nothing is stored: after a
-// restart the same reads find the same faults.
+// What one replica has seen of the remote segments of its partition: evidence that offsets are in the store, and the
+// copies that are missing or damaged. A failed read or a scrub raises a suspicion, and reading the copy again settles
+// it. Nothing is stored: after a restart the same reads find the same faults.
 import {
   type DeletionGrounds,
   deletableEnd,
@@ -176,7 +176,9 @@ export class CopyChecks {
     return deletableEnd(span, { ...grounds, nowMs: this.#services.world.clock.monotonicMs() }) === span.endOffset
   }
 
-  /** The offsets that were read; undefined for a copy with a fault. A change is followed by a read of the whole copy. */
+  /**
+   * The offsets that were read; undefined for a copy with a fault. A change is followed by a read of the whole copy.
+   */
   async #read(segment: RemoteSegment, span: OffsetSpan, signal: AbortSignal): Promise<OffsetSpan[] | undefined> {
     const { metadata, storage, log } = this.#services
     const { segmentId, startOffset, endOffset } = segment

@@ -1,5 +1,5 @@
-// Reads a copy as a consumer would, but past all caches, and says which offsets it really has. A store that is away or refuses is an error,
-// and no finding about the copy.
+// Reads a copy as a consumer would, but past all caches, and says which offsets it really has. A store that is away or
+// refuses is an error, and no finding about the copy.
 import { atMost, errorText, type OffsetSpan } from '@odradek/base'
 import { type IndexType, isRemoteLoss, isRemoteNotFound, type RemoteSegment } from '@odradek/remote'
 import { type RemoteSpan, subtract } from '../metadata/lineage.ts'

@@ -1,8 +1,8 @@
-// Decides whether this broker may write to its store, and delete from it. It tries the store at the start, so that a wrong bucket, folder
-// or key shows before the first copy.
+// Decides whether this broker may write to its store, and delete from it. It tries the store at the start, so that a
+// wrong bucket, folder or key shows before the first copy.
 //
-// A mistyped prefix or an unmounted folder can be written too, and the metadata does not say which store has a segment. The right store has
-// earlier segments. Without any, it has the marks of most brokers (store-mark.ts).
+// A mistyped prefix or an unmounted folder can be written too, and the metadata does not say which store has a segment.
+// The right store has earlier segments. Without any, it has the marks of most brokers (store-mark.ts).
 import { errorText, REMOTE_LOG_METADATA_TOPIC, type Uuid } from '@odradek/base'
 import { CONFIG_RESOURCE_BROKER, hasRemoteStorageEnabled } from '@odradek/metadata'
 import { ClusterMetric, DescribeConfigsRequest, DescribeConfigsResponse, METRIC_ENTRY_PREFIX } from '@odradek/protocol'
@@ -102,7 +102,9 @@ export class StoreCheck {
     return await checkGeneration(this.#services, this.#cluster.image(), async () => false)
   }
 
-  /** Rejects unless a missing copy was lost by this store. An outdated copy of the right store has earlier segments too. */
+  /**
+   * Rejects unless a missing copy was lost by this store. An outdated copy of the right store has earlier segments too.
+   */
   async checkLost(missing: RemoteSegment): Promise<void> {
     const { metadata, config, storage } = this.#services
     const { topicIdPartition, brokerId, eventTimestampMs, endOffset } = missing

@@ -1,9 +1,9 @@
-// Tells a cluster from a copy of it. A restored or cloned cluster has the same ids and lists the same remote segments, and must not delete
-// them. So each start of a broker writes a new mark into the store and into its log directory: a copy of that directory is older, and
-// finds a mark that it never wrote.
+// Tells a cluster from a copy of it. A restored or cloned cluster has the same ids and lists the same remote segments,
+// and must not delete them. So each start of a broker writes a new mark into the store and into its log directory: a
+// copy of that directory is older, and finds a mark that it never wrote.
 //
-// A snapshot of a running broker has the current mark, and replaces it. The running broker then writes a new one, which is why a replaced
-// mark gives the right to delete only after it has lasted.
+// A snapshot of a running broker has the current mark, and replaces it. The running broker then writes a new one, which
+// is why a replaced mark gives the right to delete only after it has lasted.
 //
 // A copy of a stopped broker has the current mark too, and differs only in its home: its host, its path or its files.
 // So does a broker that has moved. Both leave the mark alone for a day, in which a restarted original replaces it.
@@ -176,8 +176,9 @@ export class StoreMark {
 }
 
 /**
- * Ends a broker whose quorum was recovered elsewhere, and then resolves to false. Lost voters that return may reach no recovered node, but they
- * reach the store. Only a cluster that owns the store marks it with its generation: the recovery of a clone must not end the original.
+ * Ends a broker whose quorum was recovered elsewhere, and then resolves to false. Lost voters that return may reach no
+ * recovered node, but they reach the store. Only a cluster that owns the store marks it with its generation: the
+ * recovery of a clone must not end the original.
  */
 export async function checkGeneration(
   { world, storage, closing }: RemoteServices,

@@ -1,5 +1,5 @@
-// A folder on a network file system can hang without an error, so that no task fails. This wrapper notices a store whose calls all wait,
-// and ends calls that never return.
+// A folder on a network file system can hang without an error, so that no task fails. This wrapper notices a store
+// whose calls all wait, and ends calls that never return.
 import { type RemoteStorage, remoteUnavailable } from '@odradek/remote'
 import type { World } from '@odradek/world'
 import type { HeldUp } from '../remote-metrics.ts'

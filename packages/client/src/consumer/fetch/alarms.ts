@@ -1,4 +1,5 @@
-// The ends of back-offs. Each ring makes its owner look at all partitions, so back-offs that end at about the same time share one timer.
+// The ends of back-offs. Each ring makes its owner look at all partitions, so back-offs that end at about the same time
+// share one timer.
 import type { TimerHandle, World } from '@odradek/world'
 
 const GRAIN_MS = 10

@@ -1,9 +1,9 @@
-// The data of one partition in one response to Fetch, read batch by batch: CRC, control batches, aborted transactions (read_committed), all
-// codecs and formats. Synchronous and lazy: only the records requested by `take` are decoded.
+// The data of one partition in one response to Fetch, read batch by batch: CRC, control batches, aborted transactions
+// (read_committed), all codecs and formats. Synchronous and lazy: only the records requested by `take` are decoded.
 //
-// A batch may begin before the requested offset; earlier records are skipped. After a batch the next offset is the one after its last
-// offset, even when the log cleaner has removed that record. Damage causes an error at its offset, after the records before it were
-// delivered.
+// A batch may begin before the requested offset; earlier records are skipped. After a batch the next offset is the one
+// after its last offset, even when the log cleaner has removed that record. Damage causes an error at its offset, after
+// the records before it were delivered.
 import {
   decodeControlRecords,
   decompress,
@@ -30,7 +30,10 @@ export interface DecodeSettings {
   readonly decompressedBytesMax?: number
 }
 
-/** A few kilobytes may decompress to gigabytes. Producers of this package limit a batch to max.request.size before compression. */
+/**
+ * A few kilobytes may decompress to gigabytes. Producers of this package limit a batch to max.request.size before
+ * compression.
+ */
 const DECOMPRESSED_BYTES_MAX = 256 * 1024 * 1024
 
 export interface Deserializers<K, V> {
@@ -103,8 +106,8 @@ export class FetchedRecords {
   }
 
   /**
-   * Appends up to `max` records to `out`. Throws KafkaError CORRUPT_MESSAGE (or another error for the damage) only when it has appended
-   * none.
+   * Appends up to `max` records to `out`. Throws KafkaError CORRUPT_MESSAGE (or another error for the damage) only when
+   * it has appended none.
    */
   take<K, V>(max: number, deserializers: Deserializers<K, V>, out: ConsumerRecord<K, V>[]): number {
     if (this.#damage !== undefined) throw this.#damage

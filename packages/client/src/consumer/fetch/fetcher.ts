@@ -1,8 +1,9 @@
 // Fetches records ahead of the reader, with one request in flight to each broker and a limit for the buffered bytes.
 //
-// `collect` returns records that have arrived, in order within a partition, and alternates between partitions; `pump` sends the requests
-// that are allowed. The states of the partitions decide what is fetched and delivered, so that pause, seek and revocation take effect at
-// once. `bufferedBytes` exceeds `bufferBytesMax` by at most one response of each broker, and by the data of paused or blocked partitions.
+// `collect` returns records that have arrived, in order within a partition, and alternates between partitions; `pump`
+// sends the requests that are allowed. The states of the partitions decide what is fetched and delivered, so that
+// pause, seek and revocation take effect at once. `bufferedBytes` exceeds `bufferBytesMax` by at most one response of
+// each broker, and by the data of paused or blocked partitions.
 
 import type { Uuid } from '@odradek/base'
 import type { ConsumerSettings } from '@odradek/config'
@@ -159,7 +160,10 @@ export class Fetcher {
     return bytes
   }
 
-  /** Appends up to `max` records to `out`, and up to `maxOf` of a partition. A partition's error is thrown only while `out` is empty. */
+  /**
+   * Appends up to `max` records to `out`, and up to `maxOf` of a partition. A partition's error is thrown only while
+   * `out` is empty.
+   */
   collect<K, V>(
     max: number,
     deserializersOf: (topic: string) => Deserializers<K, V>,
@@ -305,7 +309,9 @@ export class Fetcher {
     return byNode
   }
 
-  /** The follower that the leader recommended (KIP-392), while the recommendation is recent and the follower available. */
+  /**
+   * The follower that the leader recommended (KIP-392), while the recommendation is recent and the follower available.
+   */
   #readReplica(state: PartitionState, leaderId: number, now: number): number {
     if (state.preferredReplica < 0) return leaderId
 

@@ -1,9 +1,9 @@
-// The state of one assigned partition: its position, whether it can be read, and which records are finished. Synchronous. `version`
-// increases with every jump of the position: records delivered before it no longer count. `fetchVersion` also increases when buffered data
-// is dropped: data fetched for an older version is useless.
+// The state of one assigned partition: its position, whether it can be read, and which records are finished.
+// Synchronous. `version` increases with every jump of the position: records delivered before it no longer count.
+// `fetchVersion` also increases when buffered data is dropped: data fetched for an older version is useless.
 //
-// initializing → (committed offset known) validating | fetching; → (none) resetting → fetching. A new leader epoch changes fetching back
-// to validating, until the log is known to contain the records that were read (KIP-320).
+// initializing → (committed offset known) validating | fetching; → (none) resetting → fetching. A new leader epoch
+// changes fetching back to validating, until the log is known to contain the records that were read (KIP-320).
 import type { Uuid } from '@odradek/base'
 import { partitionKey } from '../../types.ts'
 import { Chain } from '../run/chain.ts'
@@ -48,7 +48,9 @@ export class PartitionState {
   loadingFrom: Position | undefined
   /** The partition waits until its next record is due (retry topics). */
   isHeld = false
-  /** Handlers are idle, and none may take the records of this partition. Like a paused one, it leaves room for others. */
+  /**
+   * Handlers are idle, and none may take the records of this partition. Like a paused one, it leaves room for others.
+   */
   isBlocked = false
   /** The number of its records that wait for a handler of `run`. */
   waitingCount = 0
@@ -62,7 +64,9 @@ export class PartitionState {
   retryAtMs = 0
   highWatermark = -1
   lastStableOffset = -1
-  /** The monotonic time of the last fetch that confirmed these two, ms: that of its request, as a response may be late. */
+  /**
+   * The monotonic time of the last fetch that confirmed these two, ms: that of its request, as a response may be late.
+   */
   endSeenAtMs = Number.NEGATIVE_INFINITY
   logStartOffset = -1
   preferredReplica = -1
@@ -119,8 +123,8 @@ export class PartitionState {
   }
 
   /**
-   * A jump of the position that the log forces waits for delivered and unfinished records, but only for a limited time, because finishing
-   * them may depend on further records.
+   * A jump of the position that the log forces waits for delivered and unfinished records, but only for a limited time,
+   * because finishing them may depend on further records.
    */
   waitsForWork(now: number): boolean {
     if (this.unfinished.first === undefined) return false

@@ -1,6 +1,6 @@
-// Finds the positions of assigned partitions from which fetching can start: committed offsets or auto.offset.reset, checked against the
-// leader's log after a change of leader (KIP-320). `update` starts the necessary requests and returns; their results go into the states,
-// unless the partition was moved or revoked meanwhile.
+// Finds the positions of assigned partitions from which fetching can start: committed offsets or auto.offset.reset,
+// checked against the leader's log after a change of leader (KIP-320). `update` starts the necessary requests and
+// returns; their results go into the states, unless the partition was moved or revoked meanwhile.
 
 import { ErrorCode, OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse } from '@odradek/protocol'
 import { listOffsets, type OffsetSpec } from '../../admin/offsets.ts'
@@ -62,7 +62,9 @@ export class Positions {
       : undefined
   }
 
-  /** `isPoll`: the application had the opportunity to seek, so a partition without a starting position is an error now. */
+  /**
+   * `isPoll`: the application had the opportunity to seek, so a partition without a starting position is an error now.
+   */
   update(isPoll = false): void {
     if (this.#closing.signal.aborted || this.isReady) return
     const now = this.#options.cluster.world.clock.monotonicMs()
@@ -198,7 +200,10 @@ export class Positions {
     }
   }
 
-  /** Groups requests by leader, so that one slow leader does not delay the others. A partition without a leader waits for metadata. */
+  /**
+   * Groups requests by leader, so that one slow leader does not delay the others. A partition without a leader waits
+   * for metadata.
+   */
   #resetAll(states: readonly PartitionState[]): void {
     const { cluster, refresh } = this.#options
     const byLeader = new Map<number, PartitionState[]>()
@@ -301,7 +306,8 @@ export class Positions {
       )
     } catch (error) {
       if (toKafkaError(error).errorCode === ErrorCode.UNSUPPORTED_VERSION) {
-        // Brokers before 2.3 tell the end of an epoch only to other brokers, so the positions stay unchecked, as in Java's client.
+        // Brokers before 2.3 tell the end of an epoch only to other brokers, so the positions stay unchecked, as in
+        // Java's client.
         for (const state of states) {
           if (state.phase !== 'validating' || state.version !== versions.get(state)) continue
           state.phase = 'fetching'

@@ -1,5 +1,6 @@
-// Deserializers that need further data (a schema): `load` is awaited before records are delivered, so that readers need not know about it.
-// When it fails or takes too long, the records are delivered anyway and `deserialize` reports the error.
+// Deserializers that need further data (a schema): `load` is awaited before records are delivered, so that readers need
+// not know about it. When it fails or takes too long, the records are delivered anyway and `deserialize` reports the
+// error.
 import type { RecordHeader } from '@odradek/protocol'
 import type { World } from '@odradek/world'
 import { endsWithin } from '../../network/retry.ts'
@@ -112,8 +113,8 @@ export async function untilLoaded(
 }
 
 /**
- * Keeps the records out of commits while they wait. Removes those that may no longer be delivered, after a seek, a pause or the end of
- * the poll, and returns the ranges of the others.
+ * Keeps the records out of commits while they wait. Removes those that may no longer be delivered, after a seek, a
+ * pause or the end of the poll, and returns the ranges of the others.
  */
 export async function holdUntilLoaded(
   loading: Promise<void>,

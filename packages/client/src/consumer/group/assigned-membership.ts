@@ -1,5 +1,5 @@
-// The common part of consumer and streams groups, whose coordinator computes the assignment: heartbeats run in the background, and
-// partitions are revoked and assigned with their listeners inside poll.
+// The common part of consumer and streams groups, whose coordinator computes the assignment: heartbeats run in the
+// background, and partitions are revoked and assigned with their listeners inside poll.
 
 import { randomUuid } from '@odradek/base'
 import { ErrorCode, type MessageCodec } from '@odradek/protocol'
@@ -62,7 +62,10 @@ export abstract class AssignedMembership<Target, TResponse extends HeartbeatResp
   #intervalMs = FIRST_INTERVAL_MS
   #failures = 0
   readonly #standIn: HeartbeatStandIn<TResponse>
-  /** The thread's responses wait here while the member's own heartbeat is in flight, which may be older. undefined is a lost one. */
+  /**
+   * The thread's responses wait here while the member's own heartbeat is in flight, which may be older. undefined is a
+   * lost one.
+   */
   readonly #standInResponses: (TResponse | undefined)[] = []
   #isBeating = false
   /** When to warn that the first partitions have not come; Infinity after them, or after the warning. */
@@ -83,7 +86,10 @@ export abstract class AssignedMembership<Target, TResponse extends HeartbeatResp
 
   abstract subscribe(subscription: Subscription): void
   protected abstract send(signal: AbortSignal): Promise<TResponse>
-  /** Gives the thread a heartbeat with all that the member owns: only then does the coordinator accept the previous epoch too. */
+  /**
+   * Gives the thread a heartbeat with all that the member owns: only then does the coordinator accept the previous
+   * epoch too.
+   */
   protected abstract updateStandIn(standIn: HeartbeatStandIn<TResponse>, intervalMs: number): void
   protected abstract sendLeave(options: CallOptions, leaves?: boolean): Promise<void>
   /** Undefined while the metadata lacks some of the topics. */
@@ -102,8 +108,8 @@ export abstract class AssignedMembership<Target, TResponse extends HeartbeatResp
     const { groupId } = this.#options
     const groupInstanceId = this.#groupInstanceId
     const { committerEpoch } = this.member
-    // A consumer that has not joined commits without epoch and member id, which works for a group without members; with them the
-    // coordinator would look for the member.
+    // A consumer that has not joined commits without epoch and member id, which works for a group without members; with
+    // them the coordinator would look for the member.
     if (committerEpoch <= 0) return { groupId, groupInstanceId, memberId: '', generationId: -1 }
     return { groupId, groupInstanceId, memberId: this.memberId, generationId: committerEpoch }
   }
@@ -231,7 +237,10 @@ export abstract class AssignedMembership<Target, TResponse extends HeartbeatResp
     warnAsConsumer(cluster, message)
   }
 
-  /** The coordinator sends each change only once, so the responses of the member and of the thread count in the order of their epochs. */
+  /**
+   * The coordinator sends each change only once, so the responses of the member and of the thread count in the order of
+   * their epochs.
+   */
   #onResponse(response: TResponse): HeartbeatVerdict {
     const member = this.member
     const others = this.#standInResponses

@@ -1,6 +1,7 @@
-// A consumer in a classic group. Requests run in the background (group/classic-session.ts); partitions are revoked and assigned and
-// listeners called only inside poll (`poll` returns that work). Eager assignors revoke everything before joining. Cooperative ones keep
-// their partitions, revoke those that the rebalance assigned to others, and then join again.
+// A consumer in a classic group. Requests run in the background (group/classic-session.ts); partitions are revoked and
+// assigned and listeners called only inside poll (`poll` returns that work). Eager assignors revoke everything before
+// joining. Cooperative ones keep their partitions, revoke those that the rebalance assigned to others, and then join
+// again.
 
 import { compareText } from '@odradek/base'
 import {
@@ -184,8 +185,8 @@ export class ClassicMembership implements Membership {
       this.#joining = undefined
       this.#isPrepared = false
       if (joined === undefined) continue
-      // The member was removed, and may have joined again meanwhile. Its partitions are no longer its own, and new ones only apply if it
-      // is a member.
+      // The member was removed, and may have joined again meanwhile. Its partitions are no longer its own, and new ones
+      // only apply if it is a member.
       if (this.#member.hasLostPartitions) {
         this.#member.hasLostPartitions = false
         await host.lose(host.assigned())
@@ -223,8 +224,8 @@ export class ClassicMembership implements Membership {
   }
 
   /**
-   * Runs in the background until the group has an assignment for this member. Returns undefined when its current partitions were lost,
-   * which poll has to report first.
+   * Runs in the background until the group has an assignment for this member. Returns undefined when its current
+   * partitions were lost, which poll has to report first.
    */
   #join(signal: AbortSignal): Promise<Joined | undefined> {
     const { host, assignors } = this.#options
@@ -312,8 +313,8 @@ export class ClassicMembership implements Membership {
   }
 
   /**
-   * A static member that returns as the leader gets the previous assignment and computes none. That assignment shows whether partitions
-   * were added meanwhile that no member reads; then it assigns again.
+   * A static member that returns as the leader gets the previous assignment and computes none. That assignment shows
+   * whether partitions were added meanwhile that no member reads; then it assigns again.
    */
   async #watchAsBefore(joined: JoinGroupResponse, signal: AbortSignal): Promise<void> {
     const { cluster, groupId } = this.#options

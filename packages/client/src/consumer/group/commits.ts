@@ -1,4 +1,5 @@
-// Decides which offsets a consumer commits and when: manual commits, and automatic ones of finished records. offsets.ts sends them.
+// Decides which offsets a consumer commits and when: manual commits, and automatic ones of finished records. offsets.ts
+// sends them.
 
 import type { ConsumerSettings } from '@odradek/config'
 import { closedError } from '../../errors.ts'

@@ -1,8 +1,8 @@
-// The state of one member with the consumer protocol (KIP-848): its epoch, its target assignment, and the details that the coordinator
-// already knows. Synchronous; consumer-membership.ts sends heartbeats and lets poll reconcile.
+// The state of one member with the consumer protocol (KIP-848): its epoch, its target assignment, and the details that
+// the coordinator already knows. Synchronous; consumer-membership.ts sends heartbeats and lets poll reconcile.
 //
-// The coordinator owns the assignment: the response to a heartbeat has the target, poll revokes and adds partitions, and the next heartbeat
-// confirms that. A fenced member has lost all partitions and joins again with epoch 0.
+// The coordinator owns the assignment: the response to a heartbeat has the target, poll revokes and adds partitions,
+// and the next heartbeat confirms that. A fenced member has lost all partitions and joins again with epoch 0.
 import type { Uuid } from '@odradek/base'
 import { type ConsumerGroupHeartbeatResponse, ErrorCode } from '@odradek/protocol'
 import { KafkaError } from '../../errors.ts'
@@ -42,7 +42,10 @@ export class ConsumerMember {
   #isSubscriptionSent = false
   #owned: readonly TopicIdPartitions[] = []
   #isOwnedSent = false
-  /** The last heartbeat got no response, which may have held an assignment. The coordinator repeats it only after a full heartbeat. */
+  /**
+   * The last heartbeat got no response, which may have held an assignment. The coordinator repeats it only after a full
+   * heartbeat.
+   */
   #isResponseLost = false
   /** These heartbeats are full too, because a change may have gone into the response to such a late request. */
   #doubtfulBeats = 0
@@ -55,7 +58,10 @@ export class ConsumerMember {
     return this.memberEpoch > 0
   }
 
-  /** The epoch for commits of delivered records. Until poll has reported a loss it is the previous epoch, which the coordinator refuses. */
+  /**
+   * The epoch for commits of delivered records. Until poll has reported a loss it is the previous epoch, which the
+   * coordinator refuses.
+   */
   get committerEpoch(): number {
     return this.hasLostPartitions ? this.#lostEpoch : this.memberEpoch
   }

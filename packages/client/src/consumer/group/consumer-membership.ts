@@ -60,8 +60,8 @@ export class ConsumerMembership extends AssignedMembership<
   }
 
   /**
-   * Java's client fails here. This one waits, because the instance id of a restarted member is in use until the session of its predecessor
-   * ends.
+   * Java's client fails here. This one waits, because the instance id of a restarted member is in use until the session
+   * of its predecessor ends.
    */
   protected override onFirstRetry({ errorCode, errorMessage }: ConsumerGroupHeartbeatResponse): void {
     if (errorCode !== ErrorCode.UNRELEASED_INSTANCE_ID) return

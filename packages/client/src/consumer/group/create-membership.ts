@@ -1,5 +1,5 @@
-// Selects the group protocol: that of group.protocol; without it KIP-848 when the coordinator supports it, otherwise the classic one.
-// Settings that only exist for the classic protocol also select it.
+// Selects the group protocol: that of group.protocol; without it KIP-848 when the coordinator supports it, otherwise
+// the classic one. Settings that only exist for the classic protocol also select it.
 import type { ConsumerSettings } from '@odradek/config'
 import { ApiKey, ErrorCode } from '@odradek/protocol'
 import type { KafkaError } from '../../errors.ts'

@@ -1,5 +1,6 @@
-// Adds and revokes partitions: handlers end, finished records are committed, listeners are called, in that order. This happens inside poll
-// (membership.ts), or while the consumer leaves its group; then one deadline applies to all of it (network/ending.ts).
+// Adds and revokes partitions: handlers end, finished records are committed, listeners are called, in that order. This
+// happens inside poll (membership.ts), or while the consumer leaves its group; then one deadline applies to all of it
+// (network/ending.ts).
 import { publish } from '../../diagnostics.ts'
 import type { KafkaError } from '../../errors.ts'
 import type { Cluster } from '../../network/cluster.ts'
@@ -12,7 +13,10 @@ import { type Drain, toListenerError } from '../run/engine.ts'
 import type { RebalanceListener } from '../types.ts'
 import type { CommitOptions } from './offsets.ts'
 
-/** How long a rebalance waits for gaps before finished records. If a gap stays, the records after it are delivered again. */
+/**
+ * How long a rebalance waits for gaps before finished records. If a gap stays, the records after it are delivered
+ * again.
+ */
 const GAPS_MS = 5_000
 
 export interface HandoverOptions {
@@ -71,8 +75,8 @@ export class Handover {
   }
 
   /**
-   * No further records of these partitions are delivered. A handler that hangs delays the others only for this time; its records remain
-   * unfinished.
+   * No further records of these partitions are delivered. A handler that hangs delays the others only for this time;
+   * its records remain unfinished.
    */
   async finish(states: readonly PartitionState[], timeoutMs: number): Promise<void> {
     for (const state of states) state.isLeaving = true

@@ -1,5 +1,5 @@
-// The heartbeats of a member, one at a time. Each returns the time until the next one. Up to ten may follow one another without a pause,
-// so that a coordinator with constant changes is not flooded.
+// The heartbeats of a member, one at a time. Each returns the time until the next one. Up to ten may follow one another
+// without a pause, so that a coordinator with constant changes is not flooded.
 import type { TimerHandle, World } from '@odradek/world'
 
 const PROMPT_BEATS = 10

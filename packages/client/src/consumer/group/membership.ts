@@ -1,5 +1,5 @@
-// The interface between the consumer and its membership in a group. The membership talks to the coordinator; the consumer owns the
-// assignment, commits offsets and calls listeners.
+// The interface between the consumer and its membership in a group. The membership talks to the coordinator; the
+// consumer owns the assignment, commits offsets and calls listeners.
 
 import type { KafkaError } from '../../errors.ts'
 import type { TopicPartition } from '../../types.ts'
@@ -15,7 +15,10 @@ export interface Subscription {
 export interface MembershipHost {
   /** The currently owned partitions. */
   assigned(): TopicPartition[]
-  /** Revokes partitions: stops their delivery, commits finished work if commits are automatic, calls the listeners, and unassigns them. */
+  /**
+   * Revokes partitions: stops their delivery, commits finished work if commits are automatic, calls the listeners, and
+   * unassigns them.
+   */
   revoke(partitions: readonly TopicPartition[]): Promise<void>
   /** Removes partitions that this member has already lost. */
   lose(partitions: readonly TopicPartition[]): Promise<void>
@@ -47,6 +50,8 @@ export interface Membership {
   rejoin(reason: string): void
   /** The application no longer polls, so the group must not wait for this member. */
   onPollTimeout(): void
-  /** Retries until the signal aborts. `leaves` tells whether to inform the group; default: unless the member is static. */
+  /**
+   * Retries until the signal aborts. `leaves` tells whether to inform the group; default: unless the member is static.
+   */
   leave(options: LeaveOptions): Promise<void>
 }

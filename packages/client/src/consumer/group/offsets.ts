@@ -1,5 +1,5 @@
-// Committed offsets of one group: OffsetCommit and OffsetFetch with the retries for temporary errors. Commits of one consumer are sent one
-// after the other, so that an older one never overwrites a newer one.
+// Committed offsets of one group: OffsetCommit and OffsetFetch with the retries for temporary errors. Commits of one
+// consumer are sent one after the other, so that an older one never overwrites a newer one.
 import type { Uuid } from '@odradek/base'
 import {
   ErrorCode,
@@ -73,8 +73,8 @@ export class OffsetStore {
   }
 
   /**
-   * A recent commit got no response. It may still arrive on another connection after a newer one, and move the group back. Automatic commits
-   * are therefore repeated, as Java's client always does.
+   * A recent commit got no response. It may still arrive on another connection after a newer one, and move the group
+   * back. Automatic commits are therefore repeated, as Java's client always does.
    */
   get isInDoubt(): boolean {
     return this.#options.cluster.world.clock.monotonicMs() < this.#inDoubtUntilMs
@@ -153,8 +153,8 @@ export class OffsetStore {
       await cluster.retry(`Committing offsets of group ${groupId}`, options, async (signal) => {
         tries--
         const current = this.#options.identity()
-        // The member was removed in the meantime. An empty group would accept the commit without an identity, although other members may
-        // already read the partitions.
+        // The member was removed in the meantime. An empty group would accept the commit without an identity, although
+        // other members may already read the partitions.
         if (asked.generationId >= 0 && current.generationId < 0) throw lostError()
         sent = current
         // Offsets of a deleted topic are invalid for a new topic with its name.
@@ -173,7 +173,8 @@ export class OffsetStore {
           return
         }
         cluster.noticeError(target, error)
-        // The commit was sent before the next generation began. This member belongs to it, and owns its partitions until it revokes them.
+        // The commit was sent before the next generation began. This member belongs to it, and owns its partitions
+        // until it revokes them.
         const { memberId } = current
         const isOvertaken =
           error.errorCode === ErrorCode.ILLEGAL_GENERATION &&
@@ -267,7 +268,10 @@ function byTopic<P extends TopicPartition>(partitions: readonly P[]): [string, P
   return [...Map.groupBy(partitions, ({ topic }) => topic)]
 }
 
-/** Heartbeats bring the newer epoch, or make the member join again: its partitions are then lost and the commit is no longer needed. */
+/**
+ * Heartbeats bring the newer epoch, or make the member join again: its partitions are then lost and the commit is no
+ * longer needed.
+ */
 function withNewerEpoch(error: unknown): unknown {
   const isOld =
     error instanceof KafkaError && (error.code === 'STALE_MEMBER_EPOCH' || error.code === 'UNKNOWN_MEMBER_ID')
@@ -286,7 +290,8 @@ function commitError(
       const topic = name || topicId
       if (unknownTopic.has(errorCode) && isNoMatter(topic)) continue
       const isFenced = fenced.has(errorCode)
-      // A KIP-848 member retries a stale epoch with its newer one. A classic member retries a commit that met a rebalance.
+      // A KIP-848 member retries a stale epoch with its newer one. A classic member retries a commit that met a
+      // rebalance.
       const isPassing = errorCode === ErrorCode.REBALANCE_IN_PROGRESS && !isConsumerProtocol
       const retriable =
         isPassing || (errorCode === ErrorCode.STALE_MEMBER_EPOCH ? isConsumerProtocol : isFenced ? false : undefined)

@@ -1,4 +1,5 @@
-// The interface between a consumer in a streams group (KIP-1071) and the application that it belongs to (`@odradek/streams`).
+// The interface between a consumer in a streams group (KIP-1071) and the application that it belongs to
+// (`@odradek/streams`).
 import type { StreamsGroupHeartbeatRequest } from '@odradek/protocol'
 import type { KafkaError } from '../../errors.ts'
 import type { TopicPartition } from '../../types.ts'

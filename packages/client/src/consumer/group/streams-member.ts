@@ -1,8 +1,8 @@
-// The state of one member of a streams group (KIP-1071): its epoch, the assigned tasks, and the current ones. Synchronous;
-// streams-membership.ts sends heartbeats and lets poll reconcile.
+// The state of one member of a streams group (KIP-1071): its epoch, the assigned tasks, and the current ones.
+// Synchronous; streams-membership.ts sends heartbeats and lets poll reconcile.
 //
-// The coordinator sends new tasks only once. After a lost response the member joins again: it keeps its tasks, and the next response contains
-// the complete assignment.
+// The coordinator sends new tasks only once. After a lost response the member joins again: it keeps its tasks, and the
+// next response contains the complete assignment.
 import { ErrorCode, type StreamsGroupHeartbeatResponse } from '@odradek/protocol'
 import { KafkaError } from '../../errors.ts'
 import { DOUBTFUL_BEATS, type HeartbeatVerdict } from './consumer-member.ts'

@@ -1,5 +1,5 @@
-// The protocol of streams groups (KIP-1071): the coordinator assigns tasks, and the consumer reads their partitions. Heartbeats run in the
-// background; tasks change only inside poll.
+// The protocol of streams groups (KIP-1071): the coordinator assigns tasks, and the consumer reads their partitions.
+// Heartbeats run in the background; tasks change only inside poll.
 
 import { type Input, StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse } from '@odradek/protocol'
 import type { KafkaError } from '../../errors.ts'
@@ -15,7 +15,10 @@ export interface StreamsMembershipOptions extends AssignedMembershipOptions {
 }
 
 const LEAVE_EPOCH = -1
-/** The heartbeat interval while the group cannot assign tasks yet: its topics are being created, or more members are expected. */
+/**
+ * The heartbeat interval while the group cannot assign tasks yet: its topics are being created, or more members are
+ * expected.
+ */
 const WAITING_INTERVAL_MS = 300
 const METADATA_PAUSE_MS = 100
 
@@ -34,7 +37,10 @@ export class StreamsMembership extends AssignedMembership<StreamsTasks, StreamsG
     // The topology determines the topics.
   }
 
-  /** A task has one partition of each topic of its subtopology that has enough partitions. Undefined while some topics are unknown. */
+  /**
+   * A task has one partition of each topic of its subtopology that has enough partitions. Undefined while some topics
+   * are unknown.
+   */
   protected async resolvePartitions({ active: tasks }: StreamsTasks): Promise<TopicPartition[] | undefined> {
     const { cluster, application, host } = this.#options
     const sources = new Map(

@@ -1,4 +1,5 @@
-// The subscribed topics and their metadata, which is requested when it is missing or outdated, and observed for changes.
+// The subscribed topics and their metadata, which is requested when it is missing or outdated, and observed for
+// changes.
 import { ErrorCode } from '@odradek/protocol'
 import type { TimerHandle } from '@odradek/world'
 import { illegalState, KafkaError, toKafkaError } from '../../errors.ts'

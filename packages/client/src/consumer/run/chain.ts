@@ -1,4 +1,6 @@
-/** A queue whose items refer to the next one, so it allocates nothing. An item is in one chain at most, and only once. */
+/**
+ * A queue whose items refer to the next one, so it allocates nothing. An item is in one chain at most, and only once.
+ */
 export class Chain<T extends { next: T | undefined }> {
   first: T | undefined
   last: T | undefined

@@ -40,8 +40,8 @@ export interface ConsumerEngine<K, V> {
 }
 
 /**
- * Resolves when no record of the partitions is in progress. For up to `limitMs` this includes waiting records before finished ones, which
- * would otherwise be delivered again.
+ * Resolves when no record of the partitions is in progress. For up to `limitMs` this includes waiting records before
+ * finished ones, which would otherwise be delivered again.
  */
 export type Drain = (states: readonly PartitionState[], limitMs: number) => Promise<void>
 

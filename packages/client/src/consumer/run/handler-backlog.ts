@@ -1,6 +1,7 @@
 // How many records of each partition may wait for a handler. The partitions that have waiting records share one limit
 // equally, and a further one gets its share at once, so a partition that is stuck keeps no other from its handlers. The
-// earlier ones keep what they have, so n partitions exceed the limit by a factor of at most 1 + ln n, or have SHARE_MIN each.
+// earlier ones keep what they have, so n partitions exceed the limit by a factor of at most 1 + ln n, or have SHARE_MIN
+// each.
 import type { PartitionState } from '../fetch/partition-state.ts'
 
 /** A poll looks at all partitions, which would cost too much for single records. */

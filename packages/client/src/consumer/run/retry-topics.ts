@@ -1,7 +1,8 @@
-// Retries that do not block other records: a record whose handler failed is copied to a retry topic and handled again from there after a
-// delay. It is finished only when the copy is acknowledged: nothing is lost, and a crash in between duplicates it. Partitions of retry
-// topics wait by `isHeld` while polling continues. The name of the topic determines the number of the retry. The headers, which any
-// producer can write, only contain the origin and the due time, and no record waits longer than the delay of its topic.
+// Retries that do not block other records: a record whose handler failed is copied to a retry topic and handled again
+// from there after a delay. It is finished only when the copy is acknowledged: nothing is lost, and a crash in between
+// duplicates it. Partitions of retry topics wait by `isHeld` while polling continues. The name of the topic determines
+// the number of the retry. The headers, which any producer can write, only contain the origin and the due time, and no
+// record waits longer than the delay of its topic.
 import { ErrorCode } from '@odradek/protocol'
 import { type TimerHandle, warnOfNames } from '@odradek/world'
 import { type ConfigEntry, describeConfigs } from '../../admin/configs.ts'
@@ -45,7 +46,9 @@ const header = {
 } as const
 const headerNames: ReadonlySet<string> = new Set(Object.values(header))
 
-/** Retries a failed handler later, through a retry topic for each delay, while the run continues with the next record. */
+/**
+ * Retries a failed handler later, through a retry topic for each delay, while the run continues with the next record.
+ */
 export function retryTopics(options: RetryTopicsOptions): RetryTopics {
   warnOfNames('retryTopics()', options, ['delaysMs', 'topic', 'create'])
   const { delaysMs, topic = defaultName, create = false } = options

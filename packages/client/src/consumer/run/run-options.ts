@@ -12,8 +12,8 @@ export interface RetryPolicy {
 
 export interface RetryTopicsOptions {
   /**
-   * The delay of the records in each retry topic, ms. A partition of a retry topic waits until its first record is due, while others
-   * continue. A group without offsets there reads it from the start.
+   * The delay of the records in each retry topic, ms. A partition of a retry topic waits until its first record is due,
+   * while others continue. A group without offsets there reads it from the start.
    */
   readonly delaysMs: readonly number[]
   /** Name of the retry topic of `topic`; `attempt` is from 1. Default `${topic}.retry.${attempt}`. */
@@ -37,8 +37,8 @@ export interface RunOptions {
   /** Ends the run without an error. */
   readonly signal?: AbortSignal
   /**
-   * `{ by: 'key' | 'partition', max }`. Default: by partition, 1 at a time. At the end of a run by key, records that precede finished ones
-   * are handled first, so that no finished record is delivered again.
+   * `{ by: 'key' | 'partition', max }`. Default: by partition, 1 at a time. At the end of a run by key, records that
+   * precede finished ones are handled first, so that no finished record is delivered again.
    */
   readonly concurrency?: { readonly by: 'key' | 'partition'; readonly max: number }
   /**
@@ -55,18 +55,18 @@ export interface RunOptions {
    */
   readonly deadLetter?: string | { readonly name: string }
   /**
-   * Called for each failure that does not end the run, after the next step is known. Each is also logged as a warning. It gets `(error,
-   * record, { attempt, next, topic })`; `next` is `retry`, `retryTopic` or `deadLetter`.
+   * Called for each failure that does not end the run, after the next step is known. Each is also logged as a warning.
+   * It gets `(error, record, { attempt, next, topic })`; `next` is `retry`, `retryTopic` or `deadLetter`.
    */
   readonly onFailure?: (error: unknown, record: ConsumerRecord<unknown, unknown>, failure: HandlerFailure) => void
   /**
-   * `onAssigned`, `onRevoked` and `onLost` are awaited. One that throws fails its poll once, and the rebalance continues; during `close`
-   * the error is only logged.
+   * `onAssigned`, `onRevoked` and `onLost` are awaited. One that throws fails its poll once, and the rebalance
+   * continues; during `close` the error is only logged.
    */
   readonly listener?: RebalanceListener
   /**
-   * The time limit for the end of the run, ms: running handlers, the last commit, leaving the group. When handlers take longer it rejects,
-   * and their records remain uncommitted. Default 9 000.
+   * The time limit for the end of the run, ms: running handlers, the last commit, leaving the group. When handlers take
+   * longer it rejects, and their records remain uncommitted. Default 9 000.
    */
   readonly endTimeoutMs?: number
 }

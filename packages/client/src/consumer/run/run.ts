@@ -1,6 +1,6 @@
-// Runs handlers concurrently and in order within a lane, which is a partition or a key. A record is finished when its handler has
-// succeeded or its dead letter is written; commits never skip an unfinished record. A record that fails finally without a dead letter
-// topic ends the run with its error, uncommitted.
+// Runs handlers concurrently and in order within a lane, which is a partition or a key. A record is finished when its
+// handler has succeeded or its dead letter is written; commits never skip an unfinished record. A record that fails
+// finally without a dead letter topic ends the run with its error, uncommitted.
 import { exactBackoffMs, warnOfNames, warnProcess } from '@odradek/world'
 import { closedError, timedOut } from '../../errors.ts'
 import type { DeadLetterSender } from '../../failures/copies.ts'
@@ -334,7 +334,8 @@ class Runner<K, V> {
 
   #abandon({ lane, state }: Work<K, V>, signal: AbortSignal, error: unknown): void {
     if (!signal.aborted) this.#fail(error)
-    // Later records of the lane must not overtake the unfinished one. A partition that was assigned again begins with it.
+    // Later records of the lane must not overtake the unfinished one. A partition that was assigned again begins with
+    // it.
     this.#forgetQueued((other) => other.lane === lane && other.state === state)
   }
 
@@ -377,8 +378,8 @@ class Runner<K, V> {
   }
 
   /**
-   * Drops waiting records, which other members will read, unless a later record of their partition is finished or in progress: the later
-   * one would otherwise be delivered again.
+   * Drops waiting records, which other members will read, unless a later record of their partition is finished or in
+   * progress: the later one would otherwise be delivered again.
    */
   #keepGaps(goes: (state: PartitionState) => boolean): void {
     const last = new Map<PartitionState, number>()

@@ -1,6 +1,6 @@
-// Delivers records one by one on request, so that a slow reader also slows down fetching. A record is finished when the next one is
-// requested, or by `ack()` (with `ack: 'manual'` only then). Ending the loop by break or an error leaves the last record unfinished unless
-// it was acknowledged; then finished records are committed.
+// Delivers records one by one on request, so that a slow reader also slows down fetching. A record is finished when the
+// next one is requested, or by `ack()` (with `ack: 'manual'` only then). Ending the loop by break or an error leaves
+// the last record unfinished unless it was acknowledged; then finished records are committed.
 import { Readable } from 'node:stream'
 import { ReadableStream } from 'node:stream/web'
 import { warnAsConsumer } from '../../logging.ts'
@@ -16,8 +16,8 @@ export interface StreamOptions {
   /** Ends the loop without an error. */
   readonly signal?: AbortSignal
   /**
-   * `manual`: only `record.ack()` finishes a record. Use it with `toReadable()` and `toReadableStream()` of the stream, which feed streams
-   * of Node and the web.
+   * `manual`: only `record.ack()` finishes a record. Use it with `toReadable()` and `toReadableStream()` of the stream,
+   * which feed streams of Node and the web.
    */
   readonly ack?: 'auto' | 'manual'
   /** As for `run`. */
@@ -165,8 +165,9 @@ export class RecordStream<K = Buffer, V = Buffer>
   }
 
   /**
-   * Undelivered records are dropped, so that others read them. In a rebalance the reader is inside `next`, and its last record is
-   * finished. When the consumer is closed the reader may still handle a record, which is finished when it returns.
+   * Undelivered records are dropped, so that others read them. In a rebalance the reader is inside `next`, and its last
+   * record is finished. When the consumer is closed the reader may still handle a record, which is finished when it
+   * returns.
    */
   async #drain(states: readonly PartitionState[], limitMs: number): Promise<void> {
     const gone = new Set(states)

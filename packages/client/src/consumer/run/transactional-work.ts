@@ -1,6 +1,6 @@
-// Consumes, transforms and produces exactly once: one batch of records, its results and its offsets are in one transaction. After a
-// failure the consumer returns to the start of the batch. Temporary errors (a rebalance, a coordinator that moves) are retried with the
-// partitions that are assigned then.
+// Consumes, transforms and produces exactly once: one batch of records, its results and its offsets are in one
+// transaction. After a failure the consumer returns to the start of the batch. Temporary errors (a rebalance, a
+// coordinator that moves) are retried with the partitions that are assigned then.
 import { isError } from '@odradek/base'
 import type { World } from '@odradek/world'
 import { closedError, illegalState, KafkaError, toKafkaError } from '../../errors.ts'
@@ -18,8 +18,8 @@ export interface ConsumeTransaction<K, V> extends Pick<Transaction, 'send' | 'se
 
 export interface ConsumeTransactionOptions extends PollOptions {
   /**
-   * The transactional id of the producer that is created for the consumer. A stable id immediately ends transactions that a crash left
-   * open. Default: a new one.
+   * The transactional id of the producer that is created for the consumer. A stable id immediately ends transactions
+   * that a crash left open. Default: a new one.
    */
   readonly transactionalId?: string
   /** The number of retries after temporary errors. Default 10. */
@@ -92,7 +92,8 @@ export class TransactionalWork<K, V> {
   ): Promise<number> {
     const { retries = 10, signal, timeoutMs } = options
     if (this.#producer === undefined && options.transactionalId !== undefined) {
-      // Offsets in the open transaction of a crashed predecessor keep the consumer from reading, until this id has aborted it.
+      // Offsets in the open transaction of a crashed predecessor keep the consumer from reading, until this id has
+      // aborted it.
       this.#producer = this.#makeProducer(options.transactionalId)
       // The first transaction tries again, and reports the failure.
       this.#producer.initTransactions().catch(() => {})

@@ -1,4 +1,5 @@
-// The compacted topic `TOPIC.set-aside`, which has the jobs that workers have taken out of the broker's window of locks.
+// The compacted topic `TOPIC.set-aside`, which has the jobs that workers have taken out of the broker's window of
+// locks.
 //
 // The newest record of a key is a whole job, with the member that owns it. A tombstone says that the job is finished.
 // Only offsets and owners are held in memory, so the jobs themselves take a second pass.

@@ -65,7 +65,9 @@ export class HandlerRunner implements JobRunner {
     return isReleasedForGood && this.hasDeadLetterTopic ? this.#giveUp(job, context) : outcome
   }
 
-  /** The record as the handler sees it. A retry in place counts as a delivery, for handlers that give up by that count. */
+  /**
+   * The record as the handler sees it. A retry in place counts as a delivery, for handlers that give up by that count.
+   */
   #present({ record, attempts, deliveryCount }: Job): AnyRecord {
     const own = copyRecord(record)
     const original = this.#init.retries?.withOriginalTimestamp(own) ?? own

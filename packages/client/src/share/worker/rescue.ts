@@ -24,7 +24,9 @@ export class Rescue {
     this.#options = options
   }
 
-  /** The refusal for a run that may not write its dead letters. It would spend the jobs' deliveries to find that out. */
+  /**
+   * The refusal for a run that may not write its dead letters. It would spend the jobs' deliveries to find that out.
+   */
   async findLackingRight(options: CallOptions): Promise<KafkaError | undefined> {
     const { cluster, deadLetterTopic } = this.#options
     if (deadLetterTopic === undefined) return undefined

@@ -78,7 +78,9 @@ export class StreamRunner implements JobRunner {
     this.#onChange?.()
   }
 
-  /** The loop is over. A job at which it broke or threw is charged its delivery, or it could end every loop for ever. */
+  /**
+   * The loop is over. A job at which it broke or threw is charged its delivery, or it could end every loop for ever.
+   */
   leave(): void {
     if (this.#current === undefined) return
     this.#current.job.isReleased = true

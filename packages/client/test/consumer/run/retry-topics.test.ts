@@ -1,4 +1,5 @@
-// Retry topics in virtual time: a scripted broker with a log for each topic, one group member, and a sender that writes into those logs.
+// Retry topics in virtual time: a scripted broker with a log for each topic, one group member, and a sender that writes
+// into those logs.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { type ConsumerSettings, consumerConfigDefinitions } from '@odradek/config'

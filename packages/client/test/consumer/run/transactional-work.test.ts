@@ -16,7 +16,10 @@ import { about, assigned, batch, committed } from '../../support/scripted-consum
 const topicPartition = { topic: 'a', partition: 0 }
 const MEMBER = { groupId: 'g', generationId: 3, memberId: 'm' }
 
-/** A partition with offsets 10 to 14, and a producer whose commits fail. With `wasCommitted` a commit takes effect despite its error. */
+/**
+ * A partition with offsets 10 to 14, and a producer whose commits fail. With `wasCommitted` a commit takes effect
+ * despite its error.
+ */
 async function failing({
   wasCommitted,
   inBody = false

@@ -1,4 +1,5 @@
-// The values of Groovy's expressions, with its rules for truth, order and fields. Whatever is not listed here is an error, not a guess.
+// The values of Groovy's expressions, with its rules for truth, order and fields. Whatever is not listed here is an
+// error, not a guess.
 
 import { Decimal } from '../../data/decimal.ts'
 import { DataError, findField, type Schema } from '../../data/schema.ts'

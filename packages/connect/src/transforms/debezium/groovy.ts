@@ -1,5 +1,5 @@
-// Compiles the part of Groovy that conditions and routes need: fields, literals, comparisons, logic and some methods of texts. No script
-// runs, so whoever may create a connector cannot run code in the worker.
+// Compiles the part of Groovy that conditions and routes need: fields, literals, comparisons, logic and some methods of
+// texts. No script runs, so whoever may create a connector cannot run code in the worker.
 
 import { Decimal } from '../../data/decimal.ts'
 import { integer, objectFromEntries } from '../../data/value.ts'

@@ -1,4 +1,5 @@
-// TimezoneConverter: times with an offset get that of a zone, and timestamps without one are taken as times of that zone.
+// TimezoneConverter: times with an offset get that of a zone, and timestamps without one are taken as times of that
+// zone.
 
 import { isChangeEvent } from '../../data/change-event.ts'
 import { localTime } from '../../data/local-time.ts'

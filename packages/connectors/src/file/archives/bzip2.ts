@@ -1,4 +1,5 @@
-// Reads bzip2. A block has Huffman codes for the move-to-front indexes of the Burrows-Wheeler transform of a text with shortened runs.
+// Reads bzip2. A block has Huffman codes for the move-to-front indexes of the Burrows-Wheeler transform of a text with
+// shortened runs.
 
 import { check, Input } from './input.ts'
 

@@ -1,4 +1,5 @@
-// Reads LZMA2: chunks of literals and of matches with earlier text, whose bits have a range code with adaptive probabilities.
+// Reads LZMA2: chunks of literals and of matches with earlier text, whose bits have a range code with adaptive
+// probabilities.
 
 import { check, type Input } from './input.ts'
 

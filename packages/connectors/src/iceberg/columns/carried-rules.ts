@@ -1,4 +1,5 @@
-// Carries the rules of a renamed field to its new name. Otherwise a field that was left out would be written from then on.
+// Carries the rules of a renamed field to its new name. Otherwise a field that was left out would be written from then
+// on.
 
 import type { Field, Schema, Settings } from '@odradek/connect'
 import type { NumberSpan } from '../data/types.ts'
@@ -10,7 +11,9 @@ import { NO_RULE } from './rules.ts'
 export interface RuledFields {
   /** By Protobuf's number, all names of its field. */
   readonly numbers: Record<string, NumberSpan & { readonly names: readonly string[] }>
-  /** By path, the other fields that had its name as an alias when the field was first seen, or have got its rules since. */
+  /**
+   * By path, the other fields that had its name as an alias when the field was first seen, or have got its rules since.
+   */
   readonly aliasHolders: Record<string, readonly string[]>
 }
 

@@ -101,7 +101,9 @@ function toInt(value: ConnectValue, schema: Schema | null = null): number | unde
   return typeof whole === 'number' && (whole | 0) === whole ? whole : undefined
 }
 
-/** A number fits if the double is equal to it, or is printed with its digits. With `rounds` any fraction of JSON fits. */
+/**
+ * A number fits if the double is equal to it, or is printed with its digits. With `rounds` any fraction of JSON fits.
+ */
 function toDouble(value: ConnectValue, schema: Schema | null, rounds: boolean): number | undefined {
   if (typeof value === 'number') return value
   if (value === 'NaN' || value === 'Infinity' || value === '-Infinity') return Number(value)

@@ -453,7 +453,9 @@ const isCollection = (schema: Schema | null, type: Type): boolean =>
   typeof type !== 'string' &&
   ((schema?.type === 'ARRAY' && type.type === 'list') || (schema?.type === 'MAP' && type.type === 'map'))
 
-/** Whether the field tells the type of its column. Until then it has a placeholder, for values such as `[]` and `{}`. */
+/**
+ * Whether the field tells the type of its column. Until then it has a placeholder, for values such as `[]` and `{}`.
+ */
 function hasContent({ schema, samples }: Part): boolean {
   const leaf = leafSchema(schema)
   const isDeclared = leaf !== null && !(leaf.isOpen && leaf.fields?.length === 0)

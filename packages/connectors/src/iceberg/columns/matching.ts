@@ -1,4 +1,5 @@
-// Decides which column of a struct takes a field of a record: by its name, its number in Protobuf, or its aliases in Avro.
+// Decides which column of a struct takes a field of a record: by its name, its number in Protobuf, or its aliases in
+// Avro.
 
 import { ConfigError, DataError, type Field, type Schema } from '@odradek/connect'
 import { UNION as ONEOF } from '../../converters/protobuf-schema.ts'
@@ -55,7 +56,9 @@ export class ColumnMatcher {
     return this.#isCaseless ? name.toLowerCase() : name
   }
 
-  /** The positions of the columns by normalized name. A mapped name wins over a present one, and that over a former one. */
+  /**
+   * The positions of the columns by normalized name. A mapped name wins over a present one, and that over a former one.
+   */
   positions(columns: readonly NestedField[], { withFormer = true } = {}): Map<string, number> {
     const positions = new Map<string, number>()
     const add = (names: (column: NestedField) => readonly string[]): void => {
@@ -213,7 +216,9 @@ export class ColumnMatcher {
     return this.#options.formerNames?.get(childPath(path, name))
   }
 
-  /** Throws for a name that two fields have had, in a record that has only one of them and no version that tells which. */
+  /**
+   * Throws for a name that two fields have had, in a record that has only one of them and no version that tells which.
+   */
   #refuseAmbiguous(
     columns: readonly NestedField[],
     struct: DeclaredStruct,

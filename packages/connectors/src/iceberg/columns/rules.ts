@@ -71,7 +71,9 @@ export const RENAME_SETTING = 'iceberg.tables.rename.'
 export const RETYPE_SETTING = 'iceberg.tables.retype.'
 export const REKEY_SETTING = 'iceberg.tables.rekey-enabled'
 
-/** Whether a column is as the rule asks. In a table that a person has made, any column of text may be meant for JSON. */
+/**
+ * Whether a column is as the rule asks. In a table that a person has made, any column of text may be meant for JSON.
+ */
 export function isByRule({ type, origin }: NestedField, rule: ColumnRule, { isHandMade = false }): boolean {
   if (rule.kind === 'omit' || rule.kind === 'record') return true
   if (rule.kind === 'json') return type === 'string' && (isHandMade || origin?.role === 'json')

@@ -1,4 +1,5 @@
-// What the command does with a record that does not fit: stops, skips it, or copies it to a topic of dead letters first.
+// What the command does with a record that does not fit: stops, skips it, or copies it to a topic of dead letters
+// first.
 
 import { Lru } from '@odradek/base'
 import type { Producer } from '@odradek/client'

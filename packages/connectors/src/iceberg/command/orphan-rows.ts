@@ -1,5 +1,5 @@
-// Looks for rows of a table whose keys have no record in its compacted topic. Compaction keeps the last record of each key, so
-// without such rows the table has missed no tombstone.
+// Looks for rows of a table whose keys have no record in its compacted topic. Compaction keeps the last record of each
+// key, so without such rows the table has missed no tombstone.
 
 import { topicPartitionKey } from '@odradek/base'
 import type { Consumer, ConsumerRecord } from '@odradek/client'
@@ -51,7 +51,8 @@ async function* readAll({ context }: Lake, { consumer, partitions, decode }: Top
   consumer.assign(partitions)
   consumer.seekToBeginning()
 
-  // Compaction may remove a record while it is looked for, so each partition is read to an end that is fetched afterwards too.
+  // Compaction may remove a record while it is looked for, so each partition is read to an end that is fetched
+  // afterwards too.
   for (let round = 0; round < 2; round++) {
     const ends = await consumer.endOffsets(partitions)
     for (const partition of partitions) {

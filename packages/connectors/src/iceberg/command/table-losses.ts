@@ -1,6 +1,7 @@
 // Watches the topic of a table for lost records. The checkpoints are stored beside the table's offsets.
 //
-// A table of upserts stops at a loss. A table of appended rows goes on, since it would lose more while it waits, and its run fails at the end.
+// A table of upserts stops at a loss. A table of appended rows goes on, since it would lose more while it waits, and
+// its run fails at the end.
 
 import type { Admin, Consumer, TopicPartitionOffset } from '@odradek/client'
 import {

@@ -1,4 +1,5 @@
-// Reads and decodes the records of a topic that a table lacks. There is no group: the table's offsets say where to begin.
+// Reads and decodes the records of a topic that a table lacks. There is no group: the table's offsets say where to
+// begin.
 
 import { topicPartitionKey } from '@odradek/base'
 import { DataError, type SchemaAndValue, type SinkPartition, TimeOrder } from '@odradek/connect'
@@ -215,7 +216,9 @@ export class TopicReader {
     }
   }
 
-  /** Only a record tells the id of the topic that is really read. Returns the partitions that have got a new position. */
+  /**
+   * Only a record tells the id of the topic that is really read. Returns the partitions that have got a new position.
+   */
   async #place(records: readonly TopicRecord[]): Promise<Set<number>> {
     const moved = new Set<number>()
     for (const { topic, topicId, partition } of records) {

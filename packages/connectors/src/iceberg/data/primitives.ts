@@ -27,7 +27,9 @@ export function toBound(type: PrimitiveType, value: Primitive): Buffer {
   return bytes
 }
 
-/** Strings stay bytes. The bound of a column that was widened since has the length of the earlier type. Not for floats. */
+/**
+ * Strings stay bytes. The bound of a column that was widened since has the length of the earlier type. Not for floats.
+ */
 export function fromBound(type: PrimitiveType, bytes: Buffer): Primitive {
   if (type === 'boolean') return bytes[0] !== 0
   if (type.startsWith('decimal')) return Decimal.fromBytes(bytes, 0).unscaled

@@ -106,7 +106,9 @@ async function readPageStarts(parquet: Parquet, file: FetchedFile, chunk: Column
   return parquet.readOffsetIndex({ view, offset: 0 }).page_locations.map((page) => page.first_row_index)
 }
 
-/** The library would round decimals and timestamps, and turn the keys of maps and the names of fields into properties. */
+/**
+ * The library would round decimals and timestamps, and turn the keys of maps and the names of fields into properties.
+ */
 function removeAnnotations(parquet: Parquet, footer: Footer): SchemaTree {
   for (const [index, element] of footer.schema.entries()) {
     const { name, type, field_id, converted_type, logical_type } = element

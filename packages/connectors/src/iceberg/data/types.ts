@@ -51,7 +51,9 @@ export interface Origin {
    * `overflow`: it has the further fields of its struct, as one object of JSON.
    */
   readonly role?: 'placeholder' | 'json' | 'overflow' | undefined
-  /** Whether its first values have made it a double, and a decimal would have been possible. It then rounds no fraction. */
+  /**
+   * Whether its first values have made it a double, and a decimal would have been possible. It then rounds no fraction.
+   */
   readonly keepsDigits?: boolean
   /** The columns that the field has had before, the latest first. They are retired. */
   readonly earlierIds?: readonly number[]

@@ -1,5 +1,6 @@
-// Avro container files with plain values: a record is an object, a union is null or its other branch, a long is a number
-// where that is exact. The header has the schema as it was given, because readers need its `field-id` properties.
+// Avro container files with plain values: a record is an object, a union is null or its other branch, a long is a
+// number where that is exact. The header has the schema as it was given, because readers need its `field-id`
+// properties.
 
 import { inflateRawSync, zstdDecompressSync } from 'node:zlib'
 import { Lru } from '@odradek/base'

@@ -1,5 +1,6 @@
-// Tables without a server, in the layout of Iceberg's HadoopCatalog: WAREHOUSE/NAMESPACE/TABLE/metadata/vN.metadata.json.
-// A commit is the creation of the next version. The highest version counts; version-hint.text only serves readers.
+// Tables without a server, in the layout of Iceberg's HadoopCatalog:
+// WAREHOUSE/NAMESPACE/TABLE/metadata/vN.metadata.json. A commit is the creation of the next version. The highest
+// version counts; version-hint.text only serves readers.
 
 import { gunzipSync } from 'node:zlib'
 import { errorText } from '@odradek/base'

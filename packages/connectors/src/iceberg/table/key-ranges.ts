@@ -1,4 +1,5 @@
-// The ranges that the statistics of a file give for its key columns. An equality delete can only hit a file whose ranges it meets.
+// The ranges that the statistics of a file give for its key columns. An equality delete can only hit a file whose
+// ranges it meets.
 
 import { compare, fromBound } from '../data/primitives.ts'
 import { type Column, columnValue, findColumn } from '../data/schema.ts'

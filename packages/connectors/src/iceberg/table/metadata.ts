@@ -1,5 +1,6 @@
-// The metadata of a table in the JSON form of Iceberg's specification, and the changes that the sink makes to it. A REST
-// catalog gets the changes as they are; for a folder `applyUpdates` makes the next version. Unknown fields are kept.
+// The metadata of a table in the JSON form of Iceberg's specification, and the changes that the sink makes to it. A
+// REST catalog gets the changes as they are; for a folder `applyUpdates` makes the next version. Unknown fields are
+// kept.
 
 import { assert, isJsonObject, parseExactJson, rawJson } from '@odradek/base'
 import type { Settings } from '@odradek/connect'

@@ -140,7 +140,10 @@ export class RestCatalog implements Catalog {
     return response.status === 404 ? undefined : parseResponse(response, `load the table ${name}`)
   }
 
-  /** Polaris vends keys only on request, and refuses the request where it cannot. So it is asked when nothing else gives access. */
+  /**
+   * Polaris vends keys only on request, and refuses the request where it cannot. So it is asked when nothing else gives
+   * access.
+   */
   async #withAccess(name: string, table: TableResponse): Promise<TableResponse> {
     if (hasVendedKeys(table) || this.#delegation !== undefined) return table
     const { ownKeys } = await this.#configure()

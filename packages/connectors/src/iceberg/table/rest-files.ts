@@ -1,5 +1,5 @@
-// The files of a table in a REST catalog. A request to S3 has the first of these: the keys that the catalog vends for its
-// location, the sink's own keys, or a signature by the catalog.
+// The files of a table in a REST catalog. A request to S3 has the first of these: the keys that the catalog vends for
+// its location, the sink's own keys, or a signature by the catalog.
 
 import type { AwsCredentials, S3Credentials } from '@odradek/aws'
 import { errorText } from '@odradek/base'

@@ -72,7 +72,10 @@ export class TableRows {
     }
   }
 
-  /** Without the rows at `deleted`, which by default are those of the sink's position deletes. Equality deletes are not applied. */
+  /**
+   * Without the rows at `deleted`, which by default are those of the sink's position deletes. Equality deletes are not
+   * applied.
+   */
   async *readKept(file: TableFile, schema: StructType, deleted?: Positions): AsyncGenerator<Row[]> {
     const positions = deleted ?? (await this.readPositions(file))
     let position = 0

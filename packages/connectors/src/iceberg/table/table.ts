@@ -1,5 +1,5 @@
-// A table at the version that was last seen, and the one loop in which it is changed: make the updates for that version,
-// offer them to the catalog, and after a conflict or a lost response load the table and look again.
+// A table at the version that was last seen, and the one loop in which it is changed: make the updates for that
+// version, offer them to the catalog, and after a conflict or a lost response load the table and look again.
 
 import { RetriableError, type Settings } from '@odradek/connect'
 import { exactBackoffMs, type Pause, sleep, type World } from '@odradek/world'
@@ -24,8 +24,8 @@ export interface Catalog {
   /** Does nothing when the table exists. */
   create(name: string, table: NewTable): Promise<void>
   /**
-   * Applies all updates or none, and none if what they change differs from `base`. Undefined after a conflict, which may be
-   * one with an earlier copy of the same request.
+   * Applies all updates or none, and none if what they change differs from `base`. Undefined after a conflict, which
+   * may be one with an earlier copy of the same request.
    */
   commit(name: string, base: TableVersion, updates: readonly Update[]): Promise<TableVersion | undefined>
 }
@@ -94,8 +94,8 @@ export class Table {
   }
 
   /**
-   * `prepare` returns no updates when the table has what it wants, as it may after a lost response. `failuresMax` limits the
-   * attempts that the catalog fails, but not those that lose a race.
+   * `prepare` returns no updates when the table has what it wants, as it may after a lost response. `failuresMax`
+   * limits the attempts that the catalog fails, but not those that lose a race.
    */
   async update(prepare: () => readonly Update[] | Promise<readonly Update[]>, failuresMax = ATTEMPTS): Promise<void> {
     let problem = 'other writers always came first'

@@ -1,4 +1,5 @@
-// The sink's equality deletes in memory. Finds the rows that they remove, from the key columns of the files that they can hit.
+// The sink's equality deletes in memory. Finds the rows that they remove, from the key columns of the files that they
+// can hit.
 
 import { hasAnyId, requireColumn } from '../data/schema.ts'
 import { createKeyText } from '../data/table-writer.ts'

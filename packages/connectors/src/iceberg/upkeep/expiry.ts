@@ -1,5 +1,6 @@
-// Expires the oldest snapshots of a branch. A file is removed after the commit, and only if the sink has written it for this
-// table, an expired snapshot has used it, and no remaining snapshot does. No file is removed because a listing shows it.
+// Expires the oldest snapshots of a branch. A file is removed after the commit, and only if the sink has written it for
+// this table, an expired snapshot has used it, and no remaining snapshot does. No file is removed because a listing
+// shows it.
 
 import { type Manifest, readManifest, readManifestList } from '../table/manifests.ts'
 import { ancestry, type Snapshot, type TableMetadata, type Update } from '../table/metadata.ts'

@@ -1,7 +1,7 @@
-// Merges the sink's small files, and turns its equality deletes into position deletes, which all readers take and apply fast.
-// A file is written again when enough of it is deleted. The new files get the sequence number up to which deletes were
-// applied, so the deletes that tasks commit meanwhile still reach their rows. Files of other writers stay as they are, and so
-// do the files that their deletes may refer to.
+// Merges the sink's small files, and turns its equality deletes into position deletes, which all readers take and apply
+// fast. A file is written again when enough of it is deleted. The new files get the sequence number up to which deletes
+// were applied, so the deletes that tasks commit meanwhile still reach their rows. Files of other writers stay as they
+// are, and so do the files that their deletes may refer to.
 
 import { tupleText } from '../data/primitives.ts'
 import { findColumn } from '../data/schema.ts'
@@ -134,7 +134,8 @@ export async function mergeFiles(lake: Lake, table: Table, signal: AbortSignal):
   }
   if (removed.length === 0) return false
 
-  // Only new rows and the sink's equality deletes may have come meanwhile. New position deletes would miss a merged file.
+  // Only new rows and the sink's equality deletes may have come meanwhile. New position deletes would miss a merged
+  // file.
   const check = async () => {
     const since = new Map((await listFiles(table, head())).map((file) => [file.file_path, file]))
     const hasAll = files.every((file) => since.delete(file.file_path))

@@ -1,5 +1,5 @@
-// Decides when a task looks after a table. Upkeep runs beside the writes, one table at a time, and commits like any other
-// writer, so its failure costs nothing but the work. The count of commits in the table picks one of the tasks.
+// Decides when a task looks after a table. Upkeep runs beside the writes, one table at a time, and commits like any
+// other writer, so its failure costs nothing but the work. The count of commits in the table picks one of the tasks.
 
 import { errorText } from '@odradek/base'
 import { RetriableError } from '@odradek/connect'

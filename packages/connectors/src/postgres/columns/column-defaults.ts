@@ -1,4 +1,5 @@
-// The defaults of columns in the schemas of Debezium's format. They are part of the bytes of a key, and so choose its partition.
+// The defaults of columns in the schemas of Debezium's format. They are part of the bytes of a key, and so choose its
+// partition.
 
 import { type ConnectValue, DataError, DECIMAL, Decimal, isTemporal } from '@odradek/connect'
 import type { Mapping } from './source-types.ts'

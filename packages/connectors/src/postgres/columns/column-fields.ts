@@ -1,5 +1,5 @@
-// The field of each column of a table. In Odradek's format every field of a row is optional, because the log does not say which columns
-// were NOT NULL. Debezium's format takes that, and the defaults, from the catalog.
+// The field of each column of a table. In Odradek's format every field of a row is optional, because the log does not
+// say which columns were NOT NULL. Debezium's format takes that, and the defaults, from the catalog.
 
 import type { ConnectValue, Schema } from '@odradek/connect'
 import type { CatalogTable, CatalogType } from '../catalog.ts'

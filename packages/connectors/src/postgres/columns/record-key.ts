@@ -4,7 +4,10 @@ import type { CatalogTable } from '../catalog.ts'
 import type { Relation } from '../pgoutput.ts'
 import type { SourceSettings } from '../source-settings.ts'
 
-/** The indexes of the columns, in the order of the key. `known` is the table in the catalog, which may be newer than `relation`. */
+/**
+ * The indexes of the columns, in the order of the key. `known` is the table in the catalog, which may be newer than
+ * `relation`.
+ */
 export function recordKey(relation: Relation, known: CatalogTable | undefined, settings: SourceSettings): number[] {
   const names = relation.columns.map(({ name }) => name)
   const indexes = [...names.keys()]
@@ -29,7 +32,10 @@ export function recordKey(relation: Relation, known: CatalogTable | undefined, s
   return unique.length === 0 || isOutdated ? inTableOrder : unique.map((name) => names.indexOf(name))
 }
 
-/** The key of another version of the table, by the names in `relation`. A renamed column has its place and type, and a name that is gone. */
+/**
+ * The key of another version of the table, by the names in `relation`. A renamed column has its place and type, and a
+ * name that is gone.
+ */
 export function renamedKey(relation: Relation, other: Relation | undefined): readonly string[] {
   if (other === undefined) return []
   const keyIndexesIn = ({ columns }: Relation, name: string): number =>

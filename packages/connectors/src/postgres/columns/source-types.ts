@@ -1,5 +1,5 @@
-// PostgreSQL's types as Connect's schemas and values, with the names of Debezium. A type without a mapping is delivered as its text.
-// A value that its schema cannot hold is a DataError that names the remedy.
+// PostgreSQL's types as Connect's schemas and values, with the names of Debezium. A type without a mapping is delivered
+// as its text. A value that its schema cannot hold is a DataError that names the remedy.
 
 import type { Schema, SchemaType } from '@odradek/connect'
 import {

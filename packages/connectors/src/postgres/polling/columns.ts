@@ -1,5 +1,5 @@
-// The columns of a result as the fields that the JDBC sources make of them with PostgreSQL's JDBC driver. Other types have no field.
-// A value that its field cannot hold is a DataError, and is never rounded.
+// The columns of a result as the fields that the JDBC sources make of them with PostgreSQL's JDBC driver. Other types
+// have no field. A value that its field cannot hold is a DataError, and is never rounded.
 
 import {
   type ConnectValue,

@@ -1,4 +1,5 @@
-// The columns by which a mode orders rows and finds new ones. The positions here have the time of the columns, which may be a local one.
+// The columns by which a mode orders rows and finds new ones. The positions here have the time of the columns, which
+// may be a local one.
 
 import { ConfigError, type ConnectObject, DataError } from '@odradek/connect'
 import { quoteName, type Text } from '../database.ts'
@@ -83,7 +84,10 @@ export class Order {
     return formatPosition({ id, timeUs: timeUs === undefined ? undefined : toOffsetUs(this.#zone, timeUs) })
   }
 
-  /** Rows from the instant `endUs` on get no earlier time than this, although columns round their times and clocks go back. */
+  /**
+   * Rows from the instant `endUs` on get no earlier time than this, although columns round their times and clocks go
+   * back.
+   */
   #completeBefore(endUs: bigint): bigint {
     const digits = Math.min(...this.#times.map((index) => this.#columns[index].modifier).filter((n) => n >= 0), 6)
     const instantUs = endUs - (10n ** BigInt(6 - digits) - 1n)

@@ -1,5 +1,5 @@
-// Polls one table or query through a cursor. A record has the offset of the last position whose rows are all out, so a crash or a lost
-// connection between rows of one position repeats them and loses none.
+// Polls one table or query through a cursor. A record has the offset of the last position whose rows are all out, so a
+// crash or a lost connection between rows of one position repeats them and loses none.
 
 import {
   ConfigError,

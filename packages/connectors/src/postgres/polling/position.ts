@@ -1,4 +1,5 @@
-// The offsets of the JDBC sources: `incrementing`, and a time as `timestamp` in milliseconds with `timestamp_nanos` within its second.
+// The offsets of the JDBC sources: `incrementing`, and a time as `timestamp` in milliseconds with `timestamp_nanos`
+// within its second.
 
 import { ConfigError, type ConnectObject, integer } from '@odradek/connect'
 import { floorDivide } from '../times.ts'

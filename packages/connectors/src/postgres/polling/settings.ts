@@ -128,7 +128,8 @@ const pollingSettings = defineSettings(
 
 const VOCABULARY: Vocabulary = {
   synonyms: {},
-  // The first three are read without a definition. A connection has one catalog, and the others tune Java's threads and queues.
+  // The first three are read without a definition. A connection has one catalog, and the others tune Java's threads and
+  // queues.
   accepted: anyName(`
     numeric.precision.mapping sql.quote.identifiers tables
     catalog.pattern max.buffer.size poll.linger.ms table.monitoring.startup.polling.limit.ms tables.fetched engine.shutdown.timeout`),
@@ -288,7 +289,9 @@ function fromJdbc(sql: string): string {
   return sql.replace(/;$/, '').replace(/'[^']*'|"[^"]*"|\?\?/g, (found) => (found === '??' ? '?' : found))
 }
 
-/** A limit between rows of one position would lose the rest of them, because the next poll starts after that position. */
+/**
+ * A limit between rows of one position would lose the rest of them, because the next poll starts after that position.
+ */
 function withTies(suffix: string): string {
   const rewritten = suffix.replace(
     /\bLIMIT\s+(\d+)|\bFETCH\s+(?:FIRST|NEXT)\s+(\d+)\s+ROWS?\s+ONLY/i,

@@ -1,5 +1,5 @@
-// A task of the polling source: it searches for its tables, and polls each when it is due, on one connection. Positions stay in memory
-// across lost connections. A table that fails is tried again later, and the others go on.
+// A task of the polling source: it searches for its tables, and polls each when it is due, on one connection. Positions
+// stay in memory across lost connections. A table that fails is tried again later, and the others go on.
 
 import { RetriableError, type SourceContext, type SourceRecord, sleep } from '@odradek/connect'
 import type { World } from '@odradek/world'

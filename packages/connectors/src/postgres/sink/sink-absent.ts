@@ -1,5 +1,5 @@
-// What an upsert does to the columns that its record has no field for. Only the user knows whether such a record is a patch, or
-// leaves its nulls out, as JSON often does.
+// What an upsert does to the columns that its record has no field for. Only the user knows whether such a record is a
+// patch, or leaves its nulls out, as JSON often does.
 
 import { quoteName } from '../database.ts'
 import type { Row } from './sink-rows.ts'
@@ -19,7 +19,10 @@ interface Write {
   readonly columns: ReadonlyMap<string, ClearableColumn>
 }
 
-/** The columns of the existing row that become null. A patch clears none, since its omitted value may be under a former name. */
+/**
+ * The columns of the existing row that become null. A patch clears none, since its omitted value may be under a former
+ * name.
+ */
 export function findCleared(
   { topic, row, table, columns }: Write,
   { absentFields, keyMode, hasField }: SinkSettings,

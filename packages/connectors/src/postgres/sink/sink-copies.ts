@@ -1,4 +1,5 @@
-// Tells the worker's watch whether the tables of a delivery have rows, so that it notices a table that others have emptied.
+// Tells the worker's watch whether the tables of a delivery have rows, so that it notices a table that others have
+// emptied.
 
 import type { CopyState, CopyWatch, SinkRecord, TopicIdentity } from '@odradek/connect'
 import type { Database } from '../database.ts'
@@ -52,7 +53,9 @@ export class WatchedCopies {
     for (const copy of this.#copies.values()) await this.#watch.check(copy.source, await this.#look(copy))
   }
 
-  /** A table that the sink itself empties is noted first, so that a crash after the commit does not look like a loss. */
+  /**
+   * A table that the sink itself empties is noted first, so that a crash after the commit does not look like a loss.
+   */
   async beforeCommit(): Promise<void> {
     for (const copy of this.#copies.values()) {
       if (copy.hasRows && !copy.hasRemovals) continue

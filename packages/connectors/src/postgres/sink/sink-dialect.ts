@@ -1,4 +1,5 @@
-// The JDBC sinks whose class names the sink answers to. They differ in the names of tables and in the columns that they create.
+// The JDBC sinks whose class names the sink answers to. They differ in the names of tables and in the columns that they
+// create.
 
 import { DataError, type Schema } from '@odradek/connect'
 import { quoteName } from '../database.ts'
@@ -17,7 +18,10 @@ export const SINK_CLASSES: Readonly<Record<string, Dialect>> = {
 
 /** The quoted names that a record's table may have. */
 export interface TableNames {
-  /** The first that exists is used. A table with the spelling of the class PostgresSink stays in use under the other classes. */
+  /**
+   * The first that exists is used. A table with the spelling of the class PostgresSink stays in use under the other
+   * classes.
+   */
   readonly existing: readonly string[]
   /** The first whose schema exists is created. */
   readonly created: readonly string[]

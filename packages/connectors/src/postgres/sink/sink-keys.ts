@@ -1,5 +1,6 @@
-// Compares the key of a record with the indexes of its table. After a change of the source's primary key, a topic has records with
-// both keys, and a restart delivers both again. A table takes them if its primary key has all their columns, and says so by its name.
+// Compares the key of a record with the indexes of its table. After a change of the source's primary key, a topic has
+// records with both keys, and a restart delivers both again. A table takes them if its primary key has all their
+// columns, and says so by its name.
 
 import { quoteName, quoteNames } from '../database.ts'
 
@@ -27,7 +28,9 @@ interface Table {
   hasColumn(name: string): boolean
 }
 
-/** The table's primary key where the records have only a part of it. Throws if the table cannot tell their rows apart. */
+/**
+ * The table's primary key where the records have only a part of it. Throws if the table cannot tell their rows apart.
+ */
 export function findWiderKey(
   key: readonly string[],
   { name, indexes, hasColumn }: Table

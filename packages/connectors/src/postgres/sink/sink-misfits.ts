@@ -1,7 +1,8 @@
-// Finds the values that their column would not give back. PostgreSQL reads a parameter as the type of its column, and so turns `01067`
-// into 1067, rounds a decimal, and cuts the time off a timestamp, all without an error.
+// Finds the values that their column would not give back. PostgreSQL reads a parameter as the type of its column, and
+// so turns `01067` into 1067, rounds a decimal, and cuts the time off a timestamp, all without an error.
 //
-// The remedy is a wider type. It also holds the older values, because their records are delivered again after a failure.
+// The remedy is a wider type. It also holds the older values, because their records are delivered again after a
+// failure.
 
 import {
   type ConnectValue,

@@ -1,4 +1,5 @@
-// Recognizes the placeholder for a large value that an update did not change. Debezium spells it in the type of its column.
+// Recognizes the placeholder for a large value that an update did not change. Debezium spells it in the type of its
+// column.
 
 import { type ConnectValue, isObject, ownField } from '@odradek/connect'
 import { placeholderUuid } from '../columns/debezium-types.ts'

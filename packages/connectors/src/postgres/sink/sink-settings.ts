@@ -1,4 +1,5 @@
-// The settings of the sink, by the names of Confluent's JDBC sink. The names of Debezium's and Aiven's JDBC sinks are accepted too.
+// The settings of the sink, by the names of Confluent's JDBC sink. The names of Debezium's and Aiven's JDBC sinks are
+// accepted too.
 
 import {
   ConfigError,

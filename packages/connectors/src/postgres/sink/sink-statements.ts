@@ -1,4 +1,5 @@
-// The statements of the sink. Only neighbours share a statement, so rows reach the database in the order of their records.
+// The statements of the sink. Only neighbours share a statement, so rows reach the database in the order of their
+// records.
 
 import { type Database, parameters, quoteName, quoteNames, SqlError } from '../database.ts'
 import type { FittedRow } from './sink-tables.ts'
@@ -61,7 +62,10 @@ export async function execute(database: Database, run: readonly FittedRow[]): Pr
 
 const toNulls = (columns: readonly string[]): string[] => columns.map((name) => `${quoteName(name)} = NULL`)
 
-/** A record from before the key has grown may be delivered again, and then finds rows that the later records will write again. */
+/**
+ * A record from before the key has grown may be delivered again, and then finds rows that the later records will write
+ * again.
+ */
 async function keepOneRow(database: Database, row: FittedRow, widerKey: readonly string[]): Promise<void> {
   const { table, key, others } = row
   const names = [...key, ...others]

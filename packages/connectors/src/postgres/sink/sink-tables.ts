@@ -1,5 +1,5 @@
-// Fits rows to their tables, and creates tables and columns where the settings allow it. An instance serves one batch, so that the sink
-// notices the changes that others make to a table.
+// Fits rows to their tables, and creates tables and columns where the settings allow it. An instance serves one batch,
+// so that the sink notices the changes that others make to a table.
 
 import type { Schema, SinkRecord } from '@odradek/connect'
 import { DataError } from '@odradek/connect'
@@ -140,7 +140,10 @@ export class SinkTables {
     return format(cell, column)
   }
 
-  /** The log of a database has no changes for the rows that ALTER TABLE has changed, so the copy can only name the columns. */
+  /**
+   * The log of a database has no changes for the rows that ALTER TABLE has changed, so the copy can only name the
+   * columns.
+   */
   #reportDifferences(
     { valueSchema }: SinkRecord,
     row: Row,
@@ -256,7 +259,10 @@ function withoutTimes(schema: Schema | null): Schema | null {
   return schema?.name?.startsWith('io.debezium.') && schema.type !== 'STRUCT' ? { ...schema, name: undefined } : schema
 }
 
-/** Under the class PostgresSink all columns accept null. An added column does so too, unless a default fills the existing rows. */
+/**
+ * Under the class PostgresSink all columns accept null. An added column does so too, unless a default fills the
+ * existing rows.
+ */
 export function columnDefinition(
   { name, schema, value }: Cell,
   row: Pick<Row, 'isChange'>,
@@ -278,7 +284,10 @@ export function columnDefinition(
   return parts.join(' ')
 }
 
-/** A null without a schema has no type, so its column waits for the first value. The key of an existing table is never changed. */
+/**
+ * A null without a schema has no type, so its column waits for the first value. The key of an existing table is never
+ * changed.
+ */
 function missingCells({ key, others }: Row, columns: Columns | undefined): Cell[] {
   const missing = others.filter(({ name, schema, value }) => !columns?.has(name) && (schema !== null || value !== null))
   return columns === undefined ? [...key, ...missing] : missing

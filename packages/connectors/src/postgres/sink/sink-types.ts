@@ -1,5 +1,5 @@
-// Connect's values as the text of parameters, and the column types for them. Parameters have no type, so the server reads each as the type of
-// its column: a string fits a uuid, an enum or an inet.
+// Connect's values as the text of parameters, and the column types for them. Parameters have no type, so the server
+// reads each as the type of its column: a string fits a uuid, an enum or an inet.
 
 import {
   type ConnectValue,

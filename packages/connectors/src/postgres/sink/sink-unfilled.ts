@@ -1,5 +1,6 @@
-// Keeps the updates that omit a large value, and have found no row that has it. Records are repeated after a crash, so the row's
-// delete or a whole row may follow. An update without such a successor is a bad record. Meanwhile no offset advances.
+// Keeps the updates that omit a large value, and have found no row that has it. Records are repeated after a crash, so
+// the row's delete or a whole row may follow. An update without such a successor is a bad record. Meanwhile no offset
+// advances.
 
 import { topicPartitionKey } from '@odradek/base'
 import type { SinkPartition, SinkRecord } from '@odradek/connect'

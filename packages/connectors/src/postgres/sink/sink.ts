@@ -1,5 +1,6 @@
-// The PostgreSQL sink. The records of one delivery are one transaction, so a delivery that is repeated after an error doubles no rows.
-// Only faults of a row reject its record; a database that is down is awaited, and any other error ends the task.
+// The PostgreSQL sink. The records of one delivery are one transaction, so a delivery that is repeated after an error
+// doubles no rows. Only faults of a row reject its record; a database that is down is awaited, and any other error ends
+// the task.
 
 import type { Sink, SinkConnector, SinkContext, SinkPartition, SinkRecord } from '@odradek/connect'
 import { DataError, equalTasks, isChangeEvent, list, RetriableError } from '@odradek/connect'
@@ -14,7 +15,10 @@ import { execute, groupIntoRuns } from './sink-statements.ts'
 import { type FittedRow, inTransaction, SinkTables } from './sink-tables.ts'
 import { UnfilledRows } from './sink-unfilled.ts'
 
-/** SQLSTATEs: one key in two spellings, bad values, constraints, check options, size limits, RAISE in a trigger, and a reserved column name. */
+/**
+ * SQLSTATEs: one key in two spellings, bad values, constraints, check options, size limits, RAISE in a trigger, and a
+ * reserved column name.
+ */
 const ROW_FAULTS = /^(?:21|22|23|44|54|P0001|42701)/
 /** A stopping task may finish its transaction in this time, so that its offsets match the table. */
 const STOP_MS = 3000
@@ -239,7 +243,8 @@ class TableSink implements Sink {
       // A deferred constraint would fail at the commit, which names no row.
       await database.query('SET CONSTRAINTS ALL IMMEDIATE')
       await sift(rows)
-      // Records are rejected before the commit: a task that tolerates no errors leaves no rows that its restart would repeat.
+      // Records are rejected before the commit: a task that tolerates no errors leaves no rows that its restart would
+      // repeat.
       for (const record of records) {
         const fault = faults.get(record)
         if (fault !== undefined) await this.#context.reject(record, fault)

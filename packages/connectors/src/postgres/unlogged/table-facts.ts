@@ -11,7 +11,10 @@ export interface ColumnFacts {
   readonly isUnique: boolean
   /** Whether ADD COLUMN has given the existing rows a default. */
   readonly hasFilledRows: boolean
-  /** The labels of the enums in its type, with their ids. The attributes of composite types count as labels with the id 0. */
+  /**
+   * The labels of the enums in its type, with their ids. The attributes of composite types count as labels with the
+   * id 0.
+   */
   readonly labels: readonly (readonly [id: number, label: string])[]
 }
 
@@ -64,7 +67,10 @@ const FACTS = `
           FROM tree JOIN pg_class p ON p.oid = inhrelid JOIN pg_type t ON t.oid = p.reltype ORDER BY p.oid) AS partitions
   FROM unnest($1::oid[], $3::oid[]) known (id, newest) JOIN pg_class c ON c.oid = known.id`
 
-/** A table that was dropped meanwhile is left out. Only partitions above a table's id in `newestIds` are opened, since that may wait for a lock. */
+/**
+ * A table that was dropped meanwhile is left out. Only partitions above a table's id in `newestIds` are opened, since
+ * that may wait for a lock.
+ */
 export async function readFacts(
   session: Session,
   tables: readonly PublishedTable[],

@@ -1,18 +1,22 @@
-// What the offset remembers of each table, so that a later look at the catalog shows whether rows have changed outside of the log.
-// It is in each offset, so it has only numbers and short hashes:
+// What the offset remembers of each table, so that a later look at the catalog shows whether rows have changed outside
+// of the log. It is in each offset, so it has only numbers and short hashes:
 //
 //   NAME:ID:ROWS:FILE:COLUMNS:KEY:KEY_NUMBERS:NAMES:LAST_COLUMN:NEWEST_ID:HAS_FORMER_NAMES:OWED,…
 
 import { hash } from 'node:crypto'
 import type { ColumnFacts, TableFacts } from './table-facts.ts'
 
-/** How a topic differs from its table: not at all, in the values of rows, or also by rows that the table no longer has. */
+/**
+ * How a topic differs from its table: not at all, in the values of rows, or also by rows that the table no longer has.
+ */
 export const Drift = { NONE: 0, VALUES: 1, ROWS: 2 } as const
 export type Drift = (typeof Drift)[keyof typeof Drift]
 
 export interface TableVersion {
   readonly id: number
-  /** The table's entry in the publication, and its partitions with their files. Empty while the table is not captured. */
+  /**
+   * The table's entry in the publication, and its partitions with their files. Empty while the table is not captured.
+   */
   readonly rows: string
   readonly file: number
   /** The transactions that have last altered the columns, and those of the columns that identify a row. */

@@ -1,6 +1,6 @@
-// Keeps topics true when rows change outside of the log: by ALTER TABLE, with a partition, or because another table takes a name. Such a
-// table is copied again, after a truncate if its topic may have rows that are gone. Where the settings forbid that, the offset
-// remembers what is owed, and the table is copied when they allow it.
+// Keeps topics true when rows change outside of the log: by ALTER TABLE, with a partition, or because another table
+// takes a name. Such a table is copied again, after a truncate if its topic may have rows that are gone. Where the
+// settings forbid that, the offset remembers what is owed, and the table is copied when they allow it.
 
 import type { PublishedTable } from '../catalog.ts'
 import type { Relation } from '../pgoutput.ts'
@@ -107,7 +107,10 @@ function withoutWaiting(position: Position, id: number): Position {
   return { ...position, requests, partial: hasBegun ? undefined : partial }
 }
 
-/** Notes how the topic of a table differs from it, for the next look at the catalog. Without an id that holds for all tables. */
+/**
+ * Notes how the topic of a table differs from it, for the next look at the catalog. Without an id that holds for all
+ * tables.
+ */
 export function withOwed(position: Position, drift: Drift, tableId?: number): Position {
   if (position.versions === undefined) return position
 
@@ -119,7 +122,10 @@ export function withOwed(position: Position, drift: Drift, tableId?: number): Po
   return { ...position, versions: formatVersions(versions) }
 }
 
-/** Whether the log has changes of a watched table under another name, which it may have lost again before the next look at the catalog. */
+/**
+ * Whether the log has changes of a watched table under another name, which it may have lost again before the next look
+ * at the catalog.
+ */
 export function isUnderOtherName(settings: SourceSettings, position: Position, relation: Relation): boolean {
   const { versions = '', requests, partial } = position
   const isCopyWaiting =

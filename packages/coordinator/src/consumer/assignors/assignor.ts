@@ -1,4 +1,5 @@
-// The input and output of a server-side assignor (KIP-848). Assignors are pure functions: the same group gives the same assignment.
+// The input and output of a server-side assignor (KIP-848). Assignors are pure functions: the same group gives the same
+// assignment.
 import type { Uuid } from '@odradek/base'
 import type { Partitions } from '../member.ts'
 

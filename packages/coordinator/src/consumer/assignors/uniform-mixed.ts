@@ -1,6 +1,6 @@
-// The `uniform` assignor for members with different subscriptions. Topics with the most partitions per subscriber are assigned first, each
-// partition to its least loaded subscriber. Then partitions move from the most to the least loaded subscribers of each topic, until a
-// whole round moves none.
+// The `uniform` assignor for members with different subscriptions. Topics with the most partitions per subscriber are
+// assigned first, each partition to its least loaded subscriber. Then partitions move from the most to the least loaded
+// subscribers of each topic, until a whole round moves none.
 import { type Uuid, writeUuid } from '@odradek/base'
 import type { Assignment, GroupToAssign } from './assignor.ts'
 
@@ -116,8 +116,8 @@ function even({ subscribers, owners }: Topic, loads: Int32Array): boolean {
 }
 
 /**
- * Yields members in turn, always the least loaded (direction 1) or the most loaded one (-1) that can take a turn; every turn changes its
- * member's load by one in that direction. Ends when no member can.
+ * Yields members in turn, always the least loaded (direction 1) or the most loaded one (-1) that can take a turn; every
+ * turn changes its member's load by one in that direction. Ends when no member can.
  */
 function* byLoad(
   members: readonly number[],

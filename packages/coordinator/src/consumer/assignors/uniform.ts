@@ -1,7 +1,7 @@
-// The `uniform` assignor: all members get the same number of partitions, within one, and keep their current ones where possible. With
-// different subscriptions, partitions go to the least loaded subscriber and then move from loaded to idle members until no move improves
-// the balance. Topics are visited in the order of Java's hash maps, so that a group keeps its assignment when it moves between
-// coordinators of Apache Kafka and this one.
+// The `uniform` assignor: all members get the same number of partitions, within one, and keep their current ones where
+// possible. With different subscriptions, partitions go to the least loaded subscriber and then move from loaded to
+// idle members until no move improves the balance. Topics are visited in the order of Java's hash maps, so that a group
+// keeps its assignment when it moves between coordinators of Apache Kafka and this one.
 import { type Uuid, uuidHash } from '@odradek/base'
 import { inHashOrder } from '@odradek/java'
 import type { AssignedMember, Assignment, Assignor, GroupToAssign } from './assignor.ts'
@@ -44,7 +44,10 @@ function assignEvenly({ members, partitionCount }: GroupToAssign): Assignment {
   return assignment
 }
 
-/** The members whose quota is larger by one: those with the most partitions, because they then have to give up the fewest. */
+/**
+ * The members whose quota is larger by one: those with the most partitions, because they then have to give up the
+ * fewest.
+ */
 function largerMembers(
   members: readonly AssignedMember[],
   topics: ReadonlyMap<Uuid, number>,

@@ -1,5 +1,6 @@
-// Reads the planner's input from the metadata and the brokers' reports. The load of a broker is the sum over the replicas
-// that the metadata gives it, with running moves as if they were done, so an old report cannot cause a move twice.
+// Reads the planner's input from the metadata and the brokers' reports. The load of a broker is the sum over the
+// replicas that the metadata gives it, with running moves as if they were done, so an old report cannot cause a move
+// twice.
 import { partitionKey, topicPartitionKey } from '@odradek/base'
 import {
   type BalancedBroker,

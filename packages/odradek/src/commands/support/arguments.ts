@@ -182,8 +182,8 @@ export function formatHelp({ usage, about, options }: CommandSpec): string {
 }
 
 /**
- * Moves shared options after the command: `-b HOST:PORT topic ls` becomes `topic ls -b HOST:PORT`. Unchanged for other options, or without
- * a command.
+ * Moves shared options after the command: `-b HOST:PORT topic ls` becomes `topic ls -b HOST:PORT`. Unchanged for other
+ * options, or without a command.
  */
 export function withWordFirst(args: readonly string[]): readonly string[] {
   let at = 0

@@ -10,7 +10,10 @@ import type { CommandIo } from './io.ts'
 import { failureLines } from './missing-topic.ts'
 import { type Profile, readProfiles } from './profiles.ts'
 
-/** On a terminal the user sees why the client is waiting; a program only gets the final error, and the warning of a read that has none. */
+/**
+ * On a terminal the user sees why the client is waiting; a program only gets the final error, and the warning of a read
+ * that has none.
+ */
 export function createLogger(io: CommandIo): Logger {
   const isReported: Logger['isEnabled'] = (_level, name) =>
     name === 'odradek.client.Fetcher' || (io.isErrorTerminal && name === 'odradek.client.Connection')
@@ -55,8 +58,8 @@ export async function lookedUp(
 }
 
 /**
- * A setting that no client knows is a mistake. Settings of other kinds of clients are accepted, because profiles and files contain them
- * too.
+ * A setting that no client knows is a mistake. Settings of other kinds of clients are accepted, because profiles and
+ * files contain them too.
  */
 async function checkNames(names: readonly string[]): Promise<void> {
   const { adminConfigDefinitions, consumerConfigDefinitions, producerConfigDefinitions } = await import(

@@ -68,7 +68,10 @@ function cell(value: unknown): string {
   return typeof value === 'object' ? JSON.stringify(value) : String(value)
 }
 
-/** The part of YAML that rows need. Texts that YAML would read as something else are quoted as JSON quotes them, which is YAML too. */
+/**
+ * The part of YAML that rows need. Texts that YAML would read as something else are quoted as JSON quotes them, which
+ * is YAML too.
+ */
 function yaml(value: unknown, indent: string): string {
   if (Array.isArray(value)) {
     if (value.length === 0) return `${indent}[]\n`

@@ -4,7 +4,9 @@ import type { CommandIo } from './io.ts'
 
 /** The key of a partition in the client's results. */
 
-/** A number from 0 on that consists of digits; NaN for everything else, including an empty text (`--offset "$UNSET"`). */
+/**
+ * A number from 0 on that consists of digits; NaN for everything else, including an empty text (`--offset "$UNSET"`).
+ */
 export function wholeNumber(text: string): number {
   const value = Number(text)
   return /^\d+$/.test(text) && Number.isSafeInteger(value) ? value : Number.NaN
@@ -39,8 +41,8 @@ const COMPACT_DATE = /^(19|20)\d\d(0[1-9]|1[0-2])([0-2]\d|3[01])([0-2]\d[0-5]\d)
 export const areSeconds = (text: string): boolean => /^\d{10}$/.test(text)
 
 /**
- * Converts `1700000000000` or `2026-11-21T10:00:00Z` to ms. `report` reports how an ambiguous text was read: seconds, and times without a
- * zone. Other formats are refused, because JavaScript would accept almost any text as a date.
+ * Converts `1700000000000` or `2026-11-21T10:00:00Z` to ms. `report` reports how an ambiguous text was read: seconds,
+ * and times without a zone. Other formats are refused, because JavaScript would accept almost any text as a date.
  */
 export function parseTime(text: string, option: string, report: (message: string) => void = () => {}): number {
   const given = text.trim()
@@ -54,7 +56,9 @@ export function parseTime(text: string, option: string, report: (message: string
   return time
 }
 
-/** Undefined for a number without doubt. With 11 or 12 digits, which are ms before 2002, a digit has probably been lost. */
+/**
+ * Undefined for a number without doubt. With 11 or 12 digits, which are ms before 2002, a digit has probably been lost.
+ */
 function guessUnit(digits: string): string | undefined {
   if (areSeconds(digits)) return 'seconds'
   return digits.length === 11 || digits.length === 12 ? 'ms' : undefined

@@ -42,8 +42,8 @@ export function objectReader(
 }
 
 /**
- * Passes JSON lines on. If the first line only opens an object or an array, the input is indented JSON: each of its values, or each element of
- * its arrays, becomes a line. So does each object of an array that is the only line.
+ * Passes JSON lines on. If the first line only opens an object or an array, the input is indented JSON: each of its
+ * values, or each element of its arrays, becomes a line. So does each object of an array that is the only line.
  */
 export async function* objectLines(input: AsyncIterable<readonly Buffer[]>): AsyncGenerator<readonly Buffer[]> {
   let splitter: JsonSplitter | undefined
@@ -108,7 +108,10 @@ class JsonSplitter {
   }
 }
 
-/** A JSON object for each row, with the names of the first row. All cells stay text, so that 007 and 1.10 keep their digits. */
+/**
+ * A JSON object for each row, with the names of the first row. All cells stay text, so that 007 and 1.10 keep their
+ * digits.
+ */
 export async function* csvLines(
   input: AsyncIterable<Uint8Array>,
   numbers?: NumberColumns

@@ -1,5 +1,6 @@
-// Runs a task in a process of its own. A thread would not do: V8 ends the whole process after some heap overflows, and a thread's limits
-// do not count buffers. The process has the task's clients too, so records never pass the channel; offsets, fencing and the log do.
+// Runs a task in a process of its own. A thread would not do: V8 ends the whole process after some heap overflows, and
+// a thread's limits do not count buffers. The process has the task's clients too, so records never pass the channel;
+// offsets, fencing and the log do.
 
 import { totalmem } from 'node:os'
 import {

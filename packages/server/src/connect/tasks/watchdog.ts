@@ -1,4 +1,5 @@
-// Ends the process of a task that uses too much memory, or whose worker is gone. It is a thread, because the task may never pause.
+// Ends the process of a task that uses too much memory, or whose worker is gone. It is a thread, because the task may
+// never pause.
 import { Worker } from 'node:worker_threads'
 import { REASON_FD } from './channel.ts'
 

@@ -1,4 +1,5 @@
-// A sorted map on disk. Changes stay in memory until the commit, so that an aborted transaction never writes to the disk.
+// A sorted map on disk. Changes stay in memory until the commit, so that an aborted transaction never writes to the
+// disk.
 import { fromLatin1, toLatin1 } from '../bytes.ts'
 import { ChangeList } from '../change-list.ts'
 import { type Entry, inOrder, MemoryBytes, type Range, type SortedBytes } from '../sorted-bytes.ts'
@@ -32,7 +33,9 @@ export class DiskBytes implements SortedBytes {
   readonly #disk: DiskMap
   readonly #written = new MemoryBytes()
   readonly #deleted = new Set<string>()
-  /** All `count` keys on disk below `to` are deleted. One record may empty a queue whose keys do not fit into memory. */
+  /**
+   * All `count` keys on disk below `to` are deleted. One record may empty a queue whose keys do not fit into memory.
+   */
   #front = { to: '', count: 0 }
   #deletionCount = 0
   /**
@@ -40,7 +43,10 @@ export class DiskBytes implements SortedBytes {
    * is used as a queue would otherwise read all its deleted keys in front of each entry.
    */
   readonly #skips = { forward: new Map<string, string>(), backward: new Map<string, string>() }
-  /** Changes in order, until the first read after a commit. A restoration reads nothing, so its entries reach the disk without being hashed or sorted. */
+  /**
+   * Changes in order, until the first read after a commit. A restoration reads nothing, so its entries reach the disk
+   * without being hashed or sorted.
+   */
   readonly #unread = new ChangeList()
   #isRead = false
   #ownBytes = 0
@@ -120,7 +126,10 @@ export class DiskBytes implements SortedBytes {
     }
   }
 
-  /** Reads in pages, so that an unfinished iteration holds no cursor of the embedded store, and can continue after a commit. */
+  /**
+   * Reads in pages, so that an unfinished iteration holds no cursor of the embedded store, and can continue after a
+   * commit.
+   */
   *entries({ from, to, reverse = false }: Range = {}): IterableIterator<Entry> {
     for (let limit = 4; ; limit = Math.min(limit * 4, PAGE_ENTRIES_MAX)) {
       this.#prepareRead()
@@ -193,7 +202,10 @@ export class DiskBytes implements SortedBytes {
     return !this.#isRead && (this.outer?.unwrittenBytes ?? 0) === 0
   }
 
-  /** Call it in a batch of the embedded store, and its result when the batch is on disk. Until then reads find the changes here. */
+  /**
+   * Call it in a batch of the embedded store, and its result when the batch is on disk. Until then reads find the
+   * changes here.
+   */
   commitInBatch(): () => void {
     const bytes = this.#ownBytes
     this.#unread.replayWithLastingValues(this.#write)

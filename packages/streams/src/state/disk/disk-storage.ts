@@ -1,4 +1,5 @@
-// Stores on disk, in a folder for each task: an environment of LMDB with a database for each map. The package `lmdb` is optional.
+// Stores on disk, in a folder for each task: an environment of LMDB with a database for each map. The package `lmdb` is
+// optional.
 import { assert, errorText } from '@odradek/base'
 import { KafkaError } from '@odradek/client'
 import { ErrorCode } from '@odradek/protocol'
@@ -67,7 +68,10 @@ export class DiskStorage implements TaskStorage {
     this.#requireLayout()
   }
 
-  /** Throws INVALID_CONFIG when `lmdb` is not installed. Waits for the lock of the folder. A truncated file starts empty. */
+  /**
+   * Throws INVALID_CONFIG when `lmdb` is not installed. Waits for the lock of the folder. A truncated file starts
+   * empty.
+   */
   static async open(world: World, folder: string, { held, unlogged = [] }: OpenOptions = {}): Promise<DiskStorage> {
     const lock = held ?? (await acquireLock(world, folder))
     let root: RootDatabase | undefined
@@ -155,7 +159,9 @@ export class DiskStorage implements TaskStorage {
     }
   }
 
-  /** A batch is one transaction on LMDB's writer thread. There is one at a time, so that none can follow a failed one. */
+  /**
+   * A batch is one transaction on LMDB's writer thread. There is one at a time, so that none can follow a failed one.
+   */
   async commitInBackground(checkpoints: Checkpoints): Promise<void> {
     const maps = [...this.#maps.values()].flat()
     if (this.#batch !== undefined || !maps.every((map) => map.canCommitInBatch)) return this.commit(checkpoints)

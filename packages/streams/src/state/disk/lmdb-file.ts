@@ -1,6 +1,7 @@
-// Finds out whether a file of LMDB lacks pages, with plain reads: LMDB maps the file, and a read past its end kills the process (SIGBUS).
-// The size alone does not tell, because LMDB never writes a page that is freed in the transaction that took it, so a healthy file may
-// end before its last page. The trees of such a file are searched for a page past its end.
+// Finds out whether a file of LMDB lacks pages, with plain reads: LMDB maps the file, and a read past its end kills the
+// process (SIGBUS). The size alone does not tell, because LMDB never writes a page that is freed in the transaction
+// that took it, so a healthy file may end before its last page. The trees of such a file are searched for a page past
+// its end.
 import type { World } from '@odradek/world'
 
 type File = Awaited<ReturnType<World['disk']['open']>>
@@ -12,7 +13,10 @@ interface Tree {
   readonly hasLinks: boolean
 }
 
-/** The layout of version 2 of the data format, with 64 bits in little endian. Offsets of `meta` are from the start of its page. */
+/**
+ * The layout of version 2 of the data format, with 64 bits in little endian. Offsets of `meta` are from the start of
+ * its page.
+ */
 const MAGIC = 0xbeefc0de
 const VERSION = 2
 const meta = {

@@ -1,5 +1,6 @@
-// A sorted map in a database of LMDB. LMDB takes keys of 1 to 1978 bytes, and records have keys of any length: a long key is stored as its
-// beginning and its hash, with its rest before the value, and the value of the empty key is stored in another database.
+// A sorted map in a database of LMDB. LMDB takes keys of 1 to 1978 bytes, and records have keys of any length: a long
+// key is stored as its beginning and its hash, with its rest before the value, and the value of the empty key is stored
+// in another database.
 import { createHash } from 'node:crypto'
 import { fromLatin1, toLatin1 } from '../bytes.ts'
 import { intBytes } from '../record-context.ts'

@@ -1,5 +1,6 @@
-// The folder of an application below `state.dir`: the id of its process, and the stores of tasks that no thread has open. The assignor
-// learns of these stores, so that a restarted instance gets its tasks back. They are deleted after `state.cleanup.delay.ms`.
+// The folder of an application below `state.dir`: the id of its process, and the stores of tasks that no thread has
+// open. The assignor learns of these stores, so that a restarted instance gets its tasks back. They are deleted after
+// `state.cleanup.delay.ms`.
 
 import { sep } from 'node:path'
 import type { Uuid } from '@odradek/base'
@@ -28,8 +29,9 @@ export class StateFolder {
   }
 
   /**
-   * Returns the id of the process that used the folder before, or stores `fresh`. The same id gives the same transactional ids, so that
-   * the transactions of a crashed process are aborted at once. Further instances in the same folder keep `fresh`.
+   * Returns the id of the process that used the folder before, or stores `fresh`. The same id gives the same
+   * transactional ids, so that the transactions of a crashed process are aborted at once. Further instances in the same
+   * folder keep `fresh`.
    */
   async start(fresh: Uuid): Promise<Uuid> {
     if (this.#path === undefined) return fresh
@@ -66,7 +68,10 @@ export class StateFolder {
     return storage
   }
 
-  /** Global stores stay in memory when another instance has their folder, or without `lmdb`: their topics have all their content. */
+  /**
+   * Global stores stay in memory when another instance has their folder, or without `lmdb`: their topics have all their
+   * content.
+   */
   async openGlobal(): Promise<TaskStorage> {
     if (this.#path === undefined) return new MemoryStorage()
     const folder = `${this.#path}/global`
@@ -129,7 +134,8 @@ export class StateFolder {
       return this.#delete(id)
     const lock = await tryLock(this.#world, folder)
     if (lock === undefined) return
-    // The task decides on a truncated file, because only the task knows whether its stores have changelogs. Opening repeats a failed read.
+    // The task decides on a truncated file, because only the task knows whether its stores have changelogs. Opening
+    // repeats a failed read.
     if (await isTruncated(disk, `${folder}/${STORES_FILE}`).catch(() => true)) {
       this.#unused.set(id, { offsetSum: 0, sinceMs: clock.monotonicMs() })
       await lock.release()

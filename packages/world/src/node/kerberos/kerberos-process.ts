@@ -1,5 +1,6 @@
 // Makes the calls of Kerberos in one child process, which starts with the first call and again after a crash. A thread
-// would not do: the library waits half a minute for a silent KDC, and Node cannot exit while a thread is in such a call.
+// would not do: the library waits half a minute for a silent KDC, and Node cannot exit while a thread is in such a
+// call.
 import type { ChildProcess } from 'node:child_process'
 import { errorText, OdradekError } from '@odradek/base'
 import type { KerberosCalls } from '../../kerberos.ts'

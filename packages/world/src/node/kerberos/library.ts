@@ -1,4 +1,5 @@
-// The functions of MIT Kerberos that a login needs, through koffi. Those that may wait for a KDC run on libuv's threads.
+// The functions of MIT Kerberos that a login needs, through koffi. Those that may wait for a KDC run on libuv's
+// threads.
 import { createRequire } from 'node:module'
 import { errorText } from '@odradek/base'
 

@@ -1,7 +1,7 @@
 // The tickets of one login. In Apache Kafka: KerberosLogin.
 //
-// A keytab's tickets are in a private cache in memory, so that other tickets of the user cannot hide a wrong keytab. They
-// are renewed in the background, and the old ones serve until the new ones have arrived.
+// A keytab's tickets are in a private cache in memory, so that other tickets of the user cannot hide a wrong keytab.
+// They are renewed in the background, and the old ones serve until the new ones have arrived.
 import { randomUUID } from 'node:crypto'
 import type { KerberosLogin } from '../../kerberos.ts'
 import { KerberosError, type Krb5, type Library, type Out, Scope } from './library.ts'

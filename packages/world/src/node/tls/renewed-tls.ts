@@ -1,4 +1,5 @@
-// The certificates of an HTTPS server. New connections cause the reads of the stores, so that a server without visitors has no timer.
+// The certificates of an HTTPS server. New connections cause the reads of the stores, so that a server without visitors
+// has no timer.
 import { setTimeout } from 'node:timers/promises'
 import type { Logger, TlsListenerOptions } from '../../ports.ts'
 import { serverContext } from './tls-server.ts'

@@ -1,6 +1,7 @@
-// Tells a client why its certificate is refused. node:tls checks a certificate only after OpenSSL has accepted the handshake, and has no
-// call that sends an alert. At that moment OpenSSL's last messages are not sent yet, so the alert is written in their place: as plain
-// text in TLS 1.2, and as the first record under the server's traffic secret in TLS 1.3 (RFC 8446, sections 5.2 and 7.3).
+// Tells a client why its certificate is refused. node:tls checks a certificate only after OpenSSL has accepted the
+// handshake, and has no call that sends an alert. At that moment OpenSSL's last messages are not sent yet, so the alert
+// is written in their place: as plain text in TLS 1.2, and as the first record under the server's traffic secret in TLS
+// 1.3 (RFC 8446, sections 5.2 and 7.3).
 import { type CipherGCM, createCipheriv, createHmac } from 'node:crypto'
 import type { TLSSocket } from 'node:tls'
 

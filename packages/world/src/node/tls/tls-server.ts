@@ -1,4 +1,5 @@
-// The server's side of TLS on accepted connections. Handshakes are bounded in number and time; those over the bound wait unread.
+// The server's side of TLS on accepted connections. Handshakes are bounded in number and time; those over the bound
+// wait unread.
 import { constants } from 'node:crypto'
 import type * as net from 'node:net'
 import * as tls from 'node:tls'
@@ -8,7 +9,9 @@ import { alertRecord, NO_CERTIFICATE, trafficSecretIn } from './tls-alert.ts'
 
 const HANDSHAKES_MAX = 64
 const WAITING_MAX = 1_000
-/** A handshake counts as slow after this time and gives up its place, so that silent connections cannot shut others out. */
+/**
+ * A handshake counts as slow after this time and gives up its place, so that silent connections cannot shut others out.
+ */
 const SLOW_MS = 100
 const SLOW_MAX = 1_000
 const HANDSHAKE_TIMEOUT_MS = 10_000
@@ -95,7 +98,9 @@ export function tlsAcceptor(current: () => TlsListenerOptions, options: Acceptor
   }
 }
 
-/** A new server also forgets the sessions of the old one, which clients could resume without showing their certificates. */
+/**
+ * A new server also forgets the sessions of the old one, which clients could resume without showing their certificates.
+ */
 function serverFor(
   options: TlsListenerOptions,
   onFailure: OnFailure,
@@ -139,7 +144,10 @@ function serverFor(
   return server
 }
 
-/** A requested certificate may be missing, but must be valid. `authorized` is also true for a resumed session without a certificate. */
+/**
+ * A requested certificate may be missing, but must be valid. `authorized` is also true for a resumed session without a
+ * certificate.
+ */
 function certificateProblem(secured: tls.TLSSocket, clientAuth: TlsListenerOptions['clientAuth']): string | undefined {
   if (clientAuth === 'none') return undefined
   if (secured.getPeerX509Certificate() === undefined) return clientAuth === 'required' ? NO_CERTIFICATE : undefined

@@ -1,5 +1,5 @@
-// Cheaper reads and writes for accepted TLS connections. By itself node:tls allocates a buffer for every TLS record that it reads, and joins all
-// buffers of a write into one more before it encrypts them at once.
+// Cheaper reads and writes for accepted TLS connections. By itself node:tls allocates a buffer for every TLS record
+// that it reads, and joins all buffers of a write into one more before it encrypts them at once.
 import type { TLSSocket } from 'node:tls'
 import type { ReadBuffers, ReadHook } from '../socket.ts'
 
@@ -9,8 +9,9 @@ const SLICE_BYTES = 256 * 1024
 const ALONE_BYTES = 64 * 1024
 
 /**
- * node:tls ignores `onread` for accepted connections, so its fields are set here; a runtime without them keeps the events. Bytes that are
- * decrypted already then arrive despite a pause. The switch therefore waits until the owner of the socket offers a buffer.
+ * node:tls ignores `onread` for accepted connections, so its fields are set here; a runtime without them keeps the
+ * events. Bytes that are decrypted already then arrive despite a pause. The switch therefore waits until the owner of
+ * the socket offers a buffer.
  */
 export function readInto(socket: TLSSocket, reads: ReadBuffers): void {
   const onChunk = (): void => {
@@ -31,10 +32,16 @@ export function readInto(socket: TLSSocket, reads: ReadBuffers): void {
   socket.on('data', onChunk)
 }
 
-/** Reports the TLS records that fill one buffer of the owner together: librdkafka sends a TLS record for every kilobyte or two. */
+/**
+ * Reports the TLS records that fill one buffer of the owner together: librdkafka sends a TLS record for every kilobyte
+ * or two.
+ */
 class JoinedReads implements ReadHook {
   readonly #reads: ReadBuffers
-  /** The part of the owner's buffer that is not reported yet; undefined while bytes go to the buffer that all sockets share. */
+  /**
+   * The part of the owner's buffer that is not reported yet; undefined while bytes go to the buffer that all sockets
+   * share.
+   */
   #target: Buffer | undefined
   #filled = 0
   #isReportDue = false

@@ -37,7 +37,8 @@ export function tlsContextOptions(options: TlsOptions): tls.ConnectionOptions {
 }
 
 /**
- * Resolves when the peer's certificate is accepted. Rejects with an error for which `isTlsError` is true, or with that of the connection.
+ * Resolves when the peer's certificate is accepted. Rejects with an error for which `isTlsError` is true, or with that
+ * of the connection.
  */
 export function secure(socket: net.Socket, host: string, options: TlsOptions): Promise<tls.TLSSocket> {
   return new Promise((resolve, reject) => {

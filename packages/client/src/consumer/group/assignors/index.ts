@@ -1,4 +1,5 @@
-// partition.assignment.strategy: by Kafka's class names, by the assignor's own name, or an object with an assign method.
+// partition.assignment.strategy: by Kafka's class names, by the assignor's own name, or an object with an assign
+// method.
 import { invalidConfig } from '../../../options.ts'
 import { rangeAssignor } from './range.ts'
 import { roundRobinAssignor } from './round-robin.ts'

@@ -1,5 +1,5 @@
-// The moves of one assignment. When a partition would move in the opposite direction of an earlier one between the same members, that
-// earlier partition is returned instead, which saves both moves.
+// The moves of one assignment. When a partition would move in the opposite direction of an earlier one between the same
+// members, that earlier partition is returned instead, which saves both moves.
 import { javaStringHash } from '@odradek/base'
 import { inHashOrder } from '@odradek/java'
 import { partitionKey, type TopicPartition } from '../../../types.ts'

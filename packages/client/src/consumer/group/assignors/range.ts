@@ -1,5 +1,5 @@
-// Range assignment: the partitions of each topic are split into consecutive ranges, one for each member. Topics with the same number of
-// partitions and the same members are split equally (co-partitioned), also when racks decide.
+// Range assignment: the partitions of each topic are split into consecutive ranges, one for each member. Topics with
+// the same number of partitions and the same members are split equally (co-partitioned), also when racks decide.
 import type { TopicPartition } from '../../../types.ts'
 import { compareMembers, needsRacks, wantedTopics } from './members.ts'
 import type {

@@ -1,4 +1,5 @@
-// Sticky assignment for members with the same topics: each keeps its partitions up to a quota, and the others are distributed.
+// Sticky assignment for members with the same topics: each keeps its partitions up to a quota, and the others are
+// distributed.
 import { compareText, javaStringHash } from '@odradek/base'
 import { inHashOrder } from '@odradek/java'
 import { partitionKey, type TopicPartition } from '../../../types.ts'

@@ -1,6 +1,6 @@
-// The sticky assignors: the balance is as good as possible, with as few moves as possible. `sticky` is eager and sends previous
-// assignments as user data. `cooperative-sticky` reads them from the subscriptions, and leaves a partition that changes its member
-// unassigned in the first rebalance, so that its owner revokes it before another one starts.
+// The sticky assignors: the balance is as good as possible, with as few moves as possible. `sticky` is eager and sends
+// previous assignments as user data. `cooperative-sticky` reads them from the subscriptions, and leaves a partition
+// that changes its member unassigned in the first rebalance, so that its owner revokes it before another one starts.
 import { compareText } from '@odradek/base'
 import { stringsInHashOrder } from '@odradek/java'
 import type { TopicPartition } from '../../../types.ts'

@@ -1,4 +1,5 @@
-// The interface of assignors of classic groups. The leader of the group runs the assignor with the subscriptions of all members.
+// The interface of assignors of classic groups. The leader of the group runs the assignor with the subscriptions of all
+// members.
 import type { TopicPartition } from '../../../types.ts'
 
 export interface AssignorPartition extends TopicPartition {
