@@ -34,7 +34,13 @@ export {
   producerConfigDefinitions,
   shareConsumerConfigDefinitions
 } from './client-definitions.ts'
-export { inherit, isInheritanceCurrent, type SettingsReport, toSettingsReport } from './cluster/inherit.ts'
+export {
+  inherit,
+  isInheritanceCurrent,
+  type SettingsReport,
+  toSettingsReport,
+  withdrawShared
+} from './cluster/inherit.ts'
 export {
   INHERITED_SETTING,
   type Inheritance,

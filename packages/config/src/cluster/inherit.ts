@@ -122,6 +122,21 @@ function findShared(peers: readonly SettingsPeer[], copies: readonly Inheritance
   return Object.keys(sharedById).length > 0 ? sharedById : undefined
 }
 
+/**
+ * The inheritance of a node that shared `before` and shares `now`. A value that it has taken out of its command gives
+ * way to the default where that is safer, and the other nodes then take that over like any safer value.
+ */
+export function withdrawShared(
+  inheritance: Inheritance,
+  { before, now }: { readonly before: SettingTexts; readonly now: SettingTexts }
+): Inheritance {
+  if (inheritance.founders.length > 0) return inheritance
+
+  const isWithdrawn = ([name, text]: [string, string]): boolean => before[name] === text && !(name in now)
+  const remaining = Object.entries(inheritance.settings).filter((setting) => !isWithdrawn(setting))
+  return { ...inheritance, settings: safestSettings([inheritance.settings, Object.fromEntries(remaining)]) }
+}
+
 /** Where several nodes share a setting, the safest of their values counts. */
 function withShared(settings: SettingTexts, sharing: readonly SettingTexts[]): SettingTexts {
   const apply = (lower: SettingTexts, upper: SettingTexts): SettingTexts =>

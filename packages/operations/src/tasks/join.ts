@@ -22,6 +22,13 @@ export interface JoinRequest {
   readonly isReplacing?: boolean
 }
 
+interface ReplacedNode {
+  readonly rack: string | undefined
+  readonly cores: number
+  /** Its settings under `--share-settings`. */
+  readonly shared: Inheritance['shared']
+}
+
 export interface Admission {
   readonly clusterId: string
   readonly id: number
@@ -29,7 +36,7 @@ export interface Admission {
   /** The addresses of the quorum. */
   readonly properties: Readonly<Record<string, string>>
   readonly inheritance: Inheritance
-  readonly replaced: { readonly rack: string | undefined; readonly cores: number } | undefined
+  readonly replaced: ReplacedNode | undefined
   /** The partitions whose replicas were all on the replaced node. */
   readonly withoutReplica: readonly string[]
   readonly activeController: { readonly name: string; readonly host: string; readonly port: number }
@@ -72,7 +79,7 @@ export async function planJoin(clients: TaskClients, request: JoinRequest): Prom
   const activeController = quorum.nodes.find(({ nodeId }) => nodeId === quorum.leaderId)?.listeners[0]
   if (activeController === undefined) throw new Refusal('CONFLICT', 'The cluster names no active controller: try again')
 
-  const { inheritance, brokerSettings } = await readInheritance(clients, { id })
+  const { inheritance, brokerSettings, lastShared } = await readInheritance(clients, { id })
   const rack = (await readBrokers(clients.admin)).find((broker) => broker.id === id)?.rack
   return {
     clusterId,
@@ -80,7 +87,7 @@ export async function planJoin(clients: TaskClients, request: JoinRequest): Prom
     isVoter: request.isVoter || replaced?.vote !== undefined,
     properties: quorumProperties(membership),
     inheritance,
-    replaced: replaced && { rack, cores: Math.max(1, ...replaced.brokers.map(coreNumber)) },
+    replaced: replaced && { rack, shared: lastShared, cores: Math.max(1, ...replaced.brokers.map(coreNumber)) },
     withoutReplica: partitions
       .filter(({ holders }) => holders.every((holder) => machineId(holder) === id))
       .map(topicPartitionKey),
@@ -119,7 +126,9 @@ export async function readInheritance(
     const entries = values.get(`BROKER:${id}`)?.entries.values()
     return { id, report: entries && toSettingsReport<string>(entries, 'STATIC_BROKER_CONFIG') }
   })
-  return { ...inherit(node.inheritance, peers), brokerSettings: first.entries }
+  // What the others remember that this node has shared.
+  const lastShared = peers.map(({ report }) => report?.inheritance?.sharedByOthers?.[node.id]).find(Boolean)
+  return { ...inherit(node.inheritance, peers), brokerSettings: first.entries, lastShared }
 }
 
 /**

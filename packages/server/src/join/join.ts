@@ -6,7 +6,8 @@ import {
   adminConfigDefinitions,
   type BrokerConfig,
   findInheritanceProblem,
-  parseBootstrapServers
+  parseBootstrapServers,
+  withdrawShared
 } from '@odradek/config'
 import { formatStorage } from '@odradek/metadata'
 import { firstCause } from '@odradek/operations/groups'
@@ -25,7 +26,7 @@ import { sleep, unlessAborted } from '@odradek/world'
 import { readProperties } from '../properties-file.ts'
 import { loadConfig } from '../run-server.ts'
 import { checkCores, checkEmpty, checkFit, refused } from './checks.ts'
-import { type Joined, readJoined, writeJoined } from './joined-files.ts'
+import { type Joined, readJoined, readLastShared, writeJoined } from './joined-files.ts'
 import {
   BOOTSTRAP_SERVERS,
   type JoinCommand,
@@ -33,6 +34,7 @@ import {
   nodeSettings,
   ownSetting,
   STATIC_VOTERS,
+  sharedSettings,
   wantsVote
 } from './node-settings.ts'
 
@@ -70,7 +72,11 @@ export async function prepareJoin(command: JoinCommand): Promise<NodeSettings | 
   }
 
   const renewed = await renew(command, stored, meta?.clusterId).catch(() => stored)
-  const joined = { ...renewed, isVoter: renewed.isVoter || wantsVote(command) }
+  const before = await readLastShared(world.disk, draft.metadataLogDir)
+  const now = sharedSettings(command)
+  const inheritance = before && now ? withdrawShared(renewed.inheritance, { before, now }) : renewed.inheritance
+  const joined = { ...renewed, inheritance, isVoter: renewed.isVoter || wantsVote(command) }
+
   // Check the settings before they are stored: a wish for a vote in a static quorum must not spoil later starts.
   const { metadataLogDir } = configFor(command, joined)
   await remember(command, metadataLogDir, joined)
@@ -100,6 +106,7 @@ async function joinFirst(command: JoinCommand, clients: TaskClients, draft: Brok
   const fixedId = meta?.nodeId ?? replaced ?? (named === undefined ? undefined : Number(named))
   const request = { id: fixedId, isVoter: wantsVote(command), isReplacing: replaced !== undefined }
   const admission = await planJoin(clients, request)
+  checkSharing(command, admission)
 
   const { isVoter, inheritance } = admission
   const takenOver = settingsOfReplaced(command, admission)
@@ -121,6 +128,18 @@ async function joinFirst(command: JoinCommand, clients: TaskClients, draft: Brok
   await formatStorage(world, { config, clusterId, noInitialControllers, ignoreFormatted: true })
   await writeJoined(world.disk, config.metadataLogDir, joined)
   return joined
+}
+
+/** Refuses a replacement that would end the dead node's sharing, so that less safe values of others come into force. */
+function checkSharing({ join }: JoinCommand, { id, inheritance, replaced }: Admission): void {
+  const shared = Object.entries(replaced?.shared ?? {}).map(([name, text]) => `${name}=${text}`)
+  const doOthersShare = inheritance.sharedByOthers !== undefined
+  if (join.sharesSettings || !doOthersShare || shared.length === 0) return
+
+  throw refused(
+    `Node ${id} shared ${shared.join(', ')}. Without it, the values of another sharing node would count and ` +
+      'could delete records: add --share-settings, with an --override for each value that is to stay'
+  )
 }
 
 function warnOfLostPartitions({ print }: JoinCommand, { id, withoutReplica }: Admission): void {

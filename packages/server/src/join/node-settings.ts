@@ -29,7 +29,7 @@ export function ownSetting({ overrides, config, given }: JoinCommand, name: stri
 }
 
 /** Undefined without --share-settings. */
-function sharedSettings({ join, overrides, config, given }: JoinCommand): SettingTexts | undefined {
+export function sharedSettings({ join, overrides, config, given }: JoinCommand): SettingTexts | undefined {
   if (!join.sharesSettings) return undefined
 
   const own = [...(config === undefined ? [] : given), ...settingsFromEnvironment(process.env), ...overrides]
