@@ -504,6 +504,19 @@ scenario(
   3
 )
 
+scenario('jobs are counted before the first worker, also without the settings of their group', async (scene) => {
+  const { kafka, queue, sleep } = scene
+  await queue.add('first')
+  await queue.add('second')
+
+  // A restore of single topics does not bring these settings.
+  const removal = { name: 'share.auto.offset.reset', op: 'DELETE' } as const
+  await kafka.admin().incrementalAlterConfigs([{ type: 'GROUP', name: 'mail.jobs', ops: [removal] }])
+  await sleep(1000)
+
+  assert.deepEqual(await queue.counts(), { ...EMPTY, waiting: 2 })
+})
+
 scenario('a queue with the longest name can be counted', async ({ kafka }) => {
   const queue = kafka.queue('q'.repeat(234))
   await queue.add('a')

@@ -9,6 +9,8 @@ export interface BacklogQuery {
   groupId: string
   /** The most records to list of each kind. */
   limit: number
+  /** A group that has not begun counts from the log start, whatever its `share.auto.offset.reset`. */
+  isFromStart: boolean
 }
 
 export interface BacklogRecord {
@@ -51,7 +53,8 @@ const recordFields = [
 
 export const BacklogQuery = extensionCodec<BacklogQuery>('BacklogQuery', [
   field('groupId', 'string'),
-  field('limit', 'int32')
+  field('limit', 'int32'),
+  field('isFromStart', 'bool')
 ])
 
 export const BacklogReport = extensionCodec<BacklogReport>('BacklogReport', [

@@ -23,6 +23,8 @@ interface BacklogSources {
 export interface BacklogOptions extends ListLimits, Pick<LogView, 'pause'> {
   /** Empty for none. */
   readonly groupId: string
+  /** See `BacklogQuery`. */
+  readonly isFromStart: boolean
 }
 
 interface CountedBlocks {
@@ -68,7 +70,7 @@ export class Backlogs {
   async #report(partition: Partition, options: BacklogOptions): Promise<BacklogReport | undefined> {
     const { groupId, pause } = options
     const { log } = partition
-    const progress = groupId === '' ? NO_GROUP : await this.#openProgress(partition, groupId)
+    const progress = groupId === '' ? NO_GROUP : await this.#openProgress(partition, options)
 
     // The moment of the report.
     const ranges = progress?.listUnfinished()
@@ -98,7 +100,7 @@ export class Backlogs {
   }
 
   /** The group's progress: from memory while it has members here. Undefined while its coordinator is not available. */
-  async #openProgress(partition: Partition, groupId: string): Promise<Progress | undefined> {
+  async #openProgress(partition: Partition, { groupId, isFromStart }: BacklogOptions): Promise<Progress | undefined> {
     const { cluster, partitions, store } = this.#sources
     const { log, topicId, leaderEpoch } = partition
     const inMemory = () => partitions.find(groupId, partition)?.listUnfinished()
@@ -113,7 +115,8 @@ export class Backlogs {
     const { startOffset = -1, batches = [] } = read?.state ?? {}
     const hasBegun = startOffset >= 0
     const start = { reset: shareSettings(cluster, groupId).autoOffsetReset, now: cluster.world.clock.now() }
-    const stored = new SharedRecords(hasBegun ? startOffset : await findStartOffset(log, start), batches)
+    const findFirst = () => (isFromStart ? log.logStartOffset : findStartOffset(log, start))
+    const stored = new SharedRecords(hasBegun ? startOffset : await findFirst(), batches)
     stored.skipTo(log.logStartOffset)
     return { hasBegun, listUnfinished: () => inMemory() ?? stored.listUnfinished(log.logEndOffset) }
   }

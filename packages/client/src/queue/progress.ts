@@ -24,7 +24,8 @@ const OFFSETS_PER_DELAYED_JOB = 3
 /** Rejects with UNSUPPORTED_VERSION on Apache Kafka. */
 export function readBacklog(context: QueueContext, options: CallOptions & { limit?: number }): Promise<Backlog> {
   const { topic, groupId } = context.layout
-  const describing = describeBacklog(context.cluster, topic, { ...options, groupId })
+  // A worker begins at the log start, also if the group lacks that setting so far.
+  const describing = describeBacklog(context.cluster, topic, { ...options, groupId, isFromStart: true })
   return needing(context, `Read on the topic ${topic}, and Describe on the group ${groupId}`, describing)
 }
 
