@@ -1,7 +1,6 @@
 // Decoders of whole LZ4 and Snappy blocks, in AssemblyScript: `node scripts/generate/wasm.ts` compiles this file into
-// src/generated/quick-blocks.ts. They handle usual blocks. For any other or damaged block they return -1, and the
-// TypeScript decoders take over. The caller leaves 64 spare bytes after the input and the output, because copies run in
-// steps of 16 bytes and may overshoot.
+// src/generated/quick-blocks.ts. They handle usual blocks. For any other or damaged block they return -1, and the TypeScript decoders take
+// over. The caller leaves 64 spare bytes after the input and the output, because copies run in steps of 16 bytes and may overshoot.
 
 const UNUSUAL: i32 = -1
 

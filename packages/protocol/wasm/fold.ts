@@ -1,5 +1,5 @@
-// The inner loop of src/records/folded-crc.ts, in AssemblyScript: `node scripts/generate/wasm.ts` compiles this file
-// into src/generated/quick-fold.ts.
+// The inner loop of src/records/folded-crc.ts, in AssemblyScript: `node scripts/generate/wasm.ts` compiles this file into
+// src/generated/quick-fold.ts.
 
 /** To byte i of `data` it adds bytes i, i + 2751 and i + 4508 of `history`. `length` is a multiple of 64. */
 export function fold(data: usize, history: usize, length: usize): void {
