@@ -1,5 +1,6 @@
 // Commands that name several partitions, topics or groups treat each by its own state, and one failure among them is
-// reported. Runs alone, because it replaces the clients.
+// reported.
+// Runs alone, because it replaces the clients.
 import assert from 'node:assert/strict'
 import { after, test } from 'node:test'
 import { aclFields } from './fake/admin.ts'
