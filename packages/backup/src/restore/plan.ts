@@ -18,7 +18,14 @@ import { checkSavedAcls } from './saved-acls.ts'
 import { type Contents, scanBackup } from './scan-backup.ts'
 import { reportMissingJobs } from './set-aside.ts'
 import { chooseSources, earlierTopic, type Source } from './sources.ts'
-import { checkTargets, createTarget, releaseTopics, type Target, warnOfUnknownRetention } from './targets.ts'
+import {
+  checkOwnRetention,
+  checkTargets,
+  createTarget,
+  releaseTopics,
+  type Target,
+  warnOfUnknownRetention
+} from './targets.ts'
 
 export type PlannedTopic = Target & Contents
 
@@ -54,6 +61,11 @@ export async function planRestore(job: Job, options: RestoreOptions): Promise<Pl
   const replication = options.topics === undefined ? await planReplication(planning, base, present) : undefined
   const additions = replication && (await planAdditions(planning, base.settings, replication.configs))
   const brokers = present.with(additions?.configs.find(({ type }) => type === 'BROKER')?.configs ?? {})
+
+  // A value for several topics is meant for those that inherit theirs.
+  if (sources.length > 1) {
+    for (const source of free) checkOwnRetention(planning, source)
+  }
 
   const targets = free.map((source) => createTarget(planning, source, brokers))
   const begun = targets.filter(({ name }) => existing.has(name))

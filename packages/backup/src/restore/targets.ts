@@ -27,7 +27,20 @@ export interface Target {
 /** A controller refuses a request that makes more than 10,000 records. */
 const RECORDS_AT_ONCE = 2_000
 
-export function createTarget({ gaps, options, reporter }: Planning, source: Source, brokers: Brokers): Target {
+/** Refuses a `--config` by which a topic would remove more records than by its own settings. */
+export function checkOwnRetention({ gaps, options }: Planning, source: Source): void {
+  const saved = earlierTopic(source) ?? source.topic
+  const { name, configs } = saved
+
+  for (const setting of findShortened(saved, options.configs)) {
+    const advice = `Add --skip-topic ${name}, and restore it by itself with --topic ${name}`
+    gaps.addWithRemedy(
+      `${name} has its own ${setting}=${configs[setting]}, and may lose records by --config. ${advice}.`
+    )
+  }
+}
+
+export function createTarget({ options, reporter }: Planning, source: Source, brokers: Brokers): Target {
   const earlier = earlierTopic(source)
   const saved = earlier ?? source.topic
   const manifest = (earlier && source.earlier) ?? source.manifest
@@ -35,15 +48,6 @@ export function createTarget({ gaps, options, reporter }: Planning, source: Sour
 
   if (!isDeepStrictEqual(saved.configs, source.topic.configs)) {
     reporter.warn(`${name} gets its settings of backup ${manifest.number}. They changed before the next one.`)
-  }
-
-  // A value for all topics is meant for those that inherit theirs.
-  const isOnlyTopic = options.topics?.length === 1
-  for (const setting of isOnlyTopic ? [] : findShortened(saved, options.configs)) {
-    const advice = `Add --skip-topic ${name}, and restore it by itself with --topic ${name}`
-    gaps.addWithRemedy(
-      `${name} has its own ${setting}=${saved.configs[setting]}, and may lose records by --config. ${advice}.`
-    )
   }
 
   const own = { ...saved.configs, ...options.configs }
