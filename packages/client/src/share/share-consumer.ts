@@ -290,7 +290,7 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
         if (to !== undefined) this.subscribe(to as ShareSubscribeTo)
         const running = this.#run(handler as ShareHandler<unknown, unknown>, untyped, retries, to !== undefined)
 
-        // A queue has never had retry topics.
+        // Only a queue passes this option. It uses no retry topics, so there are none to look for.
         if (BEFORE_DEAD_LETTER in options) return await running
         await withFormerRetryTopics(running, {
           cluster: this.#cluster,
