@@ -169,3 +169,17 @@ scenario(
     assert.deepEqual(run, [3])
   }
 )
+
+scenario('a queue that no worker has begun keeps its jobs for any client', { settings: WITH_SHARES }, async (site) => {
+  await using queue = site.kafka.queue<number>('mails', { partitions: 1 })
+  await queue.addMany([{ value: 1 }, { value: 2 }])
+  await site.backUp()
+
+  await site.restore({ topics: ['mails.jobs'], newName: 'saved.jobs' })
+
+  const taken: string[] = []
+  await using consumer = site.kafka.shareConsumer({ groupId: 'saved.jobs' })
+  void consumer.run('saved.jobs', ({ value }) => void taken.push(String(value)))
+  await site.sleep(10_000)
+  assert.deepEqual(taken, ['1', '2'])
+})

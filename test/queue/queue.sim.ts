@@ -508,13 +508,30 @@ scenario('jobs are counted before the first worker, also without the settings of
   const { kafka, queue, sleep } = scene
   await queue.add('first')
   await queue.add('second')
+  const aborting = kafka.producer({ transactionalId: 'shop' }).transaction(async (transaction) => {
+    await queue.add('aborted', { transaction })
+    throw new Error('no stock')
+  })
+  await assert.rejects(aborting, /no stock/)
 
-  // A restore of single topics does not bring these settings.
-  const removal = { name: 'share.auto.offset.reset', op: 'DELETE' } as const
-  await kafka.admin().incrementalAlterConfigs([{ type: 'GROUP', name: 'mail.jobs', ops: [removal] }])
+  const names = ['share.auto.offset.reset', 'share.isolation.level']
+  const ops = names.map((name) => ({ name, op: 'DELETE' }) as const)
+  await kafka.admin().incrementalAlterConfigs([{ type: 'GROUP', name: 'mail.jobs', ops }])
   await sleep(1000)
 
   assert.deepEqual(await queue.counts(), { ...EMPTY, waiting: 2 })
+})
+
+scenario('add sets up the group of a topic that was created by hand, for workers of any client', async (scene) => {
+  const { kafka, queue, sleep } = scene
+  await kafka.admin().createTopics([{ name: 'mail.jobs', configs: { 'retention.ms': '-1' } }])
+  await queue.add('first')
+
+  const taken: string[] = []
+  void kafka.shareConsumer({ groupId: 'mail.jobs' }).run('mail.jobs', ({ value }) => void taken.push(String(value)))
+  await sleep(10_000)
+
+  assert.deepEqual(taken, ['"first"'])
 })
 
 scenario('a queue with the longest name can be counted', async ({ kafka }) => {

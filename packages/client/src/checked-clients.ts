@@ -46,7 +46,7 @@ const adminCalls: Calls<Admin> = {
   deleteStreamsGroupOffsets: [3, call, { 1: partitions }],
   describeShareGroups: [2, described, { 0: [] }],
   listShareGroupOffsets: [2, call, { 0: [] }],
-  describeBacklog: [2, { ...call, groupId: true, limit: true, isFromStart: true }],
+  describeBacklog: [2, { ...call, groupId: true, limit: true, isQueue: true }],
   alterShareGroupOffsets: [3, call, { 1: [...partitions, 'offset'] }],
   deleteShareGroupOffsets: [3, call, { 1: [] }],
   describeStreamsGroups: [2, { ...described, includeTopologyDescription: true }, { 0: [] }],

@@ -9,8 +9,8 @@ export interface BacklogQuery {
   groupId: string
   /** The most records to list of each kind. */
   limit: number
-  /** A group that has not begun counts from the log start, whatever its `share.auto.offset.reset`. */
-  isFromStart: boolean
+  /** Counts as a queue's worker reads, whatever the group's settings: from the log start, and only what is committed. */
+  isQueue: boolean
 }
 
 export interface BacklogRecord {
@@ -54,7 +54,7 @@ const recordFields = [
 export const BacklogQuery = extensionCodec<BacklogQuery>('BacklogQuery', [
   field('groupId', 'string'),
   field('limit', 'int32'),
-  field('isFromStart', 'bool')
+  field('isQueue', 'bool')
 ])
 
 export const BacklogReport = extensionCodec<BacklogReport>('BacklogReport', [

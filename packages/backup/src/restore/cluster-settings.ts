@@ -7,6 +7,7 @@ import type { Job } from '../job.ts'
 import { hasCode } from '../steps.ts'
 import { MIN_ISR } from './brokers.ts'
 import type { Planning } from './options.ts'
+import { isQueue, type Target } from './targets.ts'
 
 export type Additions = Pick<SavedSettings, 'configs' | 'acls' | 'quotas'>
 
@@ -28,7 +29,23 @@ export async function planAdditions(job: Planning, saved: SavedSettings, ofClust
   return additions
 }
 
-export async function addConfigs({ admin }: Job, additions: Additions, { validateOnly = false } = {}): Promise<void> {
+/** The settings that the groups of restored queues lack. Without them a worker would begin after the jobs that wait. */
+export async function planQueueGroups(job: Planning, targets: readonly Target[]): Promise<Additions['configs']> {
+  const saved = targets.filter(isQueue).flatMap(({ name, source: { manifest, topic } }) => {
+    const ofGroup = manifest.settings.configs.filter((each) => each.type === 'GROUP' && each.name === topic.name)
+    return ofGroup.map((resource) => ({ ...resource, name }))
+  })
+
+  const configs = await findLackingConfigs(job, saved)
+  await addConfigs(job, { configs }, { validateOnly: true })
+  return configs
+}
+
+export async function addConfigs(
+  { admin }: Job,
+  additions: Pick<Additions, 'configs'>,
+  { validateOnly = false } = {}
+): Promise<void> {
   const changes = additions.configs.map(({ type, name, configs }) => {
     return { type, name, ops: Object.entries(configs).map(([name, value]) => ({ name, value })) }
   })

@@ -4,7 +4,7 @@ import { findTopic } from '../archive/manifest.ts'
 import type { Job } from '../job.ts'
 import { checkBrokersRestore } from '../leaders.ts'
 import { Brokers } from './brokers.ts'
-import { type Additions, planAdditions } from './cluster-settings.ts'
+import { type Additions, planAdditions, planQueueGroups } from './cluster-settings.ts'
 import { checkDeletedRecords } from './deleted-records.ts'
 import { Gaps } from './gaps.ts'
 import { checkGroups } from './groups.ts'
@@ -22,6 +22,7 @@ import {
   checkOwnRetention,
   checkTargets,
   createTarget,
+  isQueue,
   releaseTopics,
   type Target,
   warnOfUnknownRetention
@@ -35,6 +36,8 @@ export interface Plan {
   /** These two are set for a whole cluster. */
   readonly replication: Replication | undefined
   readonly additions: Additions | undefined
+  /** The settings of the groups of single topics that are queues. */
+  readonly queueGroups: Additions['configs']
   /** What the result will lack. Empty without `isPartial`. */
   readonly gaps: readonly string[]
 }
@@ -71,6 +74,7 @@ export async function planRestore(job: Job, options: RestoreOptions): Promise<Pl
   const begun = targets.filter(({ name }) => existing.has(name))
   await checkTargets(job, targets, brokers)
   await warnOfUnknownRetention(planning, targets)
+  const queueGroups = additions === undefined ? await planQueueGroups(planning, targets) : []
 
   const ofGroups = replication && findTopic(base, GROUP_METADATA_TOPIC)
   const originals = free.map((source) => earlierTopic(source) ?? source.topic)
@@ -97,7 +101,7 @@ export async function planRestore(job: Job, options: RestoreOptions): Promise<Pl
     planning,
     topics.flatMap(({ selections }) => selections.map(({ log }) => log))
   )
-  return { topics, positions, replication, additions, gaps: planning.gaps.texts }
+  return { topics, positions, replication, additions, queueGroups, gaps: planning.gaps.texts }
 }
 
 /** Returns the sources whose topic is absent, or was begun by the same command. */
@@ -176,11 +180,9 @@ async function readContents(planning: Planning, targets: readonly Target[]): Pro
 }
 
 /** The share group of a queue has the name of its topic, and so follows that name. */
-function renamed(position: GroupPosition, { name: topic, source }: Target): GroupPosition {
-  // The releases that wrote version 1 had no queues.
-  const areQueues = source.manifest.version > 1 && [position.topic, topic].every((name) => name.endsWith('.jobs'))
-  const isOfQueue = areQueues && position.deliveries !== undefined && position.group === position.topic
-  return { ...position, topic, group: isOfQueue ? topic : position.group }
+function renamed(position: GroupPosition, target: Target): GroupPosition {
+  const isOfQueue = isQueue(target) && position.deliveries !== undefined && position.group === position.topic
+  return { ...position, topic: target.name, group: isOfQueue ? target.name : position.group }
 }
 
 /** Moves a position back to the end of a log that ends early. The group would skip the next new records otherwise. */

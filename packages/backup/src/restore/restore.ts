@@ -47,7 +47,7 @@ export async function restore(given: Job, options: RestoreOptions = {}): Promise
   return summarize(plan)
 }
 
-async function carryOut(job: Job, { topics, positions, replication, additions }: Plan): Promise<void> {
+async function carryOut(job: Job, { topics, positions, replication, additions, queueGroups }: Plan): Promise<void> {
   await replication?.copyInternalTopics()
   if (additions !== undefined) {
     await addConfigs(job, additions)
@@ -55,6 +55,7 @@ async function carryOut(job: Job, { topics, positions, replication, additions }:
     await job.admin.createAcls(additions.acls)
   }
 
+  await addConfigs(job, { configs: queueGroups })
   await createTopics(job, topics)
   const created = await awaitTopics(job, topics)
   const taken = created.filter(({ mark }, index) => mark !== topics[index].mark)

@@ -154,3 +154,9 @@ function inPortions(targets: readonly Target[]): Iterable<Target[]> {
   })
   return portions.values()
 }
+
+/** True for the jobs of a queue that stay those of a queue. Its share group has the name of its topic. */
+export function isQueue({ name, source }: Target): boolean {
+  // The releases that wrote version 1 had no queues.
+  return source.manifest.version > 1 && [source.topic.name, name].every((each) => each.endsWith('.jobs'))
+}

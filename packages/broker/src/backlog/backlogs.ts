@@ -24,7 +24,7 @@ export interface BacklogOptions extends ListLimits, Pick<LogView, 'pause'> {
   /** Empty for none. */
   readonly groupId: string
   /** See `BacklogQuery`. */
-  readonly isFromStart: boolean
+  readonly isQueue: boolean
 }
 
 interface CountedBlocks {
@@ -78,7 +78,7 @@ export class Backlogs {
     const groups = delivery === undefined ? [] : delivery.listWaiting()
     if (ranges === undefined || groups === undefined) return undefined
     const { logStartOffset, highWatermark, logEndOffset } = log
-    const { isCommitted } = shareSettings(this.#sources.cluster, groupId)
+    const isCommitted = options.isQueue || shareSettings(this.#sources.cluster, groupId).isCommitted
     const view = { ...viewLog(log, pause), isCommitted }
 
     await log.writer.whenWritten(logEndOffset)
@@ -100,7 +100,7 @@ export class Backlogs {
   }
 
   /** The group's progress: from memory while it has members here. Undefined while its coordinator is not available. */
-  async #openProgress(partition: Partition, { groupId, isFromStart }: BacklogOptions): Promise<Progress | undefined> {
+  async #openProgress(partition: Partition, { groupId, isQueue }: BacklogOptions): Promise<Progress | undefined> {
     const { cluster, partitions, store } = this.#sources
     const { log, topicId, leaderEpoch } = partition
     const inMemory = () => partitions.find(groupId, partition)?.listUnfinished()
@@ -115,7 +115,7 @@ export class Backlogs {
     const { startOffset = -1, batches = [] } = read?.state ?? {}
     const hasBegun = startOffset >= 0
     const start = { reset: shareSettings(cluster, groupId).autoOffsetReset, now: cluster.world.clock.now() }
-    const findFirst = () => (isFromStart ? log.logStartOffset : findStartOffset(log, start))
+    const findFirst = () => (isQueue ? log.logStartOffset : findStartOffset(log, start))
     const stored = new SharedRecords(hasBegun ? startOffset : await findFirst(), batches)
     stored.skipTo(log.logStartOffset)
     return { hasBegun, listUnfinished: () => inMemory() ?? stored.listUnfinished(log.logEndOffset) }

@@ -25,8 +25,8 @@ export interface DescribeBacklogOptions extends CallOptions {
   readonly groupId?: string | undefined
   /** The most records to list of each kind, up to 10,000. Default 0. A broker lists up to about 16 MB of each kind. */
   readonly limit?: number | undefined
-  /** Counts from the log start where the group has not begun. Default: as its `share.auto.offset.reset` says. */
-  readonly isFromStart?: boolean | undefined
+  /** Counts as a queue's worker reads: from the log start, and only what is committed. Default: as the group is set. */
+  readonly isQueue?: boolean | undefined
 }
 
 interface BacklogCounts {
@@ -81,7 +81,7 @@ export async function describeBacklog(
   topic: string,
   options: DescribeBacklogOptions = {}
 ): Promise<Backlog> {
-  const { groupId, limit = 0, isFromStart = false, ...call } = options
+  const { groupId, limit = 0, isQueue = false, ...call } = options
   if (groupId === '') throw invalidConfig('groupId of describeBacklog must not be empty')
   if (!Number.isInteger(limit) || limit < 0 || limit > BACKLOG_LIMIT_MAX) {
     throw invalidConfig(`limit of describeBacklog must be a whole number from 0 to ${BACKLOG_LIMIT_MAX}, not ${limit}`)
@@ -89,7 +89,7 @@ export async function describeBacklog(
 
   const [description] = (await describeTopics(cluster, [topic], call)).values()
   const partitions = description.partitions.map(({ partition }) => ({ topic, partition }))
-  const reports = await askLeaders(cluster, partitions, { groupId: groupId ?? '', limit, isFromStart }, call)
+  const reports = await askLeaders(cluster, partitions, { groupId: groupId ?? '', limit, isQueue }, call)
   return combine(
     [...reports.values()].sort((a, b) => a.partition - b.partition),
     limit

@@ -24,8 +24,7 @@ const OFFSETS_PER_DELAYED_JOB = 3
 /** Rejects with UNSUPPORTED_VERSION on Apache Kafka. */
 export function readBacklog(context: QueueContext, options: CallOptions & { limit?: number }): Promise<Backlog> {
   const { topic, groupId } = context.layout
-  // A worker begins at the log start, also if the group lacks that setting so far.
-  const describing = describeBacklog(context.cluster, topic, { ...options, groupId, isFromStart: true })
+  const describing = describeBacklog(context.cluster, topic, { ...options, groupId, isQueue: true })
   return needing(context, `Read on the topic ${topic}, and Describe on the group ${groupId}`, describing)
 }
 

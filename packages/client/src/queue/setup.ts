@@ -61,15 +61,18 @@ export class Setup {
   readonly #shape: Shape
   readonly #jobs: ConfigResource
   readonly #failed: ConfigResource
+  readonly #group: ConfigResource
   readonly #checks = new Map<JobKind, { readonly done: Promise<Check>; readonly untilMs: number }>()
   #confirmed: { readonly topicId: string | undefined; readonly done: Promise<void> } | undefined
   #hasComparedShape = false
+  #hasCheckedGroup = false
 
   constructor(context: QueueContext, shape: Shape) {
     this.#context = context
     this.#shape = shape
     this.#jobs = { type: 'TOPIC', name: context.layout.topic }
     this.#failed = { type: 'TOPIC', name: context.layout.failedTopic }
+    this.#group = { type: 'GROUP', name: context.layout.groupId }
   }
 
   /** Simultaneous calls share one check, whose success is remembered for a while. */
@@ -102,10 +105,12 @@ export class Setup {
     return this.#confirmed.done
   }
 
-  /** Looks at the job's own topic alone while that is in order, so that adding needs no right on the other parts. */
+  /** Needs rights on the job's own topic alone while that is in order. */
   async #checkForAdding(kind: JobKind): Promise<void> {
     let entries = await this.#read(kind === 'failed' ? this.#failed : this.#jobs)
-    if (entries === undefined || !isEmpty(findDifferences(entries, KEEP_RECORDS))) entries = await this.prepareAll()
+    if (entries === undefined || !isEmpty(findDifferences(entries, KEEP_RECORDS)) || (await this.#isGroupWrong())) {
+      entries = await this.prepareAll()
+    }
     await this.#compareShape()
     if (kind !== 'delayed') return
 
@@ -114,6 +119,20 @@ export class Setup {
       throw new KafkaError(ErrorCode.UNSUPPORTED_VERSION, { message })
     }
     await this.#correct(this.#jobs, entries, { required: DELAYS, preferred: {} })
+  }
+
+  /**
+   * Workers of other clients do not correct the group, and would begin after the jobs that wait. It is read until it
+   * was found in order, or may not be read.
+   */
+  async #isGroupWrong(): Promise<boolean> {
+    if (this.#hasCheckedGroup) return false
+
+    const entries = await this.#read(this.#group).catch((error) => {
+      if (!hasErrorCode(error, ErrorCode.GROUP_AUTHORIZATION_FAILED)) throw error
+    })
+    this.#hasCheckedGroup = entries === undefined || isEmpty(findDifferences(entries, GROUP.required))
+    return !this.#hasCheckedGroup
   }
 
   /** Also checks the rights whose lack would show only with the first failed job. */
@@ -142,8 +161,7 @@ export class Setup {
 
   /** Resolves to the settings of the jobs' topic. */
   async prepareAll(): Promise<Entries> {
-    const { layout } = this.#context
-    const group: ConfigResource = { type: 'GROUP', name: layout.groupId }
+    const group = this.#group
     const failed = this.#failed
     const [jobsBefore, groupBefore, failedBefore] = await Promise.all(
       [this.#jobs, group, failed].map((resource) => this.#read(resource))
@@ -152,6 +170,7 @@ export class Setup {
     // The topic of the jobs comes last: a broker that knows it then also knows where the group begins.
     if (!groupBefore?.has('share.isolation.level')) throw noShareGroups()
     await this.#correct(group, groupBefore, GROUP)
+    this.#hasCheckedGroup = true
 
     const anySize = { [SIZE_SETTING]: String(REQUEST_BYTES_MAX) }
     const ofFailed = { required: KEEP_RECORDS, preferred: anySize }
