@@ -297,7 +297,7 @@ scenario(
     await grant('READ', 'TOPIC', 'mail.jobs.set-aside')
     await assert.rejects(work(), /Read on the group mail.jobs$/)
     await grant('READ', 'GROUP')
-    void work()
+    const working = work()
     await sleep(35_000)
     assert.match(warnings.join(), /stay on the disk.*Delete on the topic mail.jobs/)
 
@@ -306,6 +306,11 @@ scenario(
     await assert.rejects(queue.retryFailed('all'), /Write on the transactional id mail.jobs$/)
     await grant('WRITE', 'TRANSACTIONAL_ID')
     assert.equal(await queue.retryFailed('all'), 1)
+
+    const ending = assert.rejects(working, /Read on the topic mail.jobs$/)
+    const denied = { principal: 'User:*', operation: 'READ', resourceType: 'TOPIC', permission: 'DENY' } as const
+    await admin.createAcls([{ ...common, ...denied, resourceName: 'mail.jobs' }])
+    await ending
 
     await grant('DESCRIBE_CONFIGS', 'TOPIC', '*')
     await grant('DESCRIBE_CONFIGS', 'GROUP', '*')

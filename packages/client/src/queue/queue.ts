@@ -123,7 +123,9 @@ export class Queue<V = unknown, In = V> implements AsyncDisposable {
     try {
       await awaitSetup(context, this.#setup, controller.signal)
       void keepUp(context, this.#setup, firstJob.promise, controller.signal)
-      await consumer.run(this.#topic, shareHandler, runOptions).catch((error) => {
+      await consumer.run(this.#topic, shareHandler, runOptions).catch(async (error) => {
+        // The check of the start names a right that was withdrawn since.
+        if (hasErrorCode(error, ErrorCode.TOPIC_AUTHORIZATION_FAILED)) await this.#setup.prepareWorking()
         if (!hasErrorCode(error, ErrorCode.GROUP_AUTHORIZATION_FAILED)) throw error
         throw lacksRight(context, error.errorCode, `Read on the group ${groupId}`)
       })
