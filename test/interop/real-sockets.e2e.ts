@@ -99,8 +99,7 @@ async function setUp(t: TestContext, { isSecure = false } = {}) {
   const quotas = {
     ...unlimited,
     connectionsPerIpMax: 100,
-    perIpOverrides: new Map(),
-    creationRatePerIp: Number.POSITIVE_INFINITY
+    perIpOverrides: new Map()
   }
   const memory = { requestMemory: new MemoryBudget(2 * MB), responseMemory: new MemoryBudget(256 * MB) }
   const server = await SocketServer.listen({

@@ -20,12 +20,11 @@ export interface ConnectionLimits {
   readonly perIpOverrides: ReadonlyMap<string, number>
   /** Addresses without the general limit for an address; overrides still apply. */
   readonly isPerIpExempt?: (address: string) => boolean
-  /** New connections per second for the node (all listeners together) and for one address. */
+  /** New connections per second for the node (all listeners together). */
   readonly creationRate: number
-  readonly creationRatePerIp: number
   /** Seconds of unused rate that may be spent at once. Default: 10. */
   readonly burstSeconds?: number
-  /** The rate that was set for one address, which overrides the general one. */
+  /** The rate that was set for one address. */
   readonly rateForAddress?: (address: string) => number | undefined
   readonly listener: (listenerName: string) => ListenerLimits
 }
@@ -107,9 +106,8 @@ export class ConnectionQuotas {
       limits.perIpOverrides.get(address) ?? (isExempt ? Number.POSITIVE_INFINITY : limits.connectionsPerIpMax)
     if (fromIp >= perIpMax) return { refused: `max.connections.per.ip (${perIpMax}) reached by ${address}` }
     const ownRate = limits.rateForAddress?.(address)
-    const ipDelayMs =
-      isExempt && ownRate === undefined ? 0 : this.#ipDelayMs(ownRate ?? limits.creationRatePerIp, address, now)
-    if (ownRate !== undefined && ipDelayMs > IP_DELAY_MAX_MS) {
+    const ipDelayMs = ownRate === undefined ? 0 : this.#ipDelayMs(ownRate, address, now)
+    if (ipDelayMs > IP_DELAY_MAX_MS) {
       this.#ipBuckets.get(address)?.giveBack()
       return { refused: `connection_creation_rate (${ownRate}) exceeded by ${address}` }
     }
@@ -128,9 +126,10 @@ export class ConnectionQuotas {
     if (fromIp > 0) this.#perIp.set(address, fromIp)
     else this.#perIp.delete(address)
     // A full bucket equals a new one, so it can be dropped. The least recently used buckets come first.
-    const { creationRatePerIp, rateForAddress } = this.#limits()
+    const { rateForAddress } = this.#limits()
     for (const [ip, bucket] of this.#ipBuckets) {
-      if (!bucket.isFull(rateForAddress?.(ip) ?? creationRatePerIp, now)) break
+      const rate = rateForAddress?.(ip)
+      if (rate !== undefined && !bucket.isFull(rate, now)) break
       this.#ipBuckets.delete(ip)
     }
   }

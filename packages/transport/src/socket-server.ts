@@ -147,7 +147,8 @@ export class SocketServer {
       socket.destroy()
       return
     }
-    const now = this.#options.world.clock.monotonicMs()
+    const { clock, scheduler } = this.#options.world
+    const now = clock.monotonicMs()
     const admission = this.#options.quotas.admit(this.listenerName, socket.remoteAddress, now)
     if ('refused' in admission) {
       this.#log.log(
@@ -158,7 +159,11 @@ export class SocketServer {
       socket.destroy()
       return
     }
+
+    // An owner that opens many connections makes its own requests wait, not those of others.
     const connection = this.#connect(socket, identity)
+    scheduler.charge(identity?.owner ?? '', clock.monotonicMs() - now)
+
     if (this.#held !== undefined) {
       this.#held.add(connection)
       socket.pause()

@@ -22,7 +22,6 @@ const quotasWith = (limits: Partial<ConnectionLimits>) =>
     ...UNLIMITED,
     connectionsPerIpMax: Infinity,
     perIpOverrides: new Map(),
-    creationRatePerIp: Infinity,
     burstSeconds: 1,
     listener: (name) => ({ ...UNLIMITED, isProtected: name === 'BROKERS' }),
     ...limits
@@ -79,7 +78,7 @@ test("the node's limits spare the listener of the brokers, and those for an addr
   const rows: [Partial<ConnectionLimits>, string, unknown[]][] = [
     [{ connectionsMax: 1, creationRate: 1 }, 'BROKERS', [0, 0, 0]],
     [{ connectionsMax: 2, creationRate: 1 }, 'L', [0, 1000, 'refused']],
-    [{ isPerIpExempt: () => true, connectionsPerIpMax: 1, creationRatePerIp: 1 }, 'L', [0, 0, 0]],
+    [{ isPerIpExempt: () => true, connectionsPerIpMax: 1 }, 'L', [0, 0, 0]],
     [{ isPerIpExempt: () => true, perIpOverrides: new Map([['a', 2]]) }, 'L', [0, 0, 'refused']],
     [{ isPerIpExempt: () => true, rateForAddress: () => 1 }, 'L', [0, 1000, 'refused']]
   ]

@@ -20,7 +20,6 @@ async function setUp(
     connectionsPerIpMax: 100,
     perIpOverrides: new Map(),
     creationRate: Number.POSITIVE_INFINITY,
-    creationRatePerIp: Number.POSITIVE_INFINITY,
     listener: () => ({ connectionsMax: 100, creationRate: Number.POSITIVE_INFINITY }),
     ...limits
   }))
@@ -127,14 +126,13 @@ describe('a listener', () => {
   })
 
   test('delays connections that come too fast', async () => {
-    const { fake } = await setUp({ creationRatePerIp: 1 })
+    const { fake } = await setUp({ creationRate: 1 })
     const sockets = Array.from({ length: 12 }, () => fake.accept(new FakeSocket()))
     assert.deepEqual(sockets.filter((socket) => socket.isPaused).length, 2)
     await fake.advance(1_000)
     assert.deepEqual(sockets.filter((socket) => socket.isPaused).length, 1)
     await fake.advance(1_000)
     assert.deepEqual(sockets.filter((socket) => socket.isPaused).length, 0)
-    assert.equal(fake.accept(new FakeSocket('10.0.0.9')).isPaused, false)
   })
 
   test('applies its own limits, separately from other listeners', async () => {
@@ -143,7 +141,6 @@ describe('a listener', () => {
       connectionsPerIpMax: 100,
       perIpOverrides: new Map(),
       creationRate: Number.POSITIVE_INFINITY,
-      creationRatePerIp: Number.POSITIVE_INFINITY,
       listener: (name) =>
         name === 'SLOW' ? { connectionsMax: 20, creationRate: 0.1 } : { connectionsMax: 2, creationRate: 1_000 }
     }))
@@ -164,7 +161,7 @@ describe('a listener', () => {
   })
 
   test('drops the rate of quiet addresses, also while one stays connected', async () => {
-    const { fake, quotas } = await setUp({ creationRatePerIp: 50 })
+    const { fake, quotas } = await setUp({ rateForAddress: () => 50 })
     fake.accept(new FakeSocket('10.0.0.1'))
     for (let i = 0; i < 1_000; i++) {
       await fake.advance(100)
@@ -199,7 +196,7 @@ describe('a listener', () => {
   })
 
   test('leaves no timer of connections that closed before their turn', async () => {
-    const { fake, server } = await setUp({ creationRatePerIp: 0.01 })
+    const { fake, server } = await setUp({ creationRate: 0.01 })
     const sockets = Array.from({ length: 5 }, () => fake.accept(new FakeSocket()))
     assert.equal(sockets.filter((socket) => socket.isPaused).length, 5)
     const closing = server.close(1_000)

@@ -8,11 +8,10 @@ import type { ConnectionLimits, ListenerLimits } from '@odradek/transport'
 const CONNECTIONS_MAX = 10_000
 /** Many clients share one address behind a NAT, but some connections must remain for others. */
 const ONE_ADDRESS_SHARE = 0.8
-/** New connections per second and listener. */
-const CREATION_RATE = 200
-const CREATION_RATE_PER_IP = 100
 const INT_MAX = 2147483647
-const LOG_FILES_MAX = 512
+const LOG_FILES_MAX = 32_768
+/** For a system that does not report its limit of open files, and for a node that shares its process. */
+const LOG_FILES_WITHOUT_LIMIT = 512
 /** The assumed memory when that of the machine is unknown; requests and responses get shares of it. */
 const MEMORY_BYTES = 2 * 1024 ** 3
 
@@ -22,32 +21,41 @@ export function connectionLimitsFrom(
   openFilesMax = Number.POSITIVE_INFINITY
 ): Omit<ConnectionLimits, 'perIpOverrides'> {
   const perIpSet = config.get('max.connections.per.ip')
-  const maxSet = config.get('max.connections')
-  const rateSet = config.get('max.connection.creation.rate')
-  const connectionsMax =
-    maxSet === INT_MAX ? Math.min(CONNECTIONS_MAX, Math.floor(openFilesMax * DESCRIPTOR_SHARES.connections)) : maxSet
+  const connectionsMax = connectionsMaxFrom(config, openFilesMax)
   return {
     connectionsMax,
     connectionsPerIpMax: perIpSet === INT_MAX ? Math.ceil(connectionsMax * ONE_ADDRESS_SHARE) : perIpSet,
     isPerIpExempt: perIpSet === INT_MAX ? isLoopback : () => false,
-    creationRate: rateSet === INT_MAX ? Number.POSITIVE_INFINITY : rateSet,
-    creationRatePerIp: CREATION_RATE_PER_IP,
+    creationRate: toRate(config.get('max.connection.creation.rate')),
     // Kafka measures a new rate as if it had been idle for all windows but one.
     burstSeconds: Math.max(1, config.get('quota.window.num') - 1) * config.get('quota.window.size.seconds'),
     listener: (listenerName) => listenerLimitsFrom(config, listenerName)
   }
 }
 
-/** The number of log files that stay open for their next use. Files in use are not included. */
-export function openLogFilesFrom(openFilesMax = Number.POSITIVE_INFINITY): number {
-  return Math.min(LOG_FILES_MAX, Math.floor(openFilesMax * DESCRIPTOR_SHARES.logFiles))
+function connectionsMaxFrom(config: BrokerConfig, openFilesMax: number): number {
+  const maxSet = config.get('max.connections')
+  if (maxSet !== INT_MAX) return maxSet
+  return Math.min(CONNECTIONS_MAX, Math.floor(openFilesMax * DESCRIPTOR_SHARES.connections))
+}
+
+const toRate = (setting: number): number => (setting === INT_MAX ? Number.POSITIVE_INFINITY : setting)
+
+/**
+ * The number of log files that stay open for their next use: their own share of the descriptors, and what the
+ * connections leave of theirs. Files in use are not included.
+ */
+export function openLogFilesFrom(config: BrokerConfig, openFilesMax: number | undefined): number {
+  if (openFilesMax === undefined) return LOG_FILES_WITHOUT_LIMIT
+
+  const spare = openFilesMax * DESCRIPTOR_SHARES.connections - connectionsMaxFrom(config, openFilesMax)
+  return Math.min(LOG_FILES_MAX, Math.floor(openFilesMax * DESCRIPTOR_SHARES.logFiles) + Math.max(0, Math.floor(spare)))
 }
 
 function listenerLimitsFrom(config: BrokerConfig, listenerName: string): ListenerLimits {
-  const rate = config.getForListener(listenerName, 'max.connection.creation.rate')
   return {
     connectionsMax: config.getForListener(listenerName, 'max.connections'),
-    creationRate: rate === INT_MAX ? CREATION_RATE : rate,
+    creationRate: toRate(config.getForListener(listenerName, 'max.connection.creation.rate')),
     isProtected: listenerName === config.interBrokerListenerName && config.brokerListeners.length > 1
   }
 }

@@ -169,7 +169,7 @@ async function openLogs(
     deferLoading: true,
     settings: logManagerSettingsFrom(config),
     producersMax: producersLimit(),
-    limits: { openFiles: openLogFilesFrom(openFilesMax) },
+    limits: { openFiles: openLogFilesFrom(config, openFilesMax) },
     isCordoned: (path) => isCordoned(config, path),
     onWritableChanged: (isWritable) => owner.onWritableChanged(isWritable)
   })

@@ -65,7 +65,6 @@ const broker = await startBroker({
     'super.users': 'User:admin;User:bystander',
     'delegation.token.secret.key': 'secret',
     'group.initial.rebalance.delay.ms': '0',
-    'max.connection.creation.rate': '100000',
     'odradek.audit.log': '/audit.log',
     'odradek.metrics.listener': '127.0.0.1:0'
   }

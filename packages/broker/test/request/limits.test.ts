@@ -16,9 +16,12 @@ import { connectionLimitsFrom, openLogFilesFrom, requestMemoryFrom, responseMemo
 import { Listeners } from '../../src/node/listeners.ts'
 import { batchOf, createTopic, fetchOne, produce, startBroker, valuesOf } from '../support/test-broker.ts'
 
+function configOf(overrides: Record<string, string>) {
+  return loadBrokerConfig({ properties: developmentProperties({ port: 0, dataDir: '/data' }), overrides }).config
+}
+
 function limitsOf(overrides: Record<string, string>, openFilesMax?: number) {
-  const { config } = loadBrokerConfig({ properties: developmentProperties({ port: 0, dataDir: '/data' }), overrides })
-  return connectionLimitsFrom(config, openFilesMax)
+  return connectionLimitsFrom(configOf(overrides), openFilesMax)
 }
 
 describe('limits of connections', () => {
@@ -27,14 +30,20 @@ describe('limits of connections', () => {
     assert.equal(limitsOf({}, 1_000_000).connectionsMax, 10_000)
     assert.equal(limitsOf({}).connectionsMax, 10_000)
     assert.equal(limitsOf({ 'max.connections': '50000' }, 1_000).connectionsMax, 50_000)
-    assert.deepEqual([openLogFilesFrom(1_024), openLogFilesFrom(1_000_000), openLogFilesFrom()], [102, 512, 512])
+  })
+
+  test('leave to log files the descriptors that connections cannot need', () => {
+    assert.equal(openLogFilesFrom(configOf({}), 1_024), 102)
+    assert.equal(openLogFilesFrom(configOf({}), 20_000), 8_000)
+    assert.equal(openLogFilesFrom(configOf({ 'max.connections': '50000' }), 20_000), 2_000)
+    assert.equal(openLogFilesFrom(configOf({}), 1_000_000), 32_768)
+    assert.equal(openLogFilesFrom(configOf({}), undefined), 512)
   })
 
   test('have defaults where Kafka leaves the settings unlimited', () => {
     const limits = limitsOf({})
-    assert.deepEqual([limits.connectionsPerIpMax, limits.creationRatePerIp], [8_000, 100])
+    assert.equal(limits.connectionsPerIpMax, 8_000)
     assert.equal(limitsOf({ 'max.connections': '1' }).connectionsPerIpMax, 1)
-    assert.deepEqual(limits.listener('PLAINTEXT').creationRate, 200)
     assert.deepEqual(
       ['127.0.0.1', '::1', '192.0.2.7'].map((address) => limits.isPerIpExempt?.(address)),
       [true, true, false]
@@ -52,7 +61,7 @@ describe('limits of connections', () => {
       'listener.name.plaintext.max.connection.creation.rate': '11'
     })
     assert.deepEqual(limits.listener('PLAINTEXT'), { connectionsMax: 3, creationRate: 11, isProtected: false })
-    assert.deepEqual(limits.listener('CONTROLLER'), { connectionsMax: 7, creationRate: 200, isProtected: false })
+    assert.deepEqual(limits.listener('CONTROLLER'), { connectionsMax: 7, creationRate: Infinity, isProtected: false })
     assert.equal(limits.connectionsMax, 7)
   })
 

@@ -31,11 +31,15 @@ interface Rename {
   readonly ended: Promise<void>
 }
 
+const folderOf = (path: string): string => path.slice(0, path.lastIndexOf('/'))
+
 export class FilePool {
   readonly disk: Disk
   readonly #limit: number
-  /** Least recently used first. */
-  readonly #open = new Set<LogFile>()
+  /** Least recently used first, each with the folder in which it was opened. */
+  readonly #open = new Map<LogFile, string>()
+  /** The same files by folder, so that a rename need not look at all of them. */
+  readonly #openByFolder = new Map<string, Set<LogFile>>()
   readonly #opening = new Set<LogFile>()
   readonly #renames = new Set<Rename>()
 
@@ -55,7 +59,9 @@ export class FilePool {
   async rename(from: string, to: string): Promise<void> {
     const folder = `${from}/`
     const isHinderedBy = ({ path }: LogFile): boolean => path === to || path.startsWith(folder)
-    const files = new Set([...this.#open, ...this.#opening].filter(isHinderedBy))
+    const near = [from, folderOf(from), folderOf(to)].flatMap((each) => [...(this.#openByFolder.get(each) ?? [])])
+    const files = new Set([...near, ...this.#opening].filter(isHinderedBy))
+
     const { promise: ended, resolve } = Promise.withResolvers<void>()
     const rename = { isHinderedBy, files, ended }
     this.#renames.add(rename)
@@ -83,27 +89,40 @@ export class FilePool {
     opening.then(done, done)
   }
 
-  touch(file: LogFile): void {
-    if (this.#open.size <= this.#limit >> 1) {
-      this.#open.add(file)
-      return
-    }
-    this.#open.delete(file)
-    this.#open.add(file)
+  onOpened(file: LogFile): void {
+    const folder = folderOf(file.path)
+    this.#open.set(file, folder)
+    this.#openByFolder.set(folder, (this.#openByFolder.get(folder) ?? new Set<LogFile>()).add(file))
     if (this.#open.size > this.#limit) this.#closeOldest()
   }
 
-  forget(file: LogFile): void {
+  /** The order of use only matters near the limit. */
+  onUsed(file: LogFile): void {
+    const folder = this.#open.size > this.#limit >> 1 ? this.#open.get(file) : undefined
+    if (folder === undefined) return
+
     this.#open.delete(file)
+    this.#open.set(file, folder)
+    if (this.#open.size > this.#limit) this.#closeOldest()
+  }
+
+  onClosed(file: LogFile): void {
+    const folder = this.#open.get(file)
+    if (folder === undefined) return
+
+    this.#open.delete(file)
+    const neighbours = this.#openByFolder.get(folder)
+    neighbours?.delete(file)
+    if (neighbours?.size === 0) this.#openByFolder.delete(folder)
   }
 
   /** Closes unused descriptors, because other files wait for one. */
   closeIdle(): void {
-    for (const file of this.#open) if (!file.isBusy) file.close().catch(() => undefined)
+    for (const file of this.#open.keys()) if (!file.isBusy) file.close().catch(() => undefined)
   }
 
   #closeOldest(): void {
-    for (const file of this.#open) {
+    for (const file of this.#open.keys()) {
       if (this.#open.size <= this.#limit) return
       if (!file.isBusy) file.close().catch(() => undefined)
     }
@@ -225,7 +244,7 @@ export class LogFile {
 
   /** Closes the descriptor; the next use opens it again. */
   async close(): Promise<void> {
-    this.#pool.forget(this)
+    this.#pool.onClosed(this)
     const handle = this.#handle ?? this.#opening?.catch(() => undefined)
     this.#handle = undefined
     this.#opening = undefined
@@ -237,7 +256,7 @@ export class LogFile {
   }
 
   #ready(handle: DiskFile): DiskFile {
-    this.#pool.touch(this)
+    this.#pool.onUsed(this)
     return handle
   }
 
@@ -263,7 +282,7 @@ export class LogFile {
         if (this.#opening === opening) {
           this.#handle = handle
           this.#opening = undefined
-          this.#pool.touch(this)
+          this.#pool.onOpened(this)
         }
         return handle
       },
