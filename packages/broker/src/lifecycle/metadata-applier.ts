@@ -147,7 +147,7 @@ export class MetadataApplier {
     this.#reportFailures()
     this.#appliedOffset = image.provenance.offset
     this.#isLoaded = true
-    for (const topic of deleted) if (image.topic(topic.name) === undefined) this.#deleteTopic(topic)
+    await this.#deleteTopics(deleted.filter(({ name }) => image.topic(name) === undefined))
     this.#electGroups(delta, image)
     this.#forgetOffsets(delta)
     this.#options.sharing.onMetadata(delta, image)
@@ -274,6 +274,14 @@ export class MetadataApplier {
       this.#options.world.logger.log('ERROR', LOGGER, `The log of ${named}${more} could not be opened: ${cause}`)
     }
     this.#failures.clear()
+  }
+
+  async #deleteTopics(topics: readonly TopicImage[]): Promise<void> {
+    const pause = this.#options.world.scheduler.slices('metadata')
+    for (const topic of topics) {
+      this.#deleteTopic(topic)
+      await pause()
+    }
   }
 
   #deleteTopic(topic: TopicImage): void {

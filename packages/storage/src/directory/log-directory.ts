@@ -3,7 +3,7 @@
 // reads continue, appends are refused, and it recovers when there is space.
 
 import type { Uuid } from '@odradek/base'
-import { SerialQueue } from '@odradek/base'
+import { Semaphore, SerialQueue } from '@odradek/base'
 import { NamedFolders, systemMessage } from '@odradek/world'
 import type { LogStateView } from '../log/log-state.ts'
 import type { OffsetEntry } from './checkpoints.ts'
@@ -71,6 +71,9 @@ export class LogDirectory {
   /** Partitions whose logs were removed from here, with the checkpoint files that may still contain them. */
   readonly departed = new Map<string, Set<string>>()
   forgetting: Promise<void> | undefined
+  /** These limit the work for deleted logs. Thousands at once would make every write wait for a thread. */
+  readonly renames = new Semaphore(() => 2)
+  readonly removals = new Semaphore(() => 1)
   readonly #queue = new SerialQueue()
   readonly #nameSyncs = new SharedRun(() => this.node.world.disk.syncDir(this.path))
   readonly #recoveryPointWrites = new SharedRun(() => writeRecoveryPoints(this))

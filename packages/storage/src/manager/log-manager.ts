@@ -497,7 +497,7 @@ export class LogManager {
     directory.onDeparted(log.name)
     try {
       if (kind === 'stray') await this.#strayBounds.write(log)
-      const target = await renameAway(log, kind)
+      const target = await directory.renames.run(() => renameAway(log, kind))
 
       if (kind === 'stray' && target === undefined) this.#unrenamed.add(log)
       else if (kind === 'stray') this.#unrenamed.delete(log)

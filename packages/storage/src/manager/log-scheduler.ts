@@ -15,6 +15,8 @@ import type { ManagedLogs } from './managed-logs.ts'
 const INTERVAL_CHECK_MS = 60_000
 /** How far index files of active segments may lag behind. */
 const INDEX_FILES_MS = 10_000
+/** A node with many logs lets them lag longer, so that their updates cost no more than those of 500 logs. */
+const INDEX_FILES_MS_PER_LOG = 20
 /** The interval between checks of the free space and of unused memory. */
 const SPACE_CHECK_MS = 5000
 /** The largest reserved share of a disk, whatever the value of `odradek.disk.reserve.bytes` is. */
@@ -76,7 +78,7 @@ export class LogScheduler {
       () => this.#cleaner.runOnce()
     )
     this.#every(
-      () => INDEX_FILES_MS,
+      () => Math.max(INDEX_FILES_MS, INDEX_FILES_MS_PER_LOG * this.#countLogs()),
       0,
       () => this.#completeActiveFiles()
     )
@@ -125,7 +127,7 @@ export class LogScheduler {
       await this.#onDirectory(directory, async () => {
         // A power loss must not give the old name back to a folder that has lost some of its segments.
         await directory.syncNames()
-        await this.#manager.node.world.disk.removeTree(path)
+        await directory.removals.run(() => this.#manager.node.world.disk.removeTree(path))
       })
     })
   }
@@ -182,6 +184,10 @@ export class LogScheduler {
   }
 
   /** Includes the metadata log. */
+  #countLogs(): number {
+    return this.#manager.liveDirectories.reduce((count, { logs }) => count + logs.size, 0)
+  }
+
   async #completeActiveFiles(): Promise<void> {
     for (const { logs } of this.#manager.liveDirectories) for (const log of logs) void log.completeActiveFiles()
   }
