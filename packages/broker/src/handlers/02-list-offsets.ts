@@ -69,51 +69,65 @@ async function handleListOffsets(
 ): Promise<Response> {
   const pause = broker.world.scheduler.slices('offset lookups')
   const topics = request.topics.map(({ name }) => ({ name, partitions: [] as PartitionResponse[] }))
-  const wanted = requestedPartitions(request)
-  for (let begin = 0; begin < wanted.length; begin += PARTITIONS_AT_ONCE) {
-    const group = wanted.slice(begin, begin + PARTITIONS_AT_ONCE)
-    const responses = await Promise.all(
-      group.map((each) => listOffset(broker, { request, context, partitionCount: wanted.length, ...each }))
-    )
-    for (const [index, response] of responses.entries()) topics[group[index].topicIndex].partitions.push(response)
+  const all = requestedPartitions(request)
+  const asking = { request, context, partitionCount: all.length }
+
+  for (let begin = 0; begin < all.length; begin += PARTITIONS_AT_ONCE) {
+    const group = all.slice(begin, begin + PARTITIONS_AT_ONCE)
+    const started = group.map((each) => listOffset(broker, asking, each))
+    const responses = areAllKnown(started) ? started : await Promise.all(started)
+    for (let index = 0; index < group.length; index++) topics[group[index].topicIndex].partitions.push(responses[index])
     await pause()
   }
   return { topics }
 }
 
-type WantedPartition = Pick<Wanted, 'topic' | 'wanted' | 'isRepeated'> & { readonly topicIndex: number }
+function areAllKnown<T>(results: (T | Promise<T>)[]): results is T[] {
+  return !results.some((result) => result instanceof Promise)
+}
 
 /** Lists every partition once; a partition that is named more often gets one error, as in Apache Kafka. */
-function requestedPartitions({ topics }: ListOffsetsRequest): WantedPartition[] {
-  const seen = new Map<string, { isRepeated: boolean }>()
-  const all: WantedPartition[] = []
+function requestedPartitions({ topics }: ListOffsetsRequest): Wanted[] {
+  const seen = new Map<string, Map<number, Wanted>>()
+  const all: Wanted[] = []
+
   for (const [topicIndex, { name, partitions }] of topics.entries()) {
+    const ofTopic = seen.get(name) ?? new Map<number, Wanted>()
+    seen.set(name, ofTopic)
+
     for (const wanted of partitions) {
-      const key = `${name}-${wanted.partitionIndex}`
-      const before = seen.get(key)
+      const before = ofTopic.get(wanted.partitionIndex)
       if (before !== undefined) {
         before.isRepeated = true
         continue
       }
       const entry = { topicIndex, topic: name, wanted, isRepeated: false }
-      seen.set(key, entry)
+      ofTopic.set(wanted.partitionIndex, entry)
       all.push(entry)
     }
   }
   return all
 }
 
-interface Wanted {
+interface Asking {
   readonly request: ListOffsetsRequest
-  readonly topic: string
-  readonly wanted: ListOffsetsRequestListOffsetsPartition
-  readonly isRepeated: boolean
   readonly context: RequestContext
   readonly partitionCount: number
 }
 
-async function listOffset(broker: BrokerContext, options: Wanted): Promise<PartitionResponse> {
-  const { request, topic, wanted, context, isRepeated, partitionCount } = options
+interface Wanted {
+  readonly topicIndex: number
+  readonly topic: string
+  readonly wanted: ListOffsetsRequestListOffsetsPartition
+  isRepeated: boolean
+}
+
+function listOffset(
+  broker: BrokerContext,
+  asking: Asking,
+  { topic, wanted, isRepeated }: Wanted
+): PartitionResponse | Promise<PartitionResponse> {
+  const { request, context } = asking
   const { partitionIndex, timestamp } = wanted
   if (isRepeated) return failed(partitionIndex, ErrorCode.INVALID_REQUEST)
   const since = SINCE_VERSION.get(timestamp)
@@ -127,17 +141,37 @@ async function listOffset(broker: BrokerContext, options: Wanted): Promise<Parti
     ? partition.checkLeaderEpoch(currentLeaderEpoch)
     : partition.checkLeader(currentLeaderEpoch)
   if (errorCode !== ErrorCode.NONE) return failed(partitionIndex, errorCode)
-  // an earlier leader may have returned higher offsets to consumers than the high watermark that this leader knows so
-  // far
+
+  // An earlier leader may have returned higher offsets to consumers than the high watermark that this one knows.
   const isUncertain = request.replicaId === CONSUMER && partition.isHighWatermarkBehind
+  if (isUncertain && timestamp === LATEST) return failed(partitionIndex, unavailableCode(context))
+
+  const known = findKnown(partition, timestamp, readableEnd(partition, request))
+  const isComplete = known !== undefined && readExtension(wanted, ExtensionTag.BACKLOG) === undefined
+  if (isComplete) return toResponse(partitionIndex, known, context)
+  return searchOffset(broker, asking, { partition, wanted, known, isUncertain })
+}
+
+interface Search {
+  readonly partition: Partition
+  readonly wanted: ListOffsetsRequestListOffsetsPartition
+  readonly known: Found | undefined
+  readonly isUncertain: boolean
+}
+
+/** Answers what needs the disk, tiered storage or a coordinator. */
+async function searchOffset(
+  broker: BrokerContext,
+  { request, context, partitionCount }: Asking,
+  { partition, wanted, known, isUncertain }: Search
+): Promise<PartitionResponse> {
+  const { partitionIndex, timestamp } = wanted
   try {
-    const search = lookUp(partition, timestamp, readableEnd(partition, request))
+    const search = known ? Promise.resolve(known) : lookUp(partition, timestamp, readableEnd(partition, request))
     const found = await (partition.log.remote === undefined ? search : withinRemoteTimeout(broker, request, search))
     if (found === undefined) return failed(partitionIndex, ErrorCode.REQUEST_TIMED_OUT)
-    if (isUncertain && (timestamp === LATEST || (found === NOTHING && isTime(timestamp))))
-      return failed(partitionIndex, unavailableCode(context))
-    const leaderEpoch = context.apiVersion >= LEADER_EPOCH_VERSION ? found.leaderEpoch : NO_LEADER_EPOCH
-    const response = { partitionIndex, errorCode: ErrorCode.NONE, ...found, leaderEpoch }
+    if (isUncertain && found === NOTHING && isTime(timestamp)) return failed(partitionIndex, unavailableCode(context))
+    const response = toResponse(partitionIndex, found, context)
 
     const field = readExtension(wanted, ExtensionTag.BACKLOG)
     if (field === undefined) return response
@@ -148,7 +182,7 @@ async function listOffset(broker: BrokerContext, options: Wanted): Promise<Parti
     broker.world.logger.log(
       'ERROR',
       'kafka.server.ReplicaManager',
-      `Looking up the offset for timestamp ${timestamp} in ${topic}-${partitionIndex} failed`,
+      `Looking up the offset for timestamp ${timestamp} in ${partition.topic}-${partitionIndex} failed`,
       error
     )
     return failed(partitionIndex, ErrorCode.KAFKA_STORAGE_ERROR)
@@ -190,7 +224,8 @@ interface Found {
 
 const NOTHING: Found = { timestamp: -1, offset: -1, leaderEpoch: -1 }
 
-async function lookUp(partition: Partition, timestamp: number, end: number): Promise<Found> {
+/** The offsets that a log has in memory. Undefined for the others. */
+function findKnown(partition: Partition, timestamp: number, end: number): Found | undefined {
   const { log } = partition
   switch (timestamp) {
     case LATEST:
@@ -199,6 +234,14 @@ async function lookUp(partition: Partition, timestamp: number, end: number): Pro
       return atOffset(partition, log.logStartOffset)
     case EARLIEST_LOCAL:
       return atOffset(partition, log.localLogStartOffset)
+    default:
+      return undefined
+  }
+}
+
+async function lookUp(partition: Partition, timestamp: number, end: number): Promise<Found> {
+  const { log } = partition
+  switch (timestamp) {
     case LATEST_TIERED:
       return log.remote === undefined ? NOTHING : atOffset(partition, await log.remote.lastCopiedOffset())
     case EARLIEST_PENDING_UPLOAD:
@@ -216,6 +259,11 @@ async function lookUp(partition: Partition, timestamp: number, end: number): Pro
 /** With the leader epoch in which the record at `offset` was written; -1 when the log does not know. */
 function atOffset({ log }: Partition, offset: number): Found {
   return { timestamp: -1, offset, leaderEpoch: log.state.epochs.epochForOffset(offset) }
+}
+
+function toResponse(partitionIndex: number, found: Found, { apiVersion }: RequestContext): PartitionResponse {
+  const leaderEpoch = apiVersion >= LEADER_EPOCH_VERSION ? found.leaderEpoch : NO_LEADER_EPOCH
+  return { partitionIndex, errorCode: ErrorCode.NONE, timestamp: found.timestamp, offset: found.offset, leaderEpoch }
 }
 
 function failed(partitionIndex: number, errorCode: number): PartitionResponse {

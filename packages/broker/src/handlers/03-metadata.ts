@@ -143,11 +143,12 @@ function respond(
   context: RequestContext,
   topics: readonly (TopicImage | Topic)[]
 ): Response {
+  const describing = { broker, request, context, leaderCodes: findLeaderCodes(broker, context) }
   const response: Response = {
     brokers: aliveBrokers(broker, context),
     clusterId: broker.clusterId,
     controllerId: broker.controllerId(),
-    topics: topics.map((topic) => (isImage(topic) ? describe(broker, request, context, topic) : topic))
+    topics: topics.map((topic) => (isImage(topic) ? describe(describing, topic) : topic))
   }
   const isAsked = context.apiVersion >= 8 && context.apiVersion <= 10 && request.includeClusterAuthorizedOperations
   if (isAsked) response.clusterAuthorizedOperations = authorizedClusterOperations(broker, context)
@@ -158,16 +159,33 @@ function isImage(topic: TopicImage | Topic): topic is TopicImage {
   return 'id' in topic
 }
 
-function describe(broker: BrokerContext, request: MetadataRequest, context: RequestContext, topic: TopicImage): Topic {
-  const partitions: Input<MetadataResponsePartition>[] = []
-  for (const [index, partition] of topic.partitions.entries())
-    partitions.push(describePartition(broker, context, index, partition))
+interface Describing {
+  readonly broker: BrokerContext
+  readonly request: MetadataRequest
+  readonly context: RequestContext
+  /** The error code of a partition by its leader, for the brokers that are not fenced. */
+  readonly leaderCodes: ReadonlyMap<number, number>
+}
+
+function findLeaderCodes(broker: BrokerContext, context: RequestContext): Map<number, number> {
+  const listenerCode = context.apiVersion >= 6 ? ErrorCode.LISTENER_NOT_FOUND : ErrorCode.LEADER_NOT_AVAILABLE
+  const codes = new Map<number, number>()
+  for (const registration of broker.image.brokers.values()) {
+    if (registration.fenced) continue
+    const hasEndpoint = advertisedEndpoint(broker, registration, context) !== undefined
+    codes.set(registration.id, hasEndpoint ? ErrorCode.NONE : listenerCode)
+  }
+  return codes
+}
+
+function describe(describing: Describing, topic: TopicImage): Topic {
+  const { broker, request, context } = describing
   return {
     errorCode: ErrorCode.NONE,
     name: topic.name,
     topicId: topic.id,
     isInternal: isInternalTopic(topic.name),
-    partitions,
+    partitions: topic.partitions.map((partition, index) => describePartition(describing, index, partition)),
     topicAuthorizedOperations: request.includeTopicAuthorizedOperations
       ? authorizedOperations(broker, context, TOPIC, topic.name)
       : OPERATIONS_NOT_ASKED
@@ -175,26 +193,22 @@ function describe(broker: BrokerContext, request: MetadataRequest, context: Requ
 }
 
 function describePartition(
-  broker: BrokerContext,
-  context: RequestContext,
+  { broker, context, leaderCodes }: Describing,
   partitionIndex: number,
   partition: PartitionRegistration
 ): Input<MetadataResponsePartition> {
-  const { brokers } = broker.image
-  const isOnline = (id: number) => brokers.get(id)?.fenced === false
-  // version 0 has no error for offline replicas, so they are omitted
-  const named = (ids: readonly number[]) => (context.apiVersion === 0 ? ids.filter(isOnline) : ids)
-  const leader = partition.leader === NO_LEADER ? undefined : brokers.get(partition.leader)
-  const leaderCode = leader === undefined || leader.fenced ? ErrorCode.LEADER_NOT_AVAILABLE : ErrorCode.NONE
-  const hasEndpoint = leader !== undefined && advertisedEndpoint(broker, leader, context) !== undefined
-  const listenerCode = context.apiVersion >= 6 ? ErrorCode.LISTENER_NOT_FOUND : ErrorCode.LEADER_NOT_AVAILABLE
+  const { leader, leaderEpoch, replicas, isr } = partition
+  const errorCode = leaderCodes.get(leader) ?? ErrorCode.LEADER_NOT_AVAILABLE
+  // Version 0 has no error for offline replicas, so they are omitted.
+  const omitsOffline = context.apiVersion === 0
+
   return {
-    errorCode: leaderCode !== ErrorCode.NONE ? leaderCode : hasEndpoint ? ErrorCode.NONE : listenerCode,
+    errorCode,
     partitionIndex,
-    leaderId: leaderCode === ErrorCode.NONE && hasEndpoint ? partition.leader : NO_LEADER,
-    leaderEpoch: partition.leaderEpoch,
-    replicaNodes: [...named(partition.replicas)],
-    isrNodes: [...named(partition.isr)],
+    leaderId: errorCode === ErrorCode.NONE ? leader : NO_LEADER,
+    leaderEpoch,
+    replicaNodes: omitsOffline ? replicas.filter((id) => leaderCodes.has(id)) : replicas,
+    isrNodes: omitsOffline ? isr.filter((id) => leaderCodes.has(id)) : isr,
     offlineReplicas: offlineReplicas(broker, partition)
   }
 }

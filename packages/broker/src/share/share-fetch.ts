@@ -49,10 +49,11 @@ export interface SharedRead extends SharedTopicPartition {
 const NO_RECORDS: readonly Buffer[] = []
 /**
  * The smallest read from a partition, so that records which are larger than the earlier ones seldom shorten a response.
+ * A worker asks often for few records.
  */
-const READ_BYTES_MIN = 1 << 20
-/** A worker asks often for few records, so its reads begin small. */
-const WORKER_READ_BYTES_MIN = 4096
+const READ_BYTES_MIN = { worker: 4096, other: 16_384 }
+/** That size grows up to this one while reads find no records. */
+const READ_BYTES_MAX = 1 << 20
 /** Sending a smaller batch whole costs less than taking records out of it. */
 const OPEN_BATCH_BYTES_MIN = 1024
 
@@ -76,7 +77,7 @@ export class ShareFetch {
     this.#context = context
     this.#end = shareSettings(broker, session.groupId).isCommitted ? 'lastStableOffset' : 'highWatermark'
     this.#deadlineMs = broker.world.clock.monotonicMs() + Math.max(0, options.maxWaitMs)
-    this.#readBytesMin = this.#isWorker ? WORKER_READ_BYTES_MIN : READ_BYTES_MIN
+    this.#readBytesMin = this.#isWorker ? READ_BYTES_MIN.worker : READ_BYTES_MIN.other
   }
 
   get #isWorker(): boolean {
@@ -128,7 +129,7 @@ export class ShareFetch {
         Array.from(readable).some(([partition, offset]) => this.#nextOffset(partition) !== offset) ||
         waiting.some((partition) => this.#nextOffset(partition) !== undefined)
       // The next read is larger, because many batches without records may follow.
-      if (hasMoved) this.#readBytesMin = Math.min(2 * this.#readBytesMin, READ_BYTES_MIN)
+      if (hasMoved) this.#readBytesMin = Math.min(2 * this.#readBytesMin, READ_BYTES_MAX)
       else await this.#wait([...readable.keys(), ...waiting], missingBytes)
     }
     return []

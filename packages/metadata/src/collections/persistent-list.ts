@@ -37,6 +37,16 @@ export class PersistentList<V> implements Iterable<V> {
     return new PersistentList(chunks, this.size + 1)
   }
 
+  /** Much faster than the iterators, for lists of all partitions. */
+  map<T>(convert: (value: V, index: number) => T): T[] {
+    const converted = new Array<T>(this.size)
+    let index = 0
+    for (const chunk of this.#chunks) {
+      for (const value of chunk) converted[index] = convert(value, index++)
+    }
+    return converted
+  }
+
   *[Symbol.iterator](): Generator<V> {
     for (const chunk of this.#chunks) yield* chunk
   }

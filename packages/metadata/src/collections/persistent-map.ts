@@ -155,10 +155,13 @@ function withoutKey<K, V>(branch: Branch<K, V>, shift: number, hash: number, key
   return { bitmap: branch.bitmap, slots: branch.slots.with(index, replacement) }
 }
 
-function* leaves<K, V>(branch: Branch<K, V>): Generator<Leaf<K, V>> {
-  for (const slot of branch.slots) {
-    if ('slots' in slot) yield* leaves(slot)
-    else if ('leaves' in slot) yield* slot.leaves
+/** One generator with a stack: nested ones would pass each leaf through every level. */
+function* leaves<K, V>(root: Branch<K, V>): Generator<Leaf<K, V>> {
+  const stack: Slot<K, V>[] = [root]
+  for (let slot = stack.pop(); slot !== undefined; slot = stack.pop()) {
+    if ('slots' in slot) {
+      for (let index = slot.slots.length - 1; index >= 0; index--) stack.push(slot.slots[index])
+    } else if ('leaves' in slot) yield* slot.leaves
     else yield slot
   }
 }
