@@ -9,6 +9,11 @@ const v8 = process.getBuiltinModule('node:v8')
 /** A semi-space of 8 MB has at least this room. In a smaller one, the requests in flight survive collections. */
 const SEMI_SPACE_BYTES = 7.5 * 1024 * 1024
 /**
+ * A node with a larger old generation has many partitions, and so large requests. Its semi-space may grow to half of
+ * the excess.
+ */
+const SMALL_OLD_BYTES_MAX = 72 * 1024 * 1024
+/**
  * V8 collects short-lived buffers in the young generation when they reach 32 MB. With less room, they cause full
  * collections instead.
  */
@@ -83,11 +88,11 @@ function setFlag(name, value) {
  * OLD_ROOM_BYTES_MIN.
  */
 function oldGrowthPercent(spaces) {
-  const usedBytes = spaces.reduce(
-    (sum, space) => sum + (space.space_name.startsWith('new_') ? 0 : space.space_used_size),
-    0
-  )
-  return GROWTH_STEP_PERCENT * Math.ceil((100 * OLD_ROOM_BYTES_MIN) / usedBytes / GROWTH_STEP_PERCENT)
+  return GROWTH_STEP_PERCENT * Math.ceil((100 * OLD_ROOM_BYTES_MIN) / oldBytes(spaces) / GROWTH_STEP_PERCENT)
+}
+
+function oldBytes(spaces) {
+  return spaces.reduce((sum, space) => sum + (space.space_name.startsWith('new_') ? 0 : space.space_used_size), 0)
 }
 
 /**
@@ -97,5 +102,6 @@ function oldGrowthPercent(spaces) {
  */
 function youngGrowthFactor(spaces) {
   const young = spaces.find(({ space_name }) => space_name === 'new_space')
-  return young?.space_used_size + young?.space_available_size >= SEMI_SPACE_BYTES ? 1 : 2
+  const wantedBytes = Math.max(SEMI_SPACE_BYTES, (oldBytes(spaces) - SMALL_OLD_BYTES_MAX) / 2)
+  return young?.space_used_size + young?.space_available_size >= wantedBytes ? 1 : 2
 }

@@ -35,7 +35,7 @@ const load = `
   const kept = []
   let largest = 0
   for (let index = 0; index < 4e5; index++) {
-    kept[index % 40000] = new Array(100).fill(index)
+    kept[index % 20000] = new Array(100).fill(index)
     if (index % 100 > 0) continue
     await setImmediate()
     const young = v8.getHeapSpaceStatistics().find((space) => space.space_name === 'new_space')
@@ -48,6 +48,13 @@ test('the young generation of a server grows to two semi-spaces of 8 MB and no f
   const bytes = Math.min(...[1, 2, 3].map(() => Number(serve(load).stdout)))
   // The last step may double a size just below the limit.
   assert.ok(bytes > 7.5 * MiB && bytes < 20 * MiB, `${bytes} bytes`)
+})
+
+test('the young generation of a server with a large heap grows further', () => {
+  const bytes = Number(
+    serve(`globalThis.state = Array.from({ length: 2e5 }, () => new Array(100).fill(0)); ${load}`).stdout
+  )
+  assert.ok(bytes > 20 * MiB, `${bytes} bytes`)
 })
 
 test('a size of the young generation that the user has chosen applies', () => {

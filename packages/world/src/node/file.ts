@@ -8,7 +8,7 @@ import type { DiskError, DiskFile, FileStat, PageCache } from '../ports.ts'
 import type { LinuxCalls } from './linux-calls.ts'
 import type { LoopWatch } from './loop-watch.ts'
 import { NodePageCache } from './page-cache.ts'
-import { type DiskUse, writesInLoop } from './write-placement.ts'
+import { type DiskUse, readsInLoop, writesInLoop } from './write-placement.ts'
 
 type Callback<T> = (error: NodeJS.ErrnoException | null, value?: T) => void
 
@@ -43,7 +43,17 @@ export class NodeFile implements DiskFile {
   }
 
   read(position: number, target: Buffer, offset: number, length: number): Promise<number> {
-    return this.#run((done) => readFully(this.#fd, { position, target, offset, length }, 0, done))
+    return this.#run((done) => {
+      // The result comes in a later turn all the same, so that a loop of reads cannot hold up other work.
+      if (this.#readCached(position, target.subarray(offset, offset + length))) setImmediate(done, null, length)
+      else readFully(this.#fd, { position, target, offset, length }, 0, done)
+    })
+  }
+
+  /** Fills `target` from the page cache without a thread, if that is possible without waiting. */
+  #readCached(position: number, target: Buffer): boolean {
+    if (!readsInLoop(target.length, this.#options)) return false
+    return this.#options.linuxCalls?.()?.readAtOnce(this.#fd, position, target) === target.length
   }
 
   /** Bytes that the kernel does not accept at once in the event loop are written on libuv's threads. */

@@ -14,3 +14,8 @@ export interface DiskUse {
 export function writesInLoop(bytes: number, { mayBlock = true, watch }: DiskUse): boolean {
   return mayBlock && (watch?.isBusy ?? true) && bytes <= LOOP_BYTES_MAX
 }
+
+/** For a read that gives up where it would have to wait, and so may run in the event loop on any disk. */
+export function readsInLoop(bytes: number, { watch }: DiskUse): boolean {
+  return watch?.isBusy === true && bytes > 0 && bytes <= LOOP_BYTES_MAX
+}

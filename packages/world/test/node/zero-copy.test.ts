@@ -5,6 +5,8 @@ import { Duplex } from 'node:stream'
 import { type TestContext, test } from 'node:test'
 import { createPrng } from '@odradek/base'
 import { NodeFile } from '../../src/node/file.ts'
+import { createNodeLogger } from '../../src/node/logger.ts'
+import { BUSY_OPERATIONS, LoopWatch } from '../../src/node/loop-watch.ts'
 import { type NodePageCache, REGION_GRACE_MS } from '../../src/node/page-cache.ts'
 import { NodeSocket, ReadBuffers } from '../../src/node/socket.ts'
 import { fakeTime, replaceBuiltin, systemError, turn } from './mocks.ts'
@@ -190,6 +192,27 @@ test('only bytes that are known to be cached are read in the event loop, and a f
     assert.equal(peek(10), false)
     assert.equal(new NodeFile('f', FD, { linuxCalls: () => kernel, mayBlock }).pageCache() !== undefined, mayBlock)
   }
+})
+
+test('a busy node reads cached bytes without a thread, and the others with one', async (t) => {
+  const { kernel } = setUp(t).open()
+  const watch = new LoopWatch({ logger: createNodeLogger({ level: 'OFF' }) })
+  for (let count = 0; count < BUSY_OPERATIONS; count++) watch.onCompleted()
+  const file = new NodeFile('f', FD, { linuxCalls: () => kernel, watch })
+
+  const cached = Buffer.alloc(12)
+  const reading = file.read(100, cached, 2, 10)
+  assert.equal(kernel.pending.length, 0)
+  assert.equal(await reading, 10)
+  assert.deepEqual(cached.subarray(2), CONTENT.subarray(100, 110))
+
+  // The kernel has only the first three bytes at hand.
+  kernel.readAtOnce = () => 3
+  const partly = Buffer.alloc(10)
+  const waiting = file.read(100, partly, 0, 10)
+  await kernel.finish()
+  assert.equal(await waiting, 10)
+  assert.deepEqual(partly, CONTENT.subarray(100, 110))
 })
 
 test('pages are dropped only after a cold read, and never through a closed descriptor', async (t) => {
