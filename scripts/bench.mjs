@@ -1,5 +1,4 @@
-// npm run bench [-- --part brokers|clients|node-clients|queue|warm|streams|connect|backup|iceberg|tiered|zookeeper] [--
-// ARGUMENTS]: see the files of bench/; warm without --part.
+// npm run bench [-- --part PART] [ARGUMENTS]: runs a file of bench/; warm.ts without --part.
 import { join } from 'node:path'
 import { installMissing, root, runInNode } from './setup.mjs'
 
@@ -12,6 +11,8 @@ const files = {
   'node-clients': 'node-clients.ts',
   queue: 'queue.ts',
   warm: 'warm.ts',
+  company: 'company.ts',
+  soak: 'soak.ts',
   streams: 'streams.ts',
   connect: 'connect.ts',
   backup: 'backup.ts',

@@ -1,0 +1,28 @@
+// Loaded into a node's process by `--import`: on SIGUSR2 it writes what is alive into SOAK_FOLDER/PID.json.
+import { readdirSync, renameSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { setImmediate } from 'node:timers/promises'
+import { queryObjects } from 'node:v8'
+
+export interface ProcessSample {
+  readonly heapBytes: number
+  readonly bufferBytes: number
+  readonly openFiles: number
+  readonly timers: number
+}
+
+const Timeout = setTimeout(() => {}).constructor
+
+process.on('SIGUSR2', async () => {
+  // This collects the garbage. Buffers are freed a moment after their objects.
+  const timers = queryObjects(Timeout, { format: 'count' })
+  await setImmediate()
+
+  const { heapUsed, arrayBuffers } = process.memoryUsage()
+  const openFiles = readdirSync('/proc/self/fd').length
+  const sample: ProcessSample = { heapBytes: heapUsed, bufferBytes: arrayBuffers, openFiles, timers }
+
+  const file = join(process.env.SOAK_FOLDER ?? '.', `${process.pid}.json`)
+  writeFileSync(`${file}.tmp`, JSON.stringify(sample))
+  renameSync(`${file}.tmp`, file)
+})
