@@ -26,7 +26,8 @@ async function isQuiet(): Promise<boolean> {
   return false
 }
 
-for (const file of process.argv.splice(2)) {
+const files = process.argv.splice(2).filter((arg) => arg !== '--background')
+for (const file of files) {
   describe(file, () => withTracking(() => import(pathToFileURL(file).href)))
   // A suite cannot be awaited, but the test behind it can.
   await test(import.meta.filename)

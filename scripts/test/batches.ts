@@ -1,19 +1,17 @@
-// Decides which unit test files share a process. Most of them cost less than loading and warming up their sources.
+// Decides which test files share a process. Loading and warming up the sources costs more than most files do.
 // The batches depend only on the list of files, so the same command repeats a failure.
 import { readFileSync } from 'node:fs'
 
-/** Larger batches would leave a core idle at the end. */
-const FILES_MAX = 20
 /** A file that changes or measures its process has one for itself. */
 const USES_PROCESS =
   /process\.(env\.\w+ \S*(?<![=!])= |chdir|on\(|once\(|argv|exitCode|memoryUsage|getActiveResourcesInfo)|globalThis|maxRSS|\/node-test|node:v8|\/proc\/self|(?<!\.)\bmock\.|^\/\/ Runs alone/m
 
-/** `files` are sorted, so that neighbours load the same sources. */
-export function toBatches(files: readonly string[]): string[][] {
+/** `files` are sorted, so that neighbours load the same sources. Too large batches leave a core idle at the end. */
+export function toBatches(files: readonly string[], filesMax: number): string[][] {
   const { alone = [], shared = [] } = Object.groupBy(files, (file) =>
     USES_PROCESS.test(readFileSync(file, 'utf8')) ? 'alone' : 'shared'
   )
   const batches: string[][] = []
-  while (shared.length > 0) batches.push(shared.splice(0, FILES_MAX))
+  while (shared.length > 0) batches.push(shared.splice(0, filesMax))
   return [...batches, ...alone.map((file) => [file])]
 }

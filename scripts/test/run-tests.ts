@@ -42,7 +42,7 @@ process.on('exit', () => rmSync(runDir, { recursive: true, force: true }))
 /** The quick end-to-end tests with the widest coverage: the README, whole brokers, unmodified clients. */
 const quickEndToEnd = /(house\/readme|odradek\/test\/(odradek|node-clients))\.e2e\.ts$/
 /** Files of half a minute or more, whose names would let them start among the last. */
-const lateAndLong = /\/packages\/.*\/(command|tasks|transcripts|doubled-controller|leaks|lying-broker)\.(e2e|sim)\.ts$/
+const lateAndLong = /\/packages\/.*\/(command|tasks|transcripts|doubled-controller)\.e2e\.ts$/
 
 const { isAll, kinds, parts } = readArguments(process.argv.slice(2))
 const isWhole = kinds === undefined && parts.length === 0
@@ -60,17 +60,19 @@ const unfit = isQuick && process.platform === 'win32' ? chosen.filter(needsPosix
 const files = chosen.filter((file) => !unfit.includes(file))
 const ofKind = (kind: Kind): string[] => files.filter((file) => kindOf(file) === kind)
 // Slow files come first: a long file at the end would leave a core idle.
-const units = files.filter((file) => file.endsWith('.test.ts'))
-const slow = [...ofKind('fuzz'), ...units.filter(isSlowUnit)]
-const batches = [...slow.map((file) => [file]), ...toBatches(units.filter((file) => !slow.includes(file)))]
+const { slow = [], quick = [] } = Object.groupBy(
+  files.filter((file) => file.endsWith('.test.ts')),
+  (file) => (isSlowUnit(file) ? 'slow' : 'quick')
+)
+const batches = [...toBatches(ofKind('fuzz'), 1), ...toBatches(slow, 8), ...toBatches(quick, 40)]
+const isLongRun = process.env.ODRADEK_TEST_SECONDS !== undefined
+const simulations = toBatches(ofKind('sim').reverse(), isLongRun ? 1 : 8)
 const endToEnd = longestFirst(ofKind('e2e').reverse())
 const needsToolchains = !isQuick && endToEnd.length > 0
 await runInLanes({
   computing: [...(needsChecks ? checks : []), ...batches.map((batch) => () => runFiles(batch))],
   waiting: endToEnd.filter((file) => !measures(file)).map((file) => () => runFiles([file])),
-  background: longestFirst(ofKind('sim').reverse()).map(
-    (file) => () => runFiles([file], isWhole ? ['--background'] : [])
-  ),
+  background: simulations.map((batch) => () => runFiles(batch, isWhole ? ['--background'] : [])),
   prepared: needsToolchains ? prepareToolchains() : Promise.resolve()
 })
 // Tests that measure time or memory run alone.
@@ -203,8 +205,8 @@ async function runFiles(batch: string[], argv: string[] = []): Promise<void> {
   let output = ''
   let hasFailed = false
   const execArgv = ['--import', pathToFileURL(join(root, 'scripts/test/test-process.mjs')).href]
-  const program =
-    batch.length === 1 ? { files: batch, argv } : { files: [join(import.meta.dirname, 'batch.ts')], argv: batch }
+  const batchProgram = { files: [join(import.meta.dirname, 'batch.ts')], argv: [...batch, ...argv] }
+  const program = batch.length === 1 ? { files: batch, argv } : batchProgram
   const stream = run({ ...program, cwd: root, execArgv })
   for (const name of ['test:stdout', 'test:stderr'] as const) stream.on(name, ({ message }) => (output += message))
   // An error that is thrown after the end of its test arrives as a diagnostic.
@@ -220,8 +222,8 @@ async function runFiles(batch: string[], argv: string[] = []): Promise<void> {
     console.log(`Repeat it with: npm test -- ${batch.map((file) => relative(root, file)).join(' ')}\n${output}`)
   const rest = batch.filter((file) => !times.has(file))
   // A process that has ended in its first file would do so again, so that file runs alone.
-  if (rest.length === batch.length) await runFiles(rest.splice(0, 1))
-  if (rest.length > 0) await runFiles(rest)
+  if (rest.length === batch.length) await runFiles(rest.splice(0, 1), argv)
+  if (rest.length > 0) await runFiles(rest, argv)
 }
 
 /** The runner reports a file as a test of its own when it has none inside; suites are counted by their tests. */

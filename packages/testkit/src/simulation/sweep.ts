@@ -17,11 +17,16 @@ export interface SweepOptions {
 }
 
 const LAST_LINUX_SEED = 1_000_000
+/** A sweep with fewer seeds is short: a second run of its first seed would add much to its time. */
+const SHORT_SWEEP_SEEDS = 10
+/** Of so many short sweeps, one repeats its first seed. */
+const SHORT_SWEEPS_PER_REPEAT = 8
+let shortSweepCount = 0
 
 type Scenario = (sim: Simulation, seed: number, faults: readonly PlannedFault[]) => Promise<void>
 
 /**
- * One test that runs a scenario with many seeds; the first seed runs twice to check that it is deterministic. SEEDS
+ * One test that runs a scenario with many seeds; the first may run twice to check that it is deterministic. SEEDS
  * selects others: `SEEDS=17`, `SEEDS=1-5000`, `SEEDS=3,17,200-300`. Without it, ODRADEK_TEST_SECONDS continues the
  * sweep with further seeds for that time. FAULTS, as printed for a failed seed, replaces the faults of the seed.
  * ODRADEK_PLAIN_SWEEPS runs without the test runner: all sweeps (`1`), or those whose title contains the text.
@@ -35,11 +40,12 @@ export function sweepSeeds(title: string, options: SweepOptions, scenario: Scena
   const what =
     chosen === undefined ? `${options.seeds + (options.seedsOnAnySystem ?? 0)} seeds` : `SEEDS=${process.env.SEEDS}`
   const run = isPlain ? runPlainly : test
+  const checksDeterminism = !isPlain && (chosen !== undefined || repeatsFirstSeed(options))
   void run(`${title} (${what})`, async () => {
-    let isFirst = !isPlain
+    let isFirst = true
     const failed: number[] = []
     for (const seed of chosen ?? countSeeds(options)) {
-      const run = isFirst ? assertDeterministic : simulate
+      const run = isFirst && checksDeterminism ? assertDeterministic : simulate
       isFirst = false
       const attempt = async (faults: readonly PlannedFault[]): Promise<unknown> => {
         const simulation = typeof options.simulation === 'function' ? options.simulation(seed) : options.simulation
@@ -64,6 +70,14 @@ export function sweepSeeds(title: string, options: SweepOptions, scenario: Scena
     }
     if (failed.length > 0) throw new Error(`${failed.length} seeds failed: SEEDS=${failed.join()}`)
   })
+}
+
+/** True for each sweep of a long run, and otherwise for those with many seeds and a fixed sample of the short ones. */
+function repeatsFirstSeed({ seeds }: SweepOptions): boolean {
+  if (process.env.ODRADEK_TEST_SECONDS !== undefined || seeds >= SHORT_SWEEP_SEEDS) return true
+
+  shortSweepCount += 1
+  return shortSweepCount % SHORT_SWEEPS_PER_REPEAT === 1
 }
 
 function planFaults({ faults }: SweepOptions, seed: number): readonly PlannedFault[] {
