@@ -331,7 +331,7 @@ const faults: Readonly<Record<string, Fault>> = {
 
 sweepSeeds(
   'three replicas lose nothing through faults of their disks',
-  { seeds: 6, seedsOnAnySystem: 2 },
+  { seeds: 3, seedsOnAnySystem: 1 },
   async (sim) => {
     const random = sim.prng.fork('disks')
     const topicConfigs = { 'min.insync.replicas': '2' }

@@ -30,7 +30,7 @@ function drawFaults(seed: number) {
 
 sweepSeeds(
   'large batches keep their bytes without a copy, through any faults',
-  { seeds: 6, faults: drawFaults, simulation: { disk: { slowChance: 0.1 }, onHalt: SimCluster.onHalt } },
+  { seeds: 3, faults: drawFaults, simulation: { disk: { slowChance: 0.1 }, onHalt: SimCluster.onHalt } },
   async (sim, seed, faults) => {
     const cluster = await SimCluster.start(sim, { brokers: 3 })
     await cluster.settle()

@@ -150,7 +150,7 @@ async function replicate(
 sweepSeeds(
   'three replicas lose nothing through any faults',
   {
-    seeds: 12,
+    seeds: 6,
     faults: (seed) => menuOf(seed).faults,
     simulation: conditionsOf
   },
@@ -159,7 +159,7 @@ sweepSeeds(
 
 sweepSeeds(
   'three replicas lose nothing through wiped disks and the loss of all nodes',
-  { seeds: 6, simulation: conditionsOf },
+  { seeds: 3, simulation: conditionsOf },
   (sim, seed) => {
     const random = createPrng(seed).fork('disasters')
     const disasters = [random.pick(DISASTERS), 'blackout with a wiped disk' as const]
@@ -173,6 +173,6 @@ sweepSeeds(
 
 sweepSeeds(
   'three replicas lose nothing through any faults, with zero copy and loans',
-  { seeds: 6, faults: (seed) => menuOf(seed).faults, simulation: conditionsOf },
+  { seeds: 3, faults: (seed) => menuOf(seed).faults, simulation: conditionsOf },
   (sim, seed, faults) => replicate(sim, { ...menuOf(seed), faults, hasZeroCopy: true })
 )

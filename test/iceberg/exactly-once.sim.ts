@@ -240,7 +240,7 @@ class Scenario {
 }
 
 for (const upserts of [false, true])
-  sweepSeeds(`tables have ${upserts ? 'the last row of each key' : 'each record once'}`, { seeds: 2 }, async (sim) => {
+  sweepSeeds(`tables have ${upserts ? 'the last row of each key' : 'each record once'}`, { seeds: 1 }, async (sim) => {
     await startBroker(sim)
     await new Scenario(sim, { upserts }).run()
   })

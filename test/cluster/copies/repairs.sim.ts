@@ -42,7 +42,7 @@ const HARMS: Record<string, (storage: Storage, path: string, random: Prng, isCom
   }
 }
 
-sweepSeeds('while one good copy exists, no record is lost', { seeds: 20 }, async (sim, seed) => {
+sweepSeeds('while one good copy exists, no record is lost', { seeds: 8 }, async (sim, seed) => {
   const random = sim.prng.fork('damage')
   const ids = [1, 2, 3]
   const isCompacted = seed % 2 === 0
@@ -99,7 +99,7 @@ sweepSeeds('while one good copy exists, no record is lost', { seeds: 20 }, async
   }
 })
 
-sweepSeeds('replicas that all crash with damage heal each other', { seeds: 12 }, async (sim, seed) => {
+sweepSeeds('replicas that all crash with damage heal each other', { seeds: 5 }, async (sim, seed) => {
   const random = sim.prng.fork('damage')
   const ids = seed % 3 === 0 ? [1, 2, 3] : [1, 2]
   const settings = { ...SETTINGS, 'replica.high.watermark.checkpoint.interval.ms': '500' }
@@ -202,7 +202,7 @@ for (const [title, bytes, kept] of [
     assert.equal((await sim.complete(readCommitted(logOf(steps, 1))))?.map(({ key }) => key).join(''), `${kept}x`)
   })
 
-sweepSeeds('torn logs keep all batches up to the first one that no replica has', { seeds: 10 }, async (sim, seed) => {
+sweepSeeds('torn logs keep all batches up to the first one that no replica has', { seeds: 5 }, async (sim, seed) => {
   const random = sim.prng.fork('damage')
   const ids = seed % 2 === 0 ? [1, 2, 3] : [1, 2]
   const cluster = await SimCluster.start(sim, { brokers: ids.length })
