@@ -47,15 +47,13 @@ export function run(program, args, cwd) {
   process.exit(1)
 }
 
-/** Compiles the sources of all packages to <folder>/<package>/….js with .d.ts. */
+/** Compiles the sources of all packages to <folder>/<package>/….js with .d.ts. `npm run types` checks them. */
 async function emit(to) {
   const emitted = `${to}.emitted`
   rmSync(emitted, { recursive: true, force: true })
-  run(
-    process.execPath,
-    [join(root, 'node_modules/typescript/bin/tsc'), '-p', join(root, 'tsconfig.build.json'), '--outDir', emitted],
-    root
-  )
+  // Each further checker would repeat most of the work of the first.
+  const options = ['-p', join(root, 'tsconfig.build.json'), '--checkers', '1', '--outDir', emitted]
+  run(process.execPath, [join(root, 'node_modules/typescript/bin/tsc'), ...options], root)
   for (const folder of bundledPackages)
     await bundle(
       join(emitted, 'packages', folder),
