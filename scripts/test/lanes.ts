@@ -1,5 +1,5 @@
 // Decides when each test file starts. Tests with real sockets and other programs spend half of their time waiting, but
-// in between they need whole cores, so two of them run at a time. Two more lanes start a file only while a core is
+// in between they need whole cores, so two of them run at a time. Three more lanes start a file only while a core is
 // idle, so a slow machine is given no more load than a fast one. Simulations have no real deadlines. They run at a low
 // priority, where they fill every pause and delay no other test.
 import { availableParallelism, cpus, getPriority } from 'node:os'
@@ -7,9 +7,10 @@ import { setTimeout as sleep } from 'node:timers/promises'
 
 const WAITING_LANES = 2
 const SAMPLE_MS = 250
-/** The third lane starts a file in a short pause, and the fourth only when the others keep waiting. */
+/** The third lane starts a file in a short pause, and the later ones only when the others keep waiting. */
 const SHORT_PAUSE: Pause = { samples: 1, idleCores: 0.4 }
-const LONG_PAUSE: Pause = { samples: 12, idleCores: 1 }
+const MEDIUM_PAUSE: Pause = { samples: 4, idleCores: 0.6 }
+const LONG_PAUSE: Pause = { samples: 12, idleCores: 0.8 }
 
 interface Pause {
   readonly samples: number
@@ -51,7 +52,7 @@ export async function runInLanes(work: Work): Promise<void> {
     ...Array.from({ length: cores }, (_, index) =>
       lane(() => (index < WAITING_LANES ? nextWaiting() : undefined) ?? computing.shift())
     ),
-    ...[SHORT_PAUSE, LONG_PAUSE].map((pause) => lane(() => nextIn(pause))),
+    ...[SHORT_PAUSE, MEDIUM_PAUSE, LONG_PAUSE].map((pause) => lane(() => nextIn(pause))),
     ...Array.from({ length: cores }, () => lane(() => background.shift()))
   ])
 }
