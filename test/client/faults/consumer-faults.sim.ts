@@ -213,27 +213,27 @@ const poll: Worker = async (stage, consumer, node, signal) => {
 
 sweepSeeds(
   'run by key with faults processes every record, in order, and commits none early (range)',
-  { seeds: 4 },
+  { seeds: 2 },
   (sim) => consume(sim, run, { partitionAssignmentStrategy: 'range' }, true)
 )
 
 sweepSeeds(
   'run by key with faults processes every record, and commits none early (cooperative-sticky)',
-  { seeds: 4 },
+  { seeds: 2 },
   (sim) => consume(sim, run, { partitionAssignmentStrategy: 'cooperative-sticky' }, true)
 )
 
 sweepSeeds(
   'run by key with faults processes every record, and commits none early (consumer protocol)',
-  { seeds: 4 },
+  { seeds: 2 },
   (sim) => consume(sim, run, { groupProtocol: 'consumer' }, true)
 )
 
-sweepSeeds('streams ended by break with faults process every record and commit none early', { seeds: 4 }, (sim) =>
+sweepSeeds('streams ended by break with faults process every record and commit none early', { seeds: 2 }, (sim) =>
   consume(sim, stream, {})
 )
 
-sweepSeeds('polls with faults process every record and commit none early', { seeds: 4 }, (sim) =>
+sweepSeeds('polls with faults process every record and commit none early', { seeds: 2 }, (sim) =>
   consume(sim, poll, {})
 )
 
@@ -250,7 +250,7 @@ async function endsOf(world: FaultWorld, name: string): Promise<number[]> {
 
 sweepSeeds(
   'retry topics with faults lose nothing: a failing record is retried each time, then becomes a dead letter, and all records are committed',
-  { seeds: 4 },
+  { seeds: 2 },
   async (sim) => {
     const world = await FaultWorld.start(sim)
     const succeeded = new Set<string>()

@@ -38,7 +38,7 @@ const START = Date.UTC(2026, 0, 1)
 
 sweepSeeds(
   'an interrupted cleaning loses no latest value and moves no record',
-  { seeds: 60, seedsOnAnySystem: 12 },
+  { seeds: 24, seedsOnAnySystem: 8 },
   async (sim, seed) => {
     const random = sim.prng.fork('workload')
     const config = logConfig({

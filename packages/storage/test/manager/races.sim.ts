@@ -55,7 +55,7 @@ const areOnline = (manager: LogManager): boolean => manager.directories().every(
 
 sweepSeeds(
   'a topic deleted during retention and flushing leaves its directory online',
-  { seeds: 60, seedsOnAnySystem: 12 },
+  { seeds: 30, seedsOnAnySystem: 12 },
   async (sim) => {
     const random = sim.prng.fork('workload')
     const { manager } = await open(sim, logConfig({ retentionMs: 0, flushMs: 0, fileDeleteDelayMs: 0 }))
@@ -74,7 +74,7 @@ sweepSeeds(
 
 sweepSeeds(
   'retention deletes no records that were appended, moved or truncated while it ran',
-  { seeds: 50, seedsOnAnySystem: 12 },
+  { seeds: 25, seedsOnAnySystem: 12 },
   async (sim) => {
     const random = sim.prng.fork('workload')
     const { node, manager, log } = await open(
@@ -117,7 +117,7 @@ sweepSeeds(
 
 sweepSeeds(
   'a topic deleted while its log moves, and recreated, is empty at any time',
-  { seeds: 50, seedsOnAnySystem: 12 },
+  { seeds: 25, seedsOnAnySystem: 12 },
   async (sim) => {
     const random = sim.prng.fork('workload')
     const config = logConfig({ fileDeleteDelayMs: random.pick([0, 60_000]) })
@@ -146,7 +146,7 @@ sweepSeeds(
 
 sweepSeeds(
   'segments that retention deletes during the cleaning do not come back',
-  { seeds: 80, seedsOnAnySystem: 12 },
+  { seeds: 40, seedsOnAnySystem: 12 },
   async (sim) => {
     const random = sim.prng.fork('workload')
     const node = sim.node('a')

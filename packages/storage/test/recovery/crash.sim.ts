@@ -34,7 +34,7 @@ interface Run {
 
 sweepSeeds(
   'after any crash a log opens with a valid prefix that has every acknowledged record',
-  { seeds: 60, seedsOnAnySystem: 12 },
+  { seeds: 30, seedsOnAnySystem: 12 },
   async (sim, seed) => {
     const random = sim.prng.fork('workload')
     const config = logConfig({

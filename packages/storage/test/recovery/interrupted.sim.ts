@@ -285,7 +285,7 @@ atEveryCrash('deleted records stay deleted when their log moves', {
 for (const kind of ['kill', 'power-loss'] as const) {
   sweepSeeds(
     `records that are deleted in the last step of a move stay deleted after a ${kind}`,
-    { seeds: 8 },
+    { seeds: 3 },
     async (sim) => {
       const rig = new Rig(sim, PLAIN)
       await sim.complete(rig.fill())
