@@ -64,7 +64,7 @@ const { slow = [], quick = [] } = Object.groupBy(
   files.filter((file) => file.endsWith('.test.ts')),
   (file) => (isSlowUnit(file) ? 'slow' : 'quick')
 )
-const batches = [...toBatches(ofKind('fuzz'), 1), ...toBatches(slow, 8), ...toBatches(quick, 40)]
+const batches = [...toBatches([...ofKind('fuzz'), ...slow], 1), ...toBatches(quick, 40)]
 const isLongRun = process.env.ODRADEK_TEST_SECONDS !== undefined
 const simulations = toBatches(ofKind('sim').reverse(), isLongRun ? 1 : 8)
 const endToEnd = longestFirst(ofKind('e2e').reverse())
