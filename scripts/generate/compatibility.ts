@@ -28,6 +28,7 @@ import { allowedClasses } from '../../packages/config/src/allow-list.ts'
 import { toDefinitions } from '../../packages/config/src/definition.ts'
 import { clientDocs } from '../../packages/config/src/docs/client.ts'
 import { limitedSettings } from '../../packages/config/src/next-settings.ts'
+import { conformanceSection } from './conformance-counts.ts'
 
 const root = join(import.meta.dirname, '../..')
 
@@ -95,6 +96,8 @@ A new cluster begins at the feature level of 4.3, so that both releases can open
 [raise the level](docs/production.md#upgrade). The commands print the help and version of 4.3.1, and take the options of 4.4 too.
 
 See also the [intended differences](docs/reference/differences.md), the [commands](docs/guides/commands.md) and the [meaning of each setting](docs/reference/settings.md).
+
+${conformanceSection()}
 
 ## APIs
 

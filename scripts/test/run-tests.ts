@@ -42,7 +42,7 @@ process.on('exit', () => rmSync(runDir, { recursive: true, force: true }))
 /** The quick end-to-end tests with the widest coverage: the README, whole brokers, unmodified clients. */
 const quickEndToEnd = /(house\/readme|odradek\/test\/(odradek|node-clients))\.e2e\.ts$/
 /** Files of half a minute or more, whose names would let them start among the last. */
-const lateAndLong = /\/packages\/.*\/(command|tasks|transcripts|doubled-controller)\.e2e\.ts$/
+const lateAndLong = /\/(packages\/.*\/(command|tasks|transcripts|doubled-controller)|conformance\/sample)\.e2e\.ts$/
 
 const { isAll, kinds, parts } = readArguments(process.argv.slice(2))
 const isWhole = kinds === undefined && parts.length === 0

@@ -28,7 +28,7 @@ export const lightJava: readonly string[] = [
 /** Maven and Go's compiler live for seconds too. */
 const lightTools = { MAVEN_OPTS: `${process.env.MAVEN_OPTS ?? ''} -XX:TieredStopAtLevel=1`, GOGC: '400' }
 
-function run(
+export function run(
   command: string,
   args: string[],
   options: { cwd?: string; timeoutMs?: number; env?: Record<string, string> } = {}
@@ -49,7 +49,7 @@ function run(
 }
 
 /** Makes `.cache/<name>` by `make(temporary folder)`, once; a half-made folder never stays. */
-function cached(name: string, make: (dir: string) => void): string {
+export function cached(name: string, make: (dir: string) => void): string {
   const dir = join(cacheDir, name)
   if (existsSync(dir)) return dir
   const temporary = `${dir}.${process.pid}.tmp`
@@ -75,10 +75,10 @@ function once<T>(find: () => T): () => T {
   }
 }
 
-const javaVersion = once((): string => run('java', ['--version']))
+export const javaVersion = once((): string => run('java', ['--version']))
 
 /** The requested package and version, which name its folder: another version or package is another folder. */
-function hashOf(content: string | Buffer): string {
+export function hashOf(content: string | Buffer): string {
   return createHash('sha256').update(content).digest('hex').slice(0, 8)
 }
 
@@ -216,6 +216,12 @@ export const recordersClassPath = (): string => mavenClassPath('recorders')
 
 /** The class path of aws-msk-iam-auth. */
 export const mskClassPath = (): string => mavenClassPath('msk')
+
+/** The class path of the tests that Apache Kafka 4.4 publishes. */
+export const apacheTestsClassPath = (): string => mavenClassPath('apache-tests')
+
+/** The class path of the tests of Apache Kafka 4.0, which include those of the consumers. */
+export const apacheConsumerTestsClassPath = (): string => mavenClassPath('apache-consumer-tests')
 
 /** Kafka 4.4 with its LocalTieredStorage. */
 export const tieredClassPath = (): string => kafka44ClassPath() + delimiter + mavenClassPath('tiered')
@@ -464,6 +470,7 @@ export const downloads: Readonly<Record<string, readonly (() => unknown)[]>> = {
     kafka21ClassPath,
     mskClassPath,
     apicurioJar,
+    apacheTestsClassPath,
     ...oldClientVersions.map((version) => () => oldClientsClassPath(version))
   ],
   python: [

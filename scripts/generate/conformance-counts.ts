@@ -1,0 +1,34 @@
+// The section of COMPATIBILITY.md about Apache Kafka's own tests, from the counts of `npm run conformance -- --count`.
+
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { COLUMNS, type Counts } from '../../test/conformance/counts.ts'
+
+export function conformanceSection(): string {
+  const file = join(import.meta.dirname, '../../test/conformance/counts.json')
+  const { areas, withoutControl }: Counts = JSON.parse(readFileSync(file, 'utf8'))
+
+  const rows = Object.entries(areas).map(([area, counts]) => [area, ...COLUMNS.map((column) => counts[column])])
+  const totals = COLUMNS.map((column) => Object.values(areas).reduce((sum, counts) => sum + counts[column], 0))
+  const table = [['area', ...COLUMNS], ['---', ...COLUMNS.map(() => '---:')], ...rows, ['**all**', ...totals]]
+
+  const [pass, wording, intended, fault] = totals
+  const applicable = pass + wording + intended + fault
+  const all = totals.reduce((sum, count) => sum + count)
+
+  return `## Apache Kafka's own tests
+
+The published test jars of Apache Kafka 4.4.0, and of 4.0.2 for the consumers, have ${all} methods that start a cluster. \`npm run conformance\` runs them unchanged, with
+processes of Odradek as brokers and controllers. Of the ${applicable} that have a result and apply, **${pass} pass**, and ${wording} more differ in the wording of a message.
+
+${table.map((row) => `| ${row.join(' | ')} |`).join('\n')}
+
+Each method counts once, with its newest result; most have run only their first parameter and layout. An intended difference is [documented](docs/reference/differences.md), and a fault is open.
+A test does not apply if it needs a Java plug-in or the inside of the broker's JVM, which can hide a fault. Some of those that differ in wording end at that message.
+Of the tests under wording, intended and not applicable, ${withoutControl} have not run on Apache's brokers in the same harness, and so are not excused.
+\`test/conformance/known.tsv\` names each test that does not pass; its reasons are model-labelled.
+
+Where a test looks into a broker, an adapter answers from the node's metadata log, files and metrics. It replaces the tests' principal builders by SASL logins or
+mapping rules, and their empty persister and tier by real ones. It tells them that unreleased versions of requests are disabled.
+[The method](docs/internals/conformance.md#the-adapter) has the whole list.`
+}

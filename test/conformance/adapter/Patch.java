@@ -1,0 +1,91 @@
+package conformance;
+
+import java.util.*;
+import javassist.*;
+
+/**
+ * Writes changed versions of a few classes, which precede the jars in the class path. No test class is changed.
+ * The first folder leads Kafka's servers to {@link Node}. The second one is also used by the control.
+ */
+public final class Patch {
+    /** These methods of a server are replaced. Its other getters are answered only where they would return null. */
+    private static final Set<String> REPLACED =
+        Set.of("startup", "shutdown", "awaitShutdown", "isShutdown", "brokerState",
+            "authorizer", "authorizerPlugin", "remoteLogManagerOpt");
+
+    private static final ClassPool pool = ClassPool.getDefault();
+
+    public static void main(String[] folders) throws Exception {
+        for (String name : List.of("BrokerServer", "ControllerServer", "SharedServer")) {
+            redirectServer(pool.get("kafka.server." + name)).writeFile(folders[0]);
+        }
+        for (String name : List.of("controller.QuorumController", "raft.KafkaRaftClient")) {
+            allowStandIn(pool.get("org.apache.kafka." + name)).writeFile(folders[0]);
+        }
+        watchMetricsRegistry().writeFile(folders[0]);
+        hideUnreleasedVersions().writeFile(folders[0]);
+        goOnAfterOtherWording().writeFile(folders[0]);
+
+        chooseLayouts().writeFile(folders[1]);
+    }
+
+    private static CtClass redirectServer(CtClass server) throws Exception {
+        for (CtMethod method : server.getDeclaredMethods()) {
+            String name = method.getName();
+            if (Modifier.isStatic(method.getModifiers()) || name.contains("$")) continue;
+
+            String answer = "($r) conformance.Node.call($0, \"" + name + "\", $type);";
+            if (REPLACED.contains(name)) {
+                method.setBody("return " + answer);
+            } else if (isGetterOfPart(method)) {
+                method.insertAfter("if ($_ == null) $_ = " + answer);
+            }
+
+            if (name.equals("config")) method.insertBefore("conformance.Node.followSettings($0);");
+            if (name.equals("metrics") && !server.getSimpleName().equals("SharedServer")) {
+                method.insertAfter("conformance.MetricsMirror.onServerMetrics($0, $_);");
+            }
+        }
+        return server;
+    }
+
+    private static boolean isGetterOfPart(CtMethod method) throws NotFoundException {
+        return Modifier.isPublic(method.getModifiers())
+            && method.getParameterTypes().length == 0
+            && method.getReturnType().getName().matches("(org.apache.)?kafka\\..*");
+    }
+
+    private static CtClass allowStandIn(CtClass type) {
+        type.setModifiers(type.getModifiers() & ~Modifier.FINAL);
+        for (CtConstructor constructor : type.getDeclaredConstructors()) constructor.setModifiers(Modifier.PUBLIC);
+        return type;
+    }
+
+    private static CtClass watchMetricsRegistry() throws Exception {
+        CtClass metrics = pool.get("org.apache.kafka.server.metrics.KafkaYammerMetrics");
+        metrics.getDeclaredMethod("defaultRegistry").insertAfter("conformance.MetricsMirror.onRegistry($_);");
+        return metrics;
+    }
+
+    /** Odradek serves no unreleased versions of requests. Tests that ask the settings then send released ones. */
+    private static CtClass hideUnreleasedVersions() throws Exception {
+        CtMethod isEnabled = Arrays.stream(pool.get("kafka.server.KafkaConfig").getMethods())
+            .filter(method -> method.getName().equals("unstableApiVersionsEnabled"))
+            .findFirst()
+            .orElseThrow();
+        isEnabled.setBody("return ($r) (Object) Boolean.FALSE;");
+        return isEnabled.getDeclaringClass();
+    }
+
+    private static CtClass goOnAfterOtherWording() throws Exception {
+        CtClass assertEquals = pool.get("org.junit.jupiter.api.AssertEquals");
+        assertEquals.getDeclaredMethod("failNotEqual").insertBefore("if (conformance.Wording.excuses($1, $2)) return;");
+        return assertEquals;
+    }
+
+    private static CtClass chooseLayouts() throws Exception {
+        CtClass config = pool.get("org.apache.kafka.common.test.api.ClusterConfig");
+        config.getDeclaredMethod("clusterTypes").insertAfter("$_ = conformance.Variants.layouts($_);");
+        return config;
+    }
+}
