@@ -8,7 +8,7 @@ import type { World } from '@odradek/world'
 import { checkCertificateChange } from './certificate-change.ts'
 import { GSSAPI, type KerberosListener, readKerberosListener } from './gssapi-server.ts'
 import { ListenerTls, loadListenerTls } from './listener-tls.ts'
-import { interBrokerSecurity } from './peer-security.ts'
+import { checkInterBrokerChange } from './peer-security.ts'
 import { OAUTHBEARER, readKeySource, TokenKeys } from './token-keys.ts'
 
 const built: readonly string[] = ['PLAIN', 'SCRAM-SHA-256', 'SCRAM-SHA-512', OAUTHBEARER, GSSAPI]
@@ -86,7 +86,7 @@ export class ListenerSecurity {
       if (!isNew && !concern(names, listenerName)) continue
       checkSettings(next, endpoint)
       if (hasKerberos(next, endpoint)) await checkKeytab(world, next, listenerName)
-      if (listenerName === next.interBrokerListenerName) interBrokerSecurity(world, next)
+      if (listenerName === next.interBrokerListenerName) checkInterBrokerChange(world, { before: this.#config, next })
       if (!securityProtocol.endsWith('SSL')) continue
       const after = await loadListenerTls(world, next, endpoint)
       const before = this.#certificates.get(listenerName)?.current

@@ -23,6 +23,7 @@ import { GSSAPI, kerberosOptions } from './gssapi-server.ts'
 import { storeLoader, tlsSettings } from './listener-tls.ts'
 import { OAUTHBEARER } from './token-keys.ts'
 
+const LOGGER = 'org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule'
 const NONCE_BYTES = 24
 const modules: Readonly<Record<string, JaasEntry['module']>> = {
   PLAIN: 'plain',
@@ -34,8 +35,41 @@ const modules: Readonly<Record<string, JaasEntry['module']>> = {
 
 /** The TLS and SASL settings of connections between brokers; undefined for plain text. */
 export function interBrokerSecurity(world: World, config: BrokerConfig): ClientSecurity | undefined {
+  if (lacksInterBrokerToken(config)) {
+    const { message } = missingToken(config.interBrokerListenerName)
+    world.logger.log('WARN', LOGGER, `${message}. Without one it works only as the single broker of its cluster`)
+  }
   return securityFor(world, config, config.interBrokerListenerName, () =>
     config.get('sasl.mechanism.inter.broker.protocol')
+  )
+}
+
+/** Throws CONFIG_INVALID if the broker could not log in to others with `next`, unless it has had no token before. */
+export function checkInterBrokerChange(world: World, { before, next }: Record<'before' | 'next', BrokerConfig>): void {
+  if (!lacksInterBrokerToken(next)) interBrokerSecurity(world, next)
+  else if (!lacksInterBrokerToken(before)) throw missingToken(next.interBrokerListenerName)
+}
+
+/** A single broker never connects to another, so it may check tokens without having one, as in Apache Kafka. */
+function lacksInterBrokerToken(config: BrokerConfig): boolean {
+  const listenerName = config.interBrokerListenerName
+  const hasSasl = config.securityProtocols.get(listenerName)?.startsWith('SASL') === true
+  if (!hasSasl || config.get('sasl.mechanism.inter.broker.protocol') !== OAUTHBEARER) return false
+
+  const entries = parseJaasSection(config.jaasConfig(listenerName, OAUTHBEARER) ?? '')
+  const options = entries.find(({ module }) => module === modules[OAUTHBEARER])?.options ?? {}
+  return !hasTokenSource(config, listenerName, options)
+}
+
+function hasTokenSource(config: BrokerConfig, listenerName: string, options: JaasEntry['options']): boolean {
+  const url = config.getForMechanism(listenerName, OAUTHBEARER, 'sasl.oauthbearer.token.endpoint.url')
+  return url !== null || options.unsecuredLoginStringClaim_sub !== undefined
+}
+
+function missingToken(listenerName: string): OdradekError {
+  return new OdradekError(
+    'CONFIG_INVALID',
+    `sasl.oauthbearer.token.endpoint.url is missing: this node needs a token to connect to listener ${listenerName} of others`
   )
 }
 
@@ -73,15 +107,16 @@ function currentSasl(
     return { ...login(), authenticate: (conversation) => login().authenticate(conversation) }
   }
   let { dynamic } = config
-  let mechanism = saslFor(world, config, listenerName, name)
+  const failsAtFirstUse = listenerName === config.interBrokerListenerName && lacksInterBrokerToken(config)
+  let mechanism = failsAtFirstUse ? undefined : saslFor(world, config, listenerName, name)
   return {
     name,
     async begin() {
-      if (dynamic !== config.dynamic) mechanism = saslFor(world, config, listenerName, name)
+      if (mechanism === undefined || dynamic !== config.dynamic) mechanism = saslFor(world, config, listenerName, name)
       dynamic = config.dynamic
       return await mechanism.begin()
     },
-    onRefused: () => mechanism.onRefused?.()
+    onRefused: () => mechanism?.onRefused?.()
   }
 }
 
@@ -145,10 +180,6 @@ function tokenLogin(
     'sasl.oauthbearer.token.endpoint.url': get('sasl.oauthbearer.token.endpoint.url'),
     'sasl.oauthbearer.header.urlencode': false
   }
-  if (settings['sasl.oauthbearer.token.endpoint.url'] === null && options.unsecuredLoginStringClaim_sub === undefined)
-    throw new OdradekError(
-      'CONFIG_INVALID',
-      `sasl.oauthbearer.token.endpoint.url is missing: this node needs a token to connect to listener ${listenerName} of others`
-    )
+  if (!hasTokenSource(config, listenerName, options)) throw missingToken(listenerName)
   return oauthBearerMechanism(new CachedToken(world, settings, tokenFetcher(world, settings, options)))
 }

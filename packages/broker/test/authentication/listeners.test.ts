@@ -190,6 +190,26 @@ describe('with passwords,', () => {
     assert.equal(await node.connect().login(sasl), 'bob')
   })
 
+  test('a broker without a token of its own starts and cannot connect to others; a change takes no token away', async () => {
+    const name = `${ONE}oauthbearer.sasl.jaas.config`
+    const withLogin = (options: string) =>
+      createNode({
+        'inter.broker.listener.name': 'ONE',
+        'sasl.mechanism.inter.broker.protocol': 'OAUTHBEARER',
+        [`${ONE}sasl.enabled.mechanisms`]: 'OAUTHBEARER',
+        [`${ONE}sasl.oauthbearer.jwks.endpoint.url`]: 'file:///keys.json',
+        [name]: jaas('oauthbearer', options)
+      })
+
+    const alone = withLogin('')
+    const sasl = interBrokerSecurity(alone.world, alone.config)?.sasl as SaslMechanism
+    await assert.rejects(sasl.begin(), /token.endpoint.url is missing/)
+    await alone.check({ [name]: jaas('oauthbearer') })
+
+    const withToken = withLogin('unsecuredLoginStringClaim_sub="ann"')
+    await assert.rejects(withToken.check({ [name]: jaas('oauthbearer') }), /token.endpoint.url is missing/)
+  })
+
   test('a node without a login for the first listener of the controllers names what is missing', () => {
     for (const [mechanism, refusal] of [
       ['DIGEST-MD5', /cannot authenticate to each other/],
