@@ -38,8 +38,7 @@ export {
   inherit,
   isInheritanceCurrent,
   type SettingsReport,
-  toSettingsReport,
-  withdrawShared
+  toSettingsReport
 } from './cluster/inherit.ts'
 export {
   INHERITED_SETTING,

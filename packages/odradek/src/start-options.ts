@@ -18,7 +18,6 @@ export const startOptions = {
   join: { value: 'HOST:PORT', help: 'become a node of the cluster that this broker belongs to' },
   voter: { help: 'be a controller for other machines too: for the first node, and two that join it' },
   replace: { value: 'ID', help: 'with --join: take over the id, replicas, vote, rack and cores of a dead node' },
-  'share-settings': { help: "with --join, if the first node has left: all nodes follow this one's settings" },
   'command-config': { value: 'FILE', help: "with --join: the client properties of the cluster's administrator" },
   'dry-run': { help: 'with --join: check that this machine can join, change nothing' },
   tier: { value: 'URL|DIR', help: 'tiered storage at s3://bucket/prefix, or in a folder' },

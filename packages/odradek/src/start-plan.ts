@@ -123,8 +123,8 @@ function readMembership(values: ReturnType<typeof parse>): Pick<StartOptions, 'h
     demand(isNamed || needsNoName, 'Give --host the name or address by which other nodes and clients know this machine')
   }
   if (address === undefined) {
-    const isPlain = (values.replace ?? clientFile ?? isDryRun ?? values['share-settings']) === undefined
-    demand(isPlain, '--replace, --share-settings, --command-config and --dry-run need --join HOST:PORT')
+    const isPlain = (values.replace ?? clientFile ?? isDryRun) === undefined
+    demand(isPlain, '--replace, --command-config and --dry-run need --join HOST:PORT')
     return { host, isVoter }
   }
   demand(/^[^\s/]+:\d+$/.test(address), `--join must be the HOST:PORT of a broker, not ${address}`)
@@ -136,8 +136,7 @@ function readMembership(values: ReturnType<typeof parse>): Pick<StartOptions, 'h
       'JOIN_REFUSED',
       `A secured cluster demands its credentials: copy the folder data-secure of its first node to ${dirname(adminFile)}`
     )
-  const sharesSettings = values['share-settings']
-  return { host, isVoter, join: { address, replaced, isDryRun, sharesSettings, clientFile: clientFile ?? adminFile } }
+  return { host, isVoter, join: { address, replaced, isDryRun, clientFile: clientFile ?? adminFile } }
 }
 
 function checkCores(text: string, brokers: number): string {
@@ -185,7 +184,6 @@ function parse(args: readonly string[]) {
         join: { type: 'string' },
         voter: { type: 'boolean' },
         replace: { type: 'string' },
-        'share-settings': { type: 'boolean' },
         'command-config': { type: 'string' },
         'dry-run': { type: 'boolean' },
         tier: { type: 'string' },

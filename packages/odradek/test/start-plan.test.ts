@@ -29,7 +29,6 @@ const joining = (more: object) => ({
     address: '127.0.0.1:1',
     replaced: undefined,
     isDryRun: undefined,
-    sharesSettings: undefined,
     clientFile: undefined,
     ...more
   }
@@ -69,7 +68,6 @@ for (const [line, expected] of Object.entries({
   [`--host 127.0.0.2 ${JOIN}`]: { overrides: { listeners: 'PLAINTEXT://127.0.0.2:9092,CONTROLLER://127.0.0.2:9093' } },
   [`${JOIN} --port 5 --voter`]: { ...joining({}), isVoter: true, overrides: { listeners: LISTENERS } },
   [`${JOIN} --replace 3 --dry-run`]: joining({ replaced: 3, isDryRun: true }),
-  [`${JOIN} --share-settings`]: joining({ sharesSettings: true }),
   [`${JOIN} --secure --data @new`]: joining({ clientFile: `${join(folder, 'new')}-secure/admin.properties` }),
   [`${JOIN} --secure --data @new --command-config a`]: joining({ clientFile: 'a' }),
   '--join far.invalid:1 --config a': joining({ address: 'far.invalid:1' })

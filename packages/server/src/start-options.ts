@@ -31,8 +31,6 @@ export interface JoinOptions {
   /** The properties of an administrator's client. */
   readonly clientFile: string | undefined
   readonly isDryRun: boolean | undefined
-  /** The node's own settings of the cluster count for all joined nodes. */
-  readonly sharesSettings?: boolean | undefined
 }
 
 export interface Started {

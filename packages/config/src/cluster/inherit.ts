@@ -1,9 +1,9 @@
 // The rule by which a joined node finds the settings of its cluster. The functions are pure.
 //
-// The node follows the founders: the brokers that were the cluster before any node joined. Where they disagree, the
-// safest value counts. When the last founder has left, no node speaks for the cluster. The node then keeps its
-// settings, and takes from the others only values that are safer, or that one of them shares by the operator's wish.
-import { INHERITED_SETTING, type Inheritance, overlay, parseInheritance, type SettingTexts } from './inheritance.ts'
+// The node follows the founders, the brokers that were the cluster before any node joined, as long as all of them
+// belong to it. Where they disagree, the safest value counts. Otherwise a value only ever gets safer, so that no node
+// can shorten a retention by leaving. The way down is then a dynamic setting, which hides the inherited one.
+import { INHERITED_SETTING, type Inheritance, parseInheritance, type SettingTexts } from './inheritance.ts'
 import { safestSettings } from './safety.ts'
 import { clusterSettingNames } from './scope.ts'
 
@@ -44,10 +44,16 @@ export function toSettingsReport<Source>(
   return { settings, inheritance }
 }
 
+/** The founders that a node follows: all of them, or none once one has left or has itself run with `--join`. */
+function findFollowed(founders: readonly number[], peers: readonly SettingsPeer[]): readonly number[] {
+  const remains = (founder: number): boolean => peers.some(({ id, report }) => id === founder && !report?.inheritance)
+  return founders.every(remains) ? founders : []
+}
+
 /** The peers whose settings count. */
 function chooseSources(founders: readonly number[], peers: readonly SettingsPeer[]): readonly SettingsPeer[] {
-  const registered = peers.filter(({ id }) => founders.includes(id))
-  return registered.length > 0 ? registered : peers
+  const followed = findFollowed(founders, peers)
+  return followed.length > 0 ? peers.filter(({ id }) => followed.includes(id)) : peers
 }
 
 /** Whether no broker whose settings count has restarted, come or left since they were read. */
@@ -67,10 +73,10 @@ export function inherit(
   const copies = [previous, ...peers.map(({ report }) => report?.inheritance)].filter((copy) => copy !== undefined)
 
   // No broker becomes a founder later: one that is added with a file of defaults must not shorten every retention.
-  const wasFounder = ({ id, report }: SettingsPeer) => copies.at(0)?.founders.includes(id) ?? report !== undefined
-  const founders = peers.filter((peer) => wasFounder(peer) && !peer.report?.inheritance).map(({ id }) => id)
+  const responding = peers.filter(({ report }) => report !== undefined).map(({ id }) => id)
+  const founders = findFollowed(copies.at(0)?.founders ?? responding, peers)
 
-  const candidates: SettingTexts[] = []
+  const reported: SettingTexts[] = []
   const epochs: Record<number, number> = {}
   const unknown: number[] = []
   for (const { id, epoch, report } of chooseSources(founders, peers)) {
@@ -80,68 +86,15 @@ export function inherit(
       unknown.push(id)
       continue
     }
-    candidates.push(known.settings)
+    reported.push(known.settings)
     if (epoch !== undefined) epochs[id] = epoch
   }
 
+  // The first candidate gives the settings that have no safer direction.
   const haveFoundersSpoken = founders.length > 0 && unknown.length === 0
-  const kept = previous ?? (candidates.length === 0 ? copies[0] : undefined)
-  if (!haveFoundersSpoken && kept !== undefined) candidates.unshift(kept.settings)
+  const kept = copies.map(({ settings }) => settings)
+  const everyValue = previous === undefined ? [...reported, ...kept] : [...kept, ...reported]
+  const settings = safestSettings(haveFoundersSpoken ? reported : everyValue, kept.at(0))
 
-  const safest = safestSettings(
-    candidates,
-    kept?.settings ?? (founders.length === 0 ? copies.at(0)?.settings : undefined)
-  )
-  const shared = previous?.shared
-  const sharedByOthers = founders.length > 0 ? undefined : findShared(peers, copies)
-  const sharing = founders.length > 0 ? [] : [...(shared ? [shared] : []), ...Object.values(sharedByOthers ?? {})]
-  const settings = sharing.length === 0 ? safest : withShared(safest, sharing)
-
-  const inheritance = {
-    settings,
-    founders,
-    epochs,
-    ...(shared && { shared }),
-    ...(sharedByOthers && { sharedByOthers })
-  }
-  return { inheritance, unknown }
-}
-
-/**
- * What the peers share, if any does. For one that is down the copies tell, best one that was made since its last start.
- */
-function findShared(peers: readonly SettingsPeer[], copies: readonly Inheritance[]): Inheritance['sharedByOthers'] {
-  const sharedById: Record<number, SettingTexts> = {}
-
-  for (const { id, epoch, report } of peers) {
-    const current = copies.find((copy) => epoch !== undefined && copy.epochs[id] === epoch)
-    const witness = current ?? copies.find((copy) => copy.sharedByOthers?.[id] !== undefined)
-    const shared = report === undefined ? witness?.sharedByOthers?.[id] : report.inheritance?.shared
-    if (shared !== undefined) sharedById[id] = shared
-  }
-  return Object.keys(sharedById).length > 0 ? sharedById : undefined
-}
-
-/**
- * The inheritance of a node that shared `before` and shares `now`. A value that it has taken out of its command gives
- * way to the default where that is safer, and the other nodes then take that over like any safer value.
- */
-export function withdrawShared(
-  inheritance: Inheritance,
-  { before, now }: { readonly before: SettingTexts; readonly now: SettingTexts }
-): Inheritance {
-  if (inheritance.founders.length > 0) return inheritance
-
-  const isWithdrawn = ([name, text]: [string, string]): boolean => before[name] === text && !(name in now)
-  const remaining = Object.entries(inheritance.settings).filter((setting) => !isWithdrawn(setting))
-  return { ...inheritance, settings: safestSettings([inheritance.settings, Object.fromEntries(remaining)]) }
-}
-
-/** Where several nodes share a setting, the safest of their values counts. */
-function withShared(settings: SettingTexts, sharing: readonly SettingTexts[]): SettingTexts {
-  const apply = (lower: SettingTexts, upper: SettingTexts): SettingTexts =>
-    Object.fromEntries(overlay(lower, new Map(Object.entries(upper))))
-
-  const withAll = sharing.reduce(apply, settings)
-  return safestSettings(sharing.map((shared) => apply(withAll, shared)))
+  return { inheritance: { settings, founders, epochs }, unknown }
 }

@@ -10,14 +10,10 @@ export type SettingTexts = Readonly<Record<string, string>>
 export interface Inheritance {
   /** The cluster's settings, also those that the node overrides. */
   readonly settings: SettingTexts
-  /** The brokers that made up the cluster before a node joined it, and that still belong to it. */
+  /** The brokers that made up the cluster before a node joined it. Empty once one of them has left. */
   readonly founders: readonly number[]
   /** The epochs of the brokers that the settings were read from, by id. Static settings change only with the epoch. */
   readonly epochs: Readonly<Record<number, number>>
-  /** The own settings of a node that runs with `--share-settings`. Without founders they count for all nodes. */
-  readonly shared?: SettingTexts | undefined
-  /** What other nodes share, by id. It still counts while they are down. */
-  readonly sharedByOthers?: Readonly<Record<number, SettingTexts>> | undefined
 }
 
 const hasOnly = (values: unknown, type: 'string' | 'number'): boolean =>
@@ -26,12 +22,9 @@ const hasOnly = (values: unknown, type: 'string' | 'number'): boolean =>
 /** Throws CONFIG_INVALID. */
 export function parseInheritance(text: string): Inheritance {
   try {
-    const { settings, founders, epochs, shared, sharedByOthers } = JSON.parse(text)
+    const { settings, founders, epochs } = JSON.parse(text)
     const isValid = hasOnly(settings, 'string') && Array.isArray(founders) && hasOnly(epochs, 'number')
-    const sharing = [shared ?? {}, ...Object.values(sharedByOthers ?? {})]
-    if (isValid && sharing.every((texts) => hasOnly(texts, 'string'))) {
-      return { settings, founders, epochs, ...(shared && { shared }), ...(sharedByOthers && { sharedByOthers }) }
-    }
+    if (isValid) return { settings, founders, epochs }
   } catch {
     // Text that is no JSON gets the same error as JSON of another shape.
   }
@@ -45,11 +38,7 @@ export function withInherited(own: ReadonlyMap<string, string>): ReadonlyMap<str
   const text = own.get(INHERITED_SETTING)
   if (text === undefined) return own
 
-  return overlay(parseInheritance(text).settings, own)
-}
-
-/** A setting of `upper` hides those of `lower` in any unit. */
-export function overlay(lower: SettingTexts, upper: ReadonlyMap<string, string>): ReadonlyMap<string, string> {
-  const isHidden = (name: string): boolean => brokerConfigSynonyms(name).some((synonym) => upper.has(synonym))
-  return new Map([...Object.entries(lower).filter(([name]) => !isHidden(name)), ...upper])
+  const isHidden = (name: string): boolean => brokerConfigSynonyms(name).some((synonym) => own.has(synonym))
+  const inherited = Object.entries(parseInheritance(text).settings).filter(([name]) => !isHidden(name))
+  return new Map([...inherited, ...own])
 }

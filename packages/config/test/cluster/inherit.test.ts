@@ -66,30 +66,26 @@ test('after the founder has left, no node shortens the retention of another', ()
   assert.deepEqual(inheritance.founders, [])
 })
 
-const orphaned = (settings: SettingTexts, shared?: SettingTexts): Inheritance => ({
-  settings,
-  founders: [],
-  epochs: {},
-  shared
-})
+const orphaned = (settings: SettingTexts): Inheritance => ({ settings, founders: [], epochs: {} })
 
 test("one node's other cleanup policy does not end all cleaning, on a node that runs or one that joins", () => {
   const peers = [up(2, { 'log.cleanup.policy': 'compact' }, orphaned({})), up(3, {}, orphaned({}))]
   for (const previous of [orphaned({}), undefined]) assert.deepEqual(inherit(previous, peers).inheritance.settings, {})
 })
 
-test('without a founder, shared settings count even if they are less safe, and of two the safer one', () => {
-  const sharing = (id: number, shared: SettingTexts) => up(id, shared, orphaned(LONG, shared))
-  const settings = (...peers: ReturnType<typeof up>[]) => inherit(orphaned(LONG), peers).inheritance.settings
+test('the longer retention of two founders outlasts its founder, and later restarts of the other', () => {
+  const { inheritance } = inherit(undefined, [up(1, SHORT), up(2, LONG)])
+  const removed = [up(1, SHORT)]
+  const replaced = [up(1, SHORT), up(2, SHORT, orphaned(SHORT))]
 
-  assert.deepEqual(settings(sharing(2, SHORT), up(3, LONG, orphaned(LONG))), SHORT)
+  for (const peers of [removed, replaced]) {
+    const next = inherit(inheritance, peers).inheritance
+    assert.deepEqual(next.settings, LONG)
+    assert.deepEqual(inherit(next, [{ ...up(1, SHORT), epoch: EPOCH + 1 }]).inheritance.settings, LONG)
+  }
+})
 
-  const middle = { 'log.retention.minutes': '5' }
-  assert.deepEqual(settings(sharing(2, middle), sharing(3, SHORT)), middle)
-  assert.deepEqual(settings(sharing(2, SHORT), sharing(3, { 'num.partitions': '3' })), {
-    ...SHORT,
-    'num.partitions': '3'
-  })
-
-  assert.deepEqual(inherit(copy(LONG), [up(1, LONG), sharing(2, SHORT)]).inheritance.settings, LONG)
+test("a new node takes the cluster's retention, also from a node that has a shorter one for itself", () => {
+  const { inheritance } = inherit(undefined, [up(2, { ...SHORT, 'num.partitions': '3' }, orphaned(LONG))])
+  assert.deepEqual(inheritance.settings, { ...LONG, 'num.partitions': '3' })
 })

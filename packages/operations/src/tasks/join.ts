@@ -25,8 +25,6 @@ export interface JoinRequest {
 interface ReplacedNode {
   readonly rack: string | undefined
   readonly cores: number
-  /** Its settings under `--share-settings`. */
-  readonly shared: Inheritance['shared']
 }
 
 export interface Admission {
@@ -79,7 +77,7 @@ export async function planJoin(clients: TaskClients, request: JoinRequest): Prom
   const activeController = quorum.nodes.find(({ nodeId }) => nodeId === quorum.leaderId)?.listeners[0]
   if (activeController === undefined) throw new Refusal('CONFLICT', 'The cluster names no active controller: try again')
 
-  const { inheritance, brokerSettings, lastShared } = await readInheritance(clients, { id })
+  const { inheritance, brokerSettings } = await readInheritance(clients, { id })
   const rack = (await readBrokers(clients.admin)).find((broker) => broker.id === id)?.rack
   return {
     clusterId,
@@ -87,7 +85,7 @@ export async function planJoin(clients: TaskClients, request: JoinRequest): Prom
     isVoter: request.isVoter || replaced?.vote !== undefined,
     properties: quorumProperties(membership),
     inheritance,
-    replaced: replaced && { rack, shared: lastShared, cores: Math.max(1, ...replaced.brokers.map(coreNumber)) },
+    replaced: replaced && { rack, cores: Math.max(1, ...replaced.brokers.map(coreNumber)) },
     withoutReplica: partitions
       .filter(({ holders }) => holders.every((holder) => machineId(holder) === id))
       .map(topicPartitionKey),
@@ -126,9 +124,7 @@ export async function readInheritance(
     const entries = values.get(`BROKER:${id}`)?.entries.values()
     return { id, report: entries && toSettingsReport<string>(entries, 'STATIC_BROKER_CONFIG') }
   })
-  // What the others remember that this node has shared.
-  const lastShared = peers.map(({ report }) => report?.inheritance?.sharedByOthers?.[node.id]).find(Boolean)
-  return { ...inherit(node.inheritance, peers), brokerSettings: first.entries, lastShared }
+  return { ...inherit(node.inheritance, peers), brokerSettings: first.entries }
 }
 
 /**

@@ -6,8 +6,7 @@ import {
   adminConfigDefinitions,
   type BrokerConfig,
   findInheritanceProblem,
-  parseBootstrapServers,
-  withdrawShared
+  parseBootstrapServers
 } from '@odradek/config'
 import { formatStorage } from '@odradek/metadata'
 import { firstCause } from '@odradek/operations/groups'
@@ -26,7 +25,7 @@ import { sleep, unlessAborted } from '@odradek/world'
 import { readProperties } from '../properties-file.ts'
 import { loadConfig } from '../run-server.ts'
 import { checkCores, checkEmpty, checkFit, refused } from './checks.ts'
-import { type Joined, readJoined, readLastShared, writeJoined } from './joined-files.ts'
+import { type Joined, readJoined, writeJoined } from './joined-files.ts'
 import {
   BOOTSTRAP_SERVERS,
   type JoinCommand,
@@ -34,7 +33,6 @@ import {
   nodeSettings,
   ownSetting,
   STATIC_VOTERS,
-  sharedSettings,
   wantsVote
 } from './node-settings.ts'
 
@@ -63,7 +61,6 @@ export async function prepareJoin(command: JoinCommand): Promise<NodeSettings | 
 
   if (stored === undefined) {
     const joined = await withCluster(command, {}, (clients) => joinFirst(command, clients, draft))
-    if (joined !== undefined) warnOfFounders(command, joined)
     return joined && nodeSettings(command, joined)
   }
   if (join.isDryRun) {
@@ -72,23 +69,12 @@ export async function prepareJoin(command: JoinCommand): Promise<NodeSettings | 
   }
 
   const renewed = await renew(command, stored, meta?.clusterId).catch(() => stored)
-  const before = await readLastShared(world.disk, draft.metadataLogDir)
-  const now = sharedSettings(command)
-  const inheritance = before && now ? withdrawShared(renewed.inheritance, { before, now }) : renewed.inheritance
-  const joined = { ...renewed, inheritance, isVoter: renewed.isVoter || wantsVote(command) }
+  const joined = { ...renewed, isVoter: renewed.isVoter || wantsVote(command) }
 
   // Check the settings before they are stored: a wish for a vote in a static quorum must not spoil later starts.
   const { metadataLogDir } = configFor(command, joined)
   await remember(command, metadataLogDir, joined)
-  warnOfFounders(command, joined)
   return nodeSettings(command, joined)
-}
-
-function warnOfFounders({ join, print }: JoinCommand, { inheritance: { founders } }: Joined): void {
-  if (!join.sharesSettings || founders.length === 0) return
-  print(
-    `WARNING: --share-settings has no effect as long as the nodes follow the settings of node ${founders.join(', ')}.`
-  )
 }
 
 async function joinFirst(command: JoinCommand, clients: TaskClients, draft: BrokerConfig): Promise<Joined | undefined> {
@@ -106,7 +92,6 @@ async function joinFirst(command: JoinCommand, clients: TaskClients, draft: Brok
   const fixedId = meta?.nodeId ?? replaced ?? (named === undefined ? undefined : Number(named))
   const request = { id: fixedId, isVoter: wantsVote(command), isReplacing: replaced !== undefined }
   const admission = await planJoin(clients, request)
-  checkSharing(command, admission)
 
   const { isVoter, inheritance } = admission
   const takenOver = settingsOfReplaced(command, admission)
@@ -128,18 +113,6 @@ async function joinFirst(command: JoinCommand, clients: TaskClients, draft: Brok
   await formatStorage(world, { config, clusterId, noInitialControllers, ignoreFormatted: true })
   await writeJoined(world.disk, config.metadataLogDir, joined)
   return joined
-}
-
-/** Refuses a replacement that would end the dead node's sharing, so that less safe values of others come into force. */
-function checkSharing({ join }: JoinCommand, { id, inheritance, replaced }: Admission): void {
-  const shared = Object.entries(replaced?.shared ?? {}).map(([name, text]) => `${name}=${text}`)
-  const doOthersShare = inheritance.sharedByOthers !== undefined
-  if (join.sharesSettings || !doOthersShare || shared.length === 0) return
-
-  throw refused(
-    `Node ${id} shared ${shared.join(', ')}. Without it, the values of another sharing node would count and ` +
-      'could delete records: add --share-settings, with an --override for each value that is to stay'
-  )
 }
 
 function warnOfLostPartitions({ print }: JoinCommand, { id, withoutReplica }: Admission): void {

@@ -30,23 +30,12 @@ export async function readJoined(disk: Disk, directory: string): Promise<Joined 
   const joined = { ...stored, hadVote: stored.hadVote && (await hasMetadataLog(disk, directory)) }
 
   try {
-    // What a node shares is decided by each start.
-    const { shared: _, ...inheritance } = await readInherited(disk, directory)
-    return { ...joined, inheritance }
+    const text = String(await disk.readFile(`${directory}/${INHERITED_FILE}`))
+    return { ...joined, inheritance: parseInheritance(text) }
   } catch {
     // The settings in joined.json stand in. They have no epochs, so no record is removed before they are renewed.
     return joined
   }
-}
-
-/** What the node shared in its last run, if anything. */
-export async function readLastShared(disk: Disk, directory: string): Promise<SettingTexts | undefined> {
-  const inheritance = await readInherited(disk, directory).catch(() => undefined)
-  return inheritance?.shared
-}
-
-async function readInherited(disk: Disk, directory: string): Promise<Inheritance> {
-  return parseInheritance(String(await disk.readFile(`${directory}/${INHERITED_FILE}`)))
 }
 
 async function hasMetadataLog(disk: Disk, directory: string): Promise<boolean> {

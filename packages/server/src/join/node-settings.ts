@@ -1,5 +1,5 @@
 // The settings of a joined node: its own, over what it has from its cluster.
-import { INHERITED_SETTING, type SettingTexts, settingScope, settingsFromEnvironment } from '@odradek/config'
+import { INHERITED_SETTING, settingsFromEnvironment } from '@odradek/config'
 import type { World } from '@odradek/world'
 import { isLocalAddress } from '../client-listener.ts'
 import type { JoinOptions, StartOptions } from '../start-options.ts'
@@ -28,14 +28,6 @@ export function ownSetting({ overrides, config, given }: JoinCommand, name: stri
   return overrides.get(name) ?? settingsFromEnvironment(process.env).get(name) ?? inFile
 }
 
-/** Undefined without --share-settings. */
-export function sharedSettings({ join, overrides, config, given }: JoinCommand): SettingTexts | undefined {
-  if (!join.sharesSettings) return undefined
-
-  const own = [...(config === undefined ? [] : given), ...settingsFromEnvironment(process.env), ...overrides]
-  return Object.fromEntries(own.filter(([name]) => settingScope(name) === 'cluster'))
-}
-
 export const wantsVote = (command: JoinCommand): boolean =>
   command.isVoter === true || ownSetting(command, 'process.roles')?.includes('controller') === true
 
@@ -43,7 +35,7 @@ export function nodeSettings(command: JoinCommand, joined: Omit<Joined, 'hadVote
   const { given } = command
   const overrides = new Map(command.overrides)
     .set('node.id', String(joined.id))
-    .set(INHERITED_SETTING, JSON.stringify({ ...joined.inheritance, shared: sharedSettings(command) }))
+    .set(INHERITED_SETTING, JSON.stringify(joined.inheritance))
   const properties = new Map(Object.entries(joined.properties))
     .set('process.roles', joined.isVoter ? 'broker,controller' : 'broker')
     .set('controller.listener.names', 'CONTROLLER')

@@ -213,91 +213,24 @@ scenario('a node gives up a vote that stays refused, and a stop ends the wait at
   assert.match(second.printed.join(), /WARNING: This node runs without a vote/)
 })
 
-scenario('the safer of two shared values still counts while its node is down', async (operator) => {
-  const [first, second, third, fourth, fifth] = operator.machines
-  await first.start()
-  await second.start({ join: first, isVoter: true })
-  await operator.remove(first)
-  await third.start({ join: second })
-  await fourth.start({ join: second, sharesSettings: true, settings: LONG })
-  await second.restart({ join: third, isVoter: true, sharesSettings: true, settings: SHORT })
-  await operator.pass(5000)
-  await operator.write('orders', { brokerId: third.config.nodeId, ageMs: 2 * HOUR_MS })
-  await operator.pass(5000)
-  assert.ok(await operator.hasFirstRecord('orders'))
+scenario(
+  'a node keeps a longer retention that it once had, also if the broker in --join has left',
+  async (operator) => {
+    const [first, second, third] = operator.machines
+    const usual = { join: first, isVoter: true }
+    await first.start({ settings: SHORT })
+    await second.start(usual)
+    await third.start({ join: first })
+    await operator.remove(first)
+    await operator.pass(5000)
 
-  await fourth.stop()
-  await fifth.start({ join: second })
-  await operator.write('invoices', { brokerId: fifth.config.nodeId, ageMs: 2 * HOUR_MS })
-  await operator.pass(5000)
-  assert.ok(await operator.hasFirstRecord('orders'), 'a running node keeps the records')
-  assert.ok(await operator.hasFirstRecord('invoices'), 'a new node keeps the records')
+    await second.restart({ ...usual, settings: LONG })
+    await operator.pass(5000)
+    await operator.write('orders', { brokerId: second.config.nodeId, ageMs: 2 * HOUR_MS })
+    await second.restart(usual)
+    await operator.pass(5000)
 
-  await third.restart({ join: second })
-  await operator.pass(5000)
-  assert.ok(await operator.hasFirstRecord('orders'), 'a restarted node keeps the records')
-
-  await fourth.start({ join: second })
-  await operator.pass(5000)
-  assert.equal(await operator.hasFirstRecord('orders'), false, 'a value that is shared no more gives way')
-})
-
-scenario('a short retention that is taken out of a sharing command ends on all nodes', async (operator) => {
-  const [first, second, third] = operator.machines
-  await first.start()
-  await second.start({ join: first, isVoter: true })
-  await third.start({ join: first })
-  await operator.remove(first)
-  const sharing = { join: third, isVoter: true, sharesSettings: true }
-  await second.restart({ ...sharing, settings: SHORT })
-  await operator.pass(5000)
-  assert.equal(third.config.get('log.retention.ms'), HOUR_MS)
-
-  await second.restart(sharing)
-  await operator.pass(5000)
-  await operator.write('orders', { brokerId: third.config.nodeId, ageMs: 2 * HOUR_MS })
-  await operator.write('invoices', { brokerId: second.config.nodeId, ageMs: 2 * HOUR_MS })
-  await operator.pass(5000)
-
-  assert.ok(await operator.hasFirstRecord('orders'), 'another node keeps the records')
-  assert.ok(await operator.hasFirstRecord('invoices'), 'the sharing node keeps the records')
-})
-
-scenario('the replacement of one of two sharing nodes must share too', async (operator) => {
-  const [first, second, third, fourth, plain] = operator.machines
-  await first.start()
-  await second.start({ join: first, isVoter: true })
-  await operator.remove(first)
-  await plain.start({ join: second })
-  await third.start({ join: second, sharesSettings: true, settings: LONG })
-  await second.restart({ join: third, isVoter: true, sharesSettings: true, settings: SHORT })
-  await operator.pass(5000)
-  await operator.write('orders', { brokerId: plain.config.nodeId, ageMs: 2 * HOUR_MS })
-
-  const replacing = { join: second, replaced: third.config.nodeId }
-  await third.stop()
-  await assert.rejects(fourth.start(replacing), /shared log.retention.hours=720.*--share-settings/)
-  await fourth.start({ ...replacing, sharesSettings: true, settings: LONG })
-  await operator.pass(5000)
-
-  assert.ok(await operator.hasFirstRecord('orders'))
-})
-
-scenario('a node keeps the value that it has shared, also if the broker in --join has left', async (operator) => {
-  const [first, second, third] = operator.machines
-  const usual = { join: first, isVoter: true }
-  await first.start({ settings: SHORT })
-  await second.start(usual)
-  await third.start({ join: first })
-  await operator.remove(first)
-  await operator.pass(5000)
-
-  await second.restart({ ...usual, sharesSettings: true, settings: LONG })
-  await operator.pass(5000)
-  await operator.write('orders', { brokerId: second.config.nodeId, ageMs: 2 * HOUR_MS })
-  await second.restart(usual)
-  await operator.pass(5000)
-
-  assert.equal(third.config.get('log.retention.ms'), 720 * HOUR_MS)
-  assert.ok(await operator.hasFirstRecord('orders'), 'the node keeps records as long as the others')
-})
+    assert.equal(third.config.get('log.retention.ms'), 720 * HOUR_MS)
+    assert.ok(await operator.hasFirstRecord('orders'), 'the node keeps records as long as the others')
+  }
+)

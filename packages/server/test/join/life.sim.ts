@@ -2,15 +2,15 @@
 // leaves. Each broker must keep the records that the operator believes it keeps, and in the end remove the others.
 import assert from 'node:assert/strict'
 import type { Simulation } from '@odradek/world/sim'
-import { type Machine, type Operator, type Start, scenario, type Texts } from './machines.ts'
+import { type Machine, type Operator, scenario, type Texts } from './machines.ts'
 
 const STEPS = 14
 const HOUR_MS = 3_600_000
 /** Records are this old when they are written, so the settings alone decide whether they stay. */
 const AGE_MS = 2 * HOUR_MS
 
-/** Whether such records stay. A node without an opinion has that of the cluster. */
-type Opinion = 'keep' | 'remove' | undefined
+/** Whether such records stay. A node that inherits has the opinion of the cluster. */
+type Opinion = 'keep' | 'remove' | 'inherit'
 
 interface Believed {
   opinion: Opinion
@@ -24,7 +24,8 @@ class Life {
   readonly #prng: Simulation['prng']
   readonly #first: Machine
   readonly #nodes = new Map<Machine, Believed>()
-  #cluster: Opinion
+  readonly #topics: string[] = []
+  #cluster: Opinion = 'inherit'
   #topicCount = 0
 
   constructor(operator: Operator, sim: Simulation) {
@@ -47,40 +48,54 @@ class Life {
       if (!isUp(machine)) await this.#start(machine)
     }
     await this.#checkKept()
-    await this.#checkRemoval()
+
+    // Without the first node, one that has missed its last change may still keep records, and the others with it.
+    const known = [...this.#nodes].filter(([, { opinion }]) => this.#nodes.has(this.#first) || opinion !== 'inherit')
+    await this.#checkRemoval(known.map(([machine]) => machine).filter((machine) => !this.#keeps(machine)))
 
     if (this.#nodes.has(this.#first)) {
       await this.#operator.remove(this.#first)
       this.#nodes.delete(this.#first)
     }
-    await this.#shareShortRetention()
+    await this.#outlastLongRetention()
+    await this.#shortenForAll()
   }
 
-  /** The way down from the safest values: one node shares its own, and they stay when it does so no more. */
-  async #shareShortRetention(): Promise<void> {
-    const sharer = this.#prng.pick(this.#running)
-    for (const [machine, believed] of this.#nodes) {
-      believed.opinion = undefined
-      await this.#restart(machine, {})
-    }
-    this.#cluster = 'remove'
-
-    await this.#restart(sharer, { sharesSettings: true, settings: this.#spell('remove') })
-    await this.#checkRemoval({ isCertain: true })
-    await this.#restart(sharer, {})
-    await this.#checkRemoval({ isCertain: true })
-  }
-
-  async #restart(machine: Machine, { sharesSettings, settings }: Start): Promise<void> {
-    const cores = { 'odradek.cores': String(machine.brokers.length) }
-    const join = this.#running.find((other) => other !== machine)
-    await machine.restart({
-      join,
-      sharesSettings,
-      settings: { ...settings, ...cores },
-      isVoter: this.#isVoter(machine)
-    })
+  /** One node gives a long retention and leaves. Only nodes with a short one of their own remain to tell a new node. */
+  async #outlastLongRetention(): Promise<void> {
+    const [, second, third, fourth, fifth] = this.#operator.machines
+    await this.#start(fourth, 'keep')
     await this.#operator.pass(5000)
+    await this.#operator.admin.deleteTopics(this.#topics.splice(0))
+    for (const believed of this.#nodes.values()) believed.kept = []
+
+    for (const machine of [second, third]) await this.#start(machine, 'remove')
+    await this.#operator.remove(fourth)
+    this.#nodes.delete(fourth)
+
+    await this.#start(fifth, 'inherit')
+    await this.#checkKept()
+    await this.#operator.pass(5000)
+    await this.#checkKept()
+  }
+
+  /** The way down from the safest values is a dynamic setting of all brokers. Without it they count again. */
+  async #shortenForAll(): Promise<void> {
+    const names = ['log.retention.ms', 'log.cleaner.min.compaction.lag.ms']
+    const alter = async (op: 'SET' | 'DELETE'): Promise<void> => {
+      const ops = names.map((name) => ({ name, op, value: String(HOUR_MS) }))
+      await this.#operator.admin.incrementalAlterConfigs([{ type: 'BROKER', name: '', ops }])
+      await this.#operator.pass(1000)
+    }
+
+    await alter('SET')
+    await this.#checkRemoval([...this.#nodes.keys()])
+
+    await alter('DELETE')
+    for (const believed of this.#nodes.values()) believed.kept = []
+    await this.#checkKept()
+    await this.#operator.pass(5000)
+    await this.#checkKept()
   }
 
   get #running(): Machine[] {
@@ -92,7 +107,8 @@ class Life {
   }
 
   #keeps(machine: Machine): boolean {
-    return (this.#nodes.get(machine)?.opinion ?? this.#cluster) === 'keep'
+    const opinion = this.#nodes.get(machine)?.opinion
+    return (opinion === 'inherit' ? this.#cluster : opinion) === 'keep'
   }
 
   async #step(): Promise<void> {
@@ -124,12 +140,14 @@ class Life {
     }
   }
 
-  async #start(machine: Machine): Promise<void> {
+  /** Also restarts a machine that runs. */
+  async #start(machine: Machine, chosen?: Opinion): Promise<void> {
+    if (isUp(machine)) await machine.stop()
+
     const isFirst = machine === this.#first
     const known = this.#nodes.get(machine)
-    const opinion = this.#prng.pick<Opinion>(
-      isFirst ? ['keep', 'remove'] : [undefined, undefined, undefined, 'keep', 'remove']
-    )
+    const opinions: Opinion[] = isFirst ? ['keep', 'remove'] : ['inherit', 'inherit', 'inherit', 'keep', 'remove']
+    const opinion = chosen ?? this.#prng.pick(opinions)
     const cores = isFirst ? 1 : Math.max(known?.cores ?? 1, this.#prng.pick([1, 1, 1, 2]))
     const join = isFirst ? undefined : (this.#running.at(0) ?? this.#first)
 
@@ -153,7 +171,7 @@ class Life {
 
   /** The opinion as settings, in one of the units of retention. */
   #spell(opinion: Opinion): Texts {
-    if (opinion === undefined) return {}
+    if (opinion === 'inherit') return {}
     const hours = opinion === 'keep' ? 720 : 1
     const [unit, factor] = this.#prng.pick(Object.entries({ hours: 1, minutes: 60, ms: HOUR_MS }))
     return {
@@ -171,6 +189,7 @@ class Life {
       await this.#operator.write(topic, { brokerId, ageMs: AGE_MS, policy })
       topics.push(topic)
     }
+    this.#topics.push(...topics)
     return topics
   }
 
@@ -184,13 +203,9 @@ class Life {
   }
 
   /** A node that never removes anything fails here. */
-  async #checkRemoval({ isCertain = this.#nodes.has(this.#first) } = {}): Promise<void> {
+  async #checkRemoval(machines: readonly Machine[]): Promise<void> {
     const topics: string[] = []
-    for (const [machine, { opinion }] of this.#nodes) {
-      // Without the first node, one that has missed its last change may still keep records, and the others with it.
-      const isKnown = isCertain || opinion !== undefined
-      if (isKnown && !this.#keeps(machine)) topics.push(...(await this.#write(machine)))
-    }
+    for (const machine of machines) topics.push(...(await this.#write(machine)))
 
     await this.#operator.pass(5000)
     for (const topic of topics)

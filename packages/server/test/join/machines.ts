@@ -21,7 +21,6 @@ export interface Start {
   readonly isVoter?: boolean
   readonly replaced?: number
   readonly isDryRun?: boolean
-  readonly sharesSettings?: boolean
   readonly host?: string
   readonly settings?: Texts
   /** The content of the file in --config. */
@@ -82,7 +81,6 @@ export class Machine {
         address: `${join.node.name}:9092`,
         replaced: start.replaced,
         isDryRun: start.isDryRun,
-        sharesSettings: start.sharesSettings,
         clientFile: undefined
       },
       print: (line) => this.printed.push(line)
@@ -164,7 +162,8 @@ export class Operator {
 
   /** Writes three versions of a key, each in a segment of its own, to a new topic that only this broker has. */
   async write(topic: string, { brokerId, ageMs, policy }: { brokerId: number; ageMs: number; policy?: string }) {
-    const configs = { 'segment.ms': 1, ...(policy && { 'cleanup.policy': policy }) }
+    // The cleaner may run between two of the versions, and must then run again.
+    const configs = { 'segment.ms': 1, 'min.cleanable.dirty.ratio': 0.01, ...(policy && { 'cleanup.policy': policy }) }
     await this.admin.createTopics([{ name: topic, replicasAssignments: { 0: [brokerId] }, configs }])
 
     await using producer = this.kafka.producer()
