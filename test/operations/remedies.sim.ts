@@ -27,6 +27,12 @@ for (const kind of ['static', 'dynamic'])
     await site.clients.admin.createTopics([{ name: 'after', replicationFactor: 2 }])
   })
 
+scenario('the remedy for a quorum of two', ONE, async (site) => {
+  await site.makeDynamic()
+  await site.join({ isVoter: true })
+  await follow(site, 'voters-two', /odradek start --join .* --voter/, () => site.join({ isVoter: true }))
+})
+
 scenario('the remedy for a controller with a new disk', THREE, async (site) => {
   const { admin } = site.clients
   await site.makeDynamic()

@@ -1,5 +1,5 @@
-// Checks the metadata quorum: missing or lagging voters, and the clock of the active controller compared with the local
-// one.
+// Checks the metadata quorum: missing, lagging or too few voters, and the clock of the active controller compared with
+// the local one.
 import type { QuorumInfo } from '@odradek/client'
 import type { Clients } from '../cluster/clients.ts'
 import { counted, createFinding, type Finding } from './finding.ts'
@@ -25,11 +25,21 @@ async function checkQuorum({ admin, world }: Clients): Promise<Finding[]> {
   const skew = time === undefined ? 0 : Math.max(0, time - answered, asked - time)
   return [
     ...voterFindings(quorum),
+    ...twoVoterFindings(quorum),
     ...createFinding('clock-skew', 'warning', skew > SKEW_MS ? [`controller ${quorum.leaderId}`] : [], () => ({
       what: `The clock of the active controller and the one here are ${Math.round(skew / 1000)} s apart`,
       advice: 'Synchronize every machine by NTP: retention, transactions and tokens depend on the clock.'
     }))
   ]
+}
+
+/** A single voter is a choice, as for development. Two fail twice as often, and look redundant. */
+function twoVoterFindings({ voters }: QuorumInfo): Finding[] {
+  return createFinding('voters-two', 'warning', voters.length === 2 ? voters.map(replicaName) : [], () => ({
+    what: 'The metadata quorum has two voters: if either fails, the cluster accepts no changes and elects no leaders',
+    advice:
+      'Add a third on another machine: odradek start --join BROKER --host NAME --voter. A static quorum first needs kafka-features upgrade --feature kraft.version=1.'
+  }))
 }
 
 /** The leader's own entry contains its current time. */
