@@ -44,13 +44,39 @@ scenario(
     await site.assertRefused({ skippedTopics: ['ordres'] }, /has a topic ordres/)
     await site.restore({ skippedTopics: ['orders'] })
     assert.deepEqual(await site.listTopics(), ['selected'])
-    assert.match(site.story.join(), /selected gets retention.ms=604800000 .* does not say what the old brokers had/)
 
     await site.restore({ skipsExisting: true })
     assert.equal(await site.contents(), '0:a')
     assert.match(site.story.join(), /Backup 2 lacks orders, which comes from backup 1.*--skip-topic orders/)
   }
 )
+
+scenario('another cluster deletes nothing by a retention that a backup of version 1 lacks', {}, async (site) => {
+  await site.create('inheriting')
+  await site.create('given')
+  await site.create('limited', { 'retention.ms': '5000000' })
+  await site.create('compacted', { 'cleanup.policy': 'compact' })
+  await site.backUp()
+  await site.runJob(async ({ archive }) => {
+    const [first] = (await archive.list()).finished
+    const whole = await archive.readManifest(first)
+    const topics = whole.topics.map(({ inherited, ...topic }) => topic)
+    await archive.finish({ ...whole, version: 1, number: 2, topics, leftOut: undefined })
+  }, FOLDER)
+  const readRetention = async (name: string) => (await site.observe(name)).effective['retention.ms']
+
+  await site.restore({ topics: ['inheriting'], newName: 'copy' })
+  assert.equal(await readRetention('copy'), '604800000', 'the same cluster has the old settings')
+
+  await site.replaceCluster()
+  await site.restore({ topics: ['given'], configs: { 'retention.ms': '7000000' } })
+  await site.restore({ skipsExisting: true })
+  assert.equal(await readRetention('inheriting'), '-1')
+  assert.equal(await readRetention('given'), '7000000')
+  assert.equal(await readRetention('limited'), '5000000')
+  assert.equal(await readRetention('compacted'), '604800000')
+  assert.match(site.story.join(), /inheriting gets retention.ms=-1.*odradek config unset topic inheriting retention.ms/)
+})
 
 scenario('a damaged chunk is refused, or left out with the transaction whose abort it had', {}, async (site) => {
   await site.configure(CLUSTER, { 'odradek.default.replication.factor': '1' })

@@ -13,6 +13,7 @@ export const MIN_ISR = 'min.insync.replicas'
 type Entries = readonly Pick<ConfigEntry, 'name' | 'value' | 'source'>[]
 
 export class Brokers {
+  readonly clusterId: string
   /** What a topic inherits on each broker. */
   readonly inherited: readonly Configs[]
   readonly #entries: readonly Entries[]
@@ -20,7 +21,7 @@ export class Brokers {
 
   /** For a user who may not read their settings, the brokers count as having Kafka's defaults. */
   static async read({ admin }: Job): Promise<Brokers> {
-    const { nodes } = await admin.describeCluster()
+    const { clusterId, nodes } = await admin.describeCluster()
     const resources = nodes.map(({ id }) => ({ type: 'BROKER' as const, name: String(id) }))
     const { values, errors } = await admin.describeConfigs(resources).outcomes()
 
@@ -29,15 +30,16 @@ export class Brokers {
       if (!hasCode(error, 'CLUSTER_AUTHORIZATION_FAILED')) throw error
       entries.push([])
     }
-    return new Brokers(entries, {})
+    return new Brokers(clusterId, entries, {})
   }
 
-  private constructor(entries: readonly Entries[], ofCluster: Configs) {
+  private constructor(clusterId: string, entries: readonly Entries[], ofCluster: Configs) {
     const resolve = (own: Entries): Configs => {
       const ofBroker = own.filter(({ source }) => source === 'DYNAMIC_BROKER_CONFIG')
       return { ...toConfigs(own), ...ofCluster, ...toConfigs(ofBroker) }
     }
 
+    this.clusterId = clusterId
     this.#entries = entries
     this.#settings = entries.map(resolve)
     this.inherited = entries.map((own) => inheritFrom(resolve(own.filter(({ source }) => source !== 'DEFAULT_CONFIG'))))
@@ -49,7 +51,7 @@ export class Brokers {
 
   /** The brokers as they will be when the cluster has got these dynamic settings. */
   with(ofCluster: Configs): Brokers {
-    return new Brokers(this.#entries, ofCluster)
+    return new Brokers(this.clusterId, this.#entries, ofCluster)
   }
 
   allHave(name: string, value: string): boolean {

@@ -18,15 +18,7 @@ import { checkSavedAcls } from './saved-acls.ts'
 import { type Contents, scanBackup } from './scan-backup.ts'
 import { reportMissingJobs } from './set-aside.ts'
 import { chooseSources, earlierTopic, type Source } from './sources.ts'
-import {
-  checkOwnRetention,
-  checkTargets,
-  createTarget,
-  isQueue,
-  releaseTopics,
-  type Target,
-  warnOfUnknownRetention
-} from './targets.ts'
+import { checkOwnRetention, checkTargets, createTarget, isQueue, releaseTopics, type Target } from './targets.ts'
 
 export type PlannedTopic = Target & Contents
 
@@ -73,7 +65,6 @@ export async function planRestore(job: Job, options: RestoreOptions): Promise<Pl
   const targets = free.map((source) => createTarget(planning, source, brokers))
   const begun = targets.filter(({ name }) => existing.has(name))
   await checkTargets(job, targets, brokers)
-  await warnOfUnknownRetention(planning, targets)
   const queueGroups = additions === undefined ? await planQueueGroups(planning, targets) : []
 
   const ofGroups = replication && findTopic(base, GROUP_METADATA_TOPIC)

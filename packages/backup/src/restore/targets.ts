@@ -9,7 +9,7 @@ import { type Brokers, MIN_ISR } from './brokers.ts'
 import { createMark, findExisting } from './marks.ts'
 import type { Planning } from './options.ts'
 import { earlierTopic, type Source } from './sources.ts'
-import { findShortened, findValuesToKeep, interimSettings } from './topic-settings.ts'
+import { findShortened, findUnknownLimits, findValuesToKeep, interimSettings } from './topic-settings.ts'
 
 export interface Target {
   readonly name: string
@@ -51,37 +51,34 @@ export function createTarget({ options, reporter }: Planning, source: Source, br
   }
 
   const own = { ...saved.configs, ...options.configs }
-  const kept = Object.entries(findValuesToKeep(saved, manifest, brokers)).filter(([setting]) => !(setting in own))
-  if (kept.length > 0) {
-    const values = kept.map(([setting, value]) => `${setting}=${value}`).join(', ')
-    reporter.warn(`${name} gets as its own what it had from the old brokers: ${values}.`)
+  const withoutOwn = (values: Configs): Configs =>
+    Object.fromEntries(Object.entries(values).filter(([setting]) => !(setting in own)))
+
+  const kept = withoutOwn(findValuesToKeep(saved, manifest, brokers))
+  if (Object.keys(kept).length > 0) {
+    reporter.warn(`${name} gets as its own what it had from the old brokers: ${listSettings(kept)}.`)
   }
 
-  const configs = { ...Object.fromEntries(kept), ...own }
+  const isDeleting = { ...brokers.inherited[0], ...kept, ...own }['cleanup.policy'].includes('delete')
+  const lifted = isDeleting ? withoutOwn(findUnknownLimits(saved, manifest, brokers)) : {}
+  if (Object.keys(lifted).length > 0) {
+    const command = `odradek config unset topic ${name} ${Object.keys(lifted).join(' ')}`
+    reporter.warn(
+      `${name} gets ${listSettings(lifted)}, because its backup does not say what the old brokers had. For the limit of the new ones, run: ${command}`
+    )
+  }
+
+  const configs = { ...lifted, ...kept, ...own }
   const effective = { ...brokers.inherited[0], ...configs }
   const mark = createMark(source, options)
   const interim = { ...interimSettings({ configs, effective }), 'retention.ms': String(mark) }
   return { name, source, mark, replicationFactor, configs, effective, interim }
 }
 
-/** Version 1 of the format lacks the brokers' own settings, so another cluster may keep the records for less long. */
-export async function warnOfUnknownRetention({ admin, reporter }: Planning, targets: readonly Target[]): Promise<void> {
-  const inheriting = targets.filter(
-    ({ source, configs }) =>
-      (earlierTopic(source) ?? source.topic).inherited === undefined &&
-      !('retention.ms' in configs && 'cleanup.policy' in configs)
-  )
-  if (inheriting.length === 0) return
-
-  const { clusterId } = await admin.describeCluster()
-  for (const { name, source, effective } of inheriting) {
-    if (source.manifest.clusterId === clusterId) continue
-
-    const values = `retention.ms=${effective['retention.ms']} and cleanup.policy=${effective['cleanup.policy']}`
-    reporter.warn(
-      `${name} gets ${values}. Its backup does not say what the old brokers had: give the new ones the same settings first.`
-    )
-  }
+function listSettings(configs: Configs): string {
+  return Object.entries(configs)
+    .map(([name, value]) => `${name}=${value}`)
+    .join(', ')
 }
 
 /** Lets the controller validate both the final and the interim settings. */

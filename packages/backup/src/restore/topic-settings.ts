@@ -39,19 +39,32 @@ export function savedClusterConfigs({ settings }: Manifest): Configs {
   return Object.fromEntries(Object.entries(saved).filter(([name]) => !isOfThisCluster(name)))
 }
 
-/** The inherited values that the topic needs as its own on these brokers. */
-export function findValuesToKeep(topic: SavedTopic, manifest: Manifest, brokers: Brokers): Configs {
+/** The inherited values that the backup has. Version 1 shows only what came from the cluster's dynamic settings. */
+function findKnownValues({ inherited }: SavedTopic, manifest: Manifest): Configs {
+  if (inherited !== undefined) return { ...TOPIC_DEFAULTS, ...inherited }
+
   const ofCluster = Object.entries(inheritFrom(savedClusterConfigs(manifest)))
+  return Object.fromEntries(ofCluster.filter(([name, value]) => value !== TOPIC_DEFAULTS[name]))
+}
 
-  // Version 1 of the format shows only what came from the cluster's dynamic settings.
-  const known =
-    topic.inherited === undefined
-      ? ofCluster.filter(([name, value]) => value !== TOPIC_DEFAULTS[name])
-      : Object.entries({ ...TOPIC_DEFAULTS, ...topic.inherited })
-
+function findAtRisk(originals: Configs, brokers: Brokers): Configs {
   const isAtRisk = ([name, original]: [string, string]): boolean =>
     name in DURABILITY && brokers.inherited.some((offers) => !DURABILITY[name]({ original, offered: offers[name] }))
-  return Object.fromEntries(known.filter(isAtRisk))
+  return Object.fromEntries(Object.entries(originals).filter(isAtRisk))
+}
+
+/** The inherited values that the topic needs as its own on these brokers. */
+export function findValuesToKeep(topic: SavedTopic, manifest: Manifest, brokers: Brokers): Configs {
+  return findAtRisk(findKnownValues(topic, manifest), brokers)
+}
+
+/** The limits of retention that the topic gets as unlimited in another cluster, because its backup lacks them. */
+export function findUnknownLimits(topic: SavedTopic, manifest: Manifest, brokers: Brokers): Configs {
+  if (manifest.clusterId === brokers.clusterId) return {}
+
+  const known = findKnownValues(topic, manifest)
+  const unknown = ['retention.ms', 'retention.bytes'].filter((name) => !(name in known))
+  return findAtRisk(Object.fromEntries(unknown.map((name) => [name, '-1'])), brokers)
 }
 
 /** The topic's own settings that `given` replaces with values by which it would remove more records. */
