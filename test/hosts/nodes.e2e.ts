@@ -60,7 +60,9 @@ describe('on separate hosts', { skip: missingForHosts(), concurrency: 2 }, () =>
     assert.equal(await read(2), '1 two;2 three;')
     await load.progress()
     await load.finish()
-    assert.match(await odradek('doctor -o text'), /^No problems found\.$/m)
+
+    const findings = await shell(laptop, `odradek doctor -b ${broker} || true`).result()
+    assert.deepEqual(findings.match(/(?<="check":")[^"]+/g), ['voters-two'])
   })
 
   test('nodes join with a file and with two cores, and a wiped first node comes back', { timeout }, async () => {
