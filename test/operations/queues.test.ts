@@ -103,6 +103,9 @@ test('the jobs of a queue are shown, and a failed one runs again once, whichever
   await isRefused('POST /groups/mail.jobs/delete', /would run finished jobs/)
   await isRefused('POST /topics/mail.jobs.failed/replay confirmed=true', /failed jobs of the queue mail/)
   await isRefused('POST /api/topics/mail.jobs.failed/records/0/0/replay {}', /failed jobs of the queue mail/)
+  for (const form of ['edit to=mail.jobs&value=1', 'copy to=mail.jobs']) {
+    await isRefused(`POST /topics/mail.jobs.failed/records/0/0/${form}`, /failed jobs of the queue mail/)
+  }
   await isRefused('odradek queue retry mail', /ids of failed jobs or --all/)
   await isRefused('odradek queue retry male --all', /no queue male/)
 
@@ -137,4 +140,30 @@ test('the pages of a topic count and show its delayed records', async () => {
 
   assert.match(await succeeds('GET /topics/reminders'), /Offsets<.*Delayed<\/a><\/dt><dd>2</s)
   assert.match(await succeeds('GET /topics/reminders/records'), /No record here is due yet.*2 delayed records.*tea/s)
+})
+
+test('a list of jobs that is too large for a response is refused with the limit that fits', async () => {
+  await using queue = kafka.queue<string>('large', { partitions: 4 })
+  for (let count = 0; count < 8; count++) await queue.add('x'.repeat(900_000), { key: 'one partition' })
+
+  await assert.rejects(queue.listWaiting(), /set limit to 5 or less/)
+  assert.equal((await queue.listWaiting({ limit: 5 })).length, 5)
+  assert.deepEqual(await queue.listDelayed(), [])
+  await isRefused('odradek queue jobs large', /set limit to 5 or less/)
+  assert.match(await succeeds('GET /queues/large'), /These are the first 3 jobs/)
+})
+
+test('a dead letter of a share group does not send back the record that has its offset in a new topic', async () => {
+  await kafka.admin().createTopics(['renewed', 'renewed.dlq'])
+  await kafka.producer().send('renewed', { value: 'other' })
+  const headers = { '__dlq.errors.topic': 'renewed', '__dlq.errors.partition': '0', '__dlq.errors.offset': '0' }
+  const timestamp = Date.now() - 60_000
+  await kafka.producer().sendBatch('renewed.dlq', [
+    { value: 'failed', headers },
+    { value: null, headers, timestamp }
+  ])
+
+  await succeeds('POST /topics/renewed.dlq/records/0/0/replay')
+  assert.match(await succeeds('GET /topics/renewed/records/0/1'), /failed/)
+  await isRefused('POST /topics/renewed.dlq/records/0/1/replay', /newer than its dead letter/)
 })

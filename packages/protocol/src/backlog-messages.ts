@@ -35,6 +35,9 @@ export interface BacklogReport {
   acquired: number
   delayedRecords: BacklogRecord[]
   unfinishedRecords: BacklogRecord[]
+  /** These equal the query's limit, unless the room in the response has ended their list before it. */
+  delayedLimit: number
+  unfinishedLimit: number
 }
 
 const field = (name: string, type: string) => ({ name, type, versions: '0+' })
@@ -64,5 +67,7 @@ export const BacklogReport = extensionCodec<BacklogReport>('BacklogReport', [
   field('waiting', 'int64'),
   field('acquired', 'int64'),
   { ...field('delayedRecords', '[]DelayedRecord'), fields: recordFields },
-  { ...field('unfinishedRecords', '[]UnfinishedRecord'), fields: recordFields }
+  { ...field('unfinishedRecords', '[]UnfinishedRecord'), fields: recordFields },
+  field('delayedLimit', 'int32'),
+  field('unfinishedLimit', 'int32')
 ])

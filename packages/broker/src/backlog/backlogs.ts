@@ -11,7 +11,7 @@ import { shareSettings } from '../share/share-settings.ts'
 import { SharedRecords, type UnfinishedRange } from '../share/shared-records.ts'
 import { findStartOffset } from '../share/start-offset.ts'
 import { DelayedRecords } from './delayed-records.ts'
-import { type ListLimits, type LogView, viewLog } from './log-view.ts'
+import { type ListLimits, type LogView, limitMet, viewLog } from './log-view.ts'
 import { type BlockCounts, countUnfinished, listUnfinished } from './unfinished-records.ts'
 
 interface BacklogSources {
@@ -85,17 +85,24 @@ export class Backlogs {
     const blocks = this.#countedBlocks(partition)[isCommitted ? 'committed' : 'all']
     const delayed = await this.#delayed.describe(view, groups, options)
     const firstUnfinished = Math.min(ranges.at(0)?.firstOffset ?? highWatermark, highWatermark)
-    const acquired = ranges.filter(({ isAcquired }) => isAcquired)
-    const waiting = ranges.filter(({ isAcquired }) => !isAcquired)
+    const count = (isAcquired: boolean) => {
+      const ofKind = ranges.filter((range) => range.isAcquired === isAcquired)
+      return countUnfinished(view, ofKind, blocks)
+    }
+    const waiting = await count(false)
+    const acquired = await count(true)
+    const unfinishedRecords = await listUnfinished(view, ranges, options)
 
     return {
       logStartOffset,
       startOffset: progress?.hasBegun ? firstUnfinished : logStartOffset,
       delayed: delayed.count,
-      waiting: await countUnfinished(view, waiting, blocks),
-      acquired: await countUnfinished(view, acquired, blocks),
+      waiting,
+      acquired,
       delayedRecords: delayed.records,
-      unfinishedRecords: await listUnfinished(view, ranges, options)
+      unfinishedRecords,
+      delayedLimit: limitMet(delayed.records, delayed.count, options),
+      unfinishedLimit: limitMet(unfinishedRecords, waiting + acquired, options)
     }
   }
 

@@ -51,13 +51,24 @@ export class RecordList {
   add(record: BacklogRecord): void {
     if (this.isFull) return
 
-    const headers = record.headers.map(({ key, value }) => ({ key, value: this.#copy(value) }))
-    this.records.push({ ...record, key: this.#copy(record.key), value: this.#copy(record.value), headers })
-    this.#bytes += headers.reduce((bytes, { key }) => bytes + key.length + 2, RECORD_OVERHEAD_BYTES)
+    const headers = record.headers.map(({ key, value }) => ({ key, value: copy(value) }))
+    this.records.push({ ...record, key: copy(record.key), value: copy(record.value), headers })
+    this.#bytes += listedBytes(record)
   }
+}
 
-  #copy(bytes: Buffer | null): Buffer | null {
-    this.#bytes += bytes?.length ?? 0
-    return bytes === null ? null : Buffer.from(bytes)
-  }
+/** The largest limit that the list meets: a smaller one than was asked for, if its bytes have ended it early. */
+export function limitMet(records: readonly BacklogRecord[], count: number, { limit, bytesMax }: ListLimits): number {
+  const isShort = records.length < Math.min(limit, count)
+  const isFull = records.reduce((bytes, record) => bytes + listedBytes(record), 0) >= bytesMax
+  return isShort && isFull ? records.length : limit
+}
+
+function listedBytes({ key, value, headers }: BacklogRecord): number {
+  const ofHeaders = headers.reduce((bytes, header) => bytes + header.key.length + (header.value?.length ?? 0) + 2, 0)
+  return RECORD_OVERHEAD_BYTES + (key?.length ?? 0) + (value?.length ?? 0) + ofHeaders
+}
+
+function copy(bytes: Buffer | null): Buffer | null {
+  return bytes === null ? null : Buffer.from(bytes)
 }

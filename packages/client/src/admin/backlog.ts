@@ -23,7 +23,7 @@ import { describeTopics } from './topics.ts'
 export interface DescribeBacklogOptions extends CallOptions {
   /** A share group. Without one, only delayed records are reported. */
   readonly groupId?: string | undefined
-  /** The most records to list of each kind, up to 10,000. Default 0. A broker lists up to about 16 MB of each kind. */
+  /** The most records to list of each kind, up to 10,000. Default 0. */
   readonly limit?: number | undefined
   /** Counts as a queue's worker reads: from the log start, and only what is committed. Default: as the group is set. */
   readonly isQueue?: boolean | undefined
@@ -68,6 +68,11 @@ export interface Backlog extends BacklogCounts {
   readonly delayedRecords: readonly DelayedRecord[]
   /** The first waiting and acquired records of the partitions, the oldest first. */
   readonly unfinishedRecords: readonly UnfinishedRecord[]
+  /**
+   * The limit that each list meets. It is below `limit` when the records are too large: a broker lists about 16 MB of
+   * each kind, divided among its partitions.
+   */
+  readonly limits: { readonly delayed: number; readonly unfinished: number }
   readonly partitions: readonly PartitionBacklog[]
 }
 
@@ -163,12 +168,18 @@ function combine(reports: readonly PartitionReport[], limit: number): Backlog {
     unfinishedRecords.map(({ deliverAt, ...record }) => ({ partition, ...record }))
   )
 
+  const least = (name: 'delayedLimit' | 'unfinishedLimit') => Math.min(limit, ...reports.map((report) => report[name]))
+  const limits = { delayed: least('delayedLimit'), unfinished: least('unfinishedLimit') }
+
   return {
     delayed: sum('delayed'),
     waiting: sum('waiting'),
     acquired: sum('acquired'),
-    delayedRecords: delayed.sort((a, b) => a.deliverAt - b.deliverAt).slice(0, limit),
-    unfinishedRecords: unfinished.sort((a, b) => a.timestamp - b.timestamp).slice(0, limit),
-    partitions: reports.map(({ delayedRecords, unfinishedRecords, ...partition }) => partition)
+    delayedRecords: delayed.sort((a, b) => a.deliverAt - b.deliverAt).slice(0, limits.delayed),
+    unfinishedRecords: unfinished.sort((a, b) => a.timestamp - b.timestamp).slice(0, limits.unfinished),
+    limits,
+    partitions: reports.map(
+      ({ delayedRecords, unfinishedRecords, delayedLimit, unfinishedLimit, ...partition }) => partition
+    )
   }
 }

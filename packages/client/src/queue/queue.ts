@@ -161,8 +161,9 @@ export class Queue<V = unknown, In = V> implements AsyncDisposable {
 
   /** Lists waiting and active jobs, the oldest first. Refused on Apache Kafka. */
   async listWaiting(options: ListJobsOptions = {}): Promise<WaitingJob<V>[]> {
-    const { unfinishedRecords } = await this.#readBacklog('listWaiting()', options)
+    const { unfinishedRecords, limits } = await this.#readBacklog('listWaiting()', options)
     const { limit, ...call } = checkListOptions('listWaiting()', options)
+    requireWholeList(limit, limits.unfinished)
     const aside = await this.#within('listWaiting()', call, (signal) => readAsideJobs(this.#context, limit, signal))
 
     // A job that is being set aside is in both places.
@@ -179,7 +180,9 @@ export class Queue<V = unknown, In = V> implements AsyncDisposable {
 
   /** Lists delayed jobs, the soonest first. Refused on Apache Kafka. */
   async listDelayed(options: ListJobsOptions = {}): Promise<DelayedJob<V>[]> {
-    const { delayedRecords } = await this.#readBacklog('listDelayed()', options)
+    const { delayedRecords, limits } = await this.#readBacklog('listDelayed()', options)
+    requireWholeList(checkListOptions('listDelayed()', options).limit, limits.delayed)
+
     const jobs = delayedRecords.map(async (record) => ({
       ...(await this.#toListed(record)),
       deliverAt: record.deliverAt
@@ -322,4 +325,10 @@ export class Queue<V = unknown, In = V> implements AsyncDisposable {
       throw new KafkaError(cause.errorCode, { message, cause })
     }
   }
+}
+
+function requireWholeList(limit: number, limitMet: number): void {
+  if (limitMet >= limit) return
+  const message = `The jobs are too large for a list of ${limit}: set limit to ${limitMet} or less`
+  throw new KafkaError(ErrorCode.MESSAGE_TOO_LARGE, { message })
 }

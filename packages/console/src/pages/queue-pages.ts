@@ -79,11 +79,7 @@ ${isEstimated && html`<p class="hint">Apache Kafka only estimates the waiting jo
 
 async function queuePage({ clients, params: { queue }, query, request: { signal } }: Call): Promise<Page> {
   const state = query.get('state') ?? 'waiting'
-  const wanted = { queue, state, limit: JOBS_SHOWN, valueBytesMax: PREVIEW_BYTES, signal }
-  const jobs = await listJobs(clients, wanted).catch((error) => {
-    if (error instanceof KafkaError && error.code === 'UNSUPPORTED_VERSION') return undefined
-    throw error
-  })
+  const { jobs, limit } = await listFirstJobs(clients, { queue, state, valueBytesMax: PREVIEW_BYTES, signal })
   const [counts] = await countQueues(clients, [queue], signal)
   const { waiting, active, delayed, failed } = counts
 
@@ -102,8 +98,24 @@ ${tiles({ Waiting: number(waiting), Active: number(active), Delayed: number(dela
 ${countNotes([counts])}${outcomeNote(query)}
 <nav class="tabs" aria-label="Jobs">${tabs}</nav>
 ${jobs === undefined ? empty(`Apache Kafka cannot list ${state} jobs.`) : jobTable(counts, state, jobs)}
-<p class="hint">${jobs?.length === JOBS_SHOWN && `These are the first ${JOBS_SHOWN} jobs. `}
+<p class="hint">${jobs?.length === limit && `These are the first ${limit} jobs. `}
 Workers are the members of <a href="${workers}">its group</a>, which exists once the first has started.</p>`
+  }
+}
+
+/** Lists fewer jobs if they are large, and none if the brokers cannot list them. */
+async function listFirstJobs(
+  clients: Call['clients'],
+  query: Parameters<typeof listJobs>[1],
+  limit = JOBS_SHOWN
+): Promise<{ jobs: JobRow[] | undefined; limit: number }> {
+  try {
+    return { jobs: await listJobs(clients, { ...query, limit }), limit }
+  } catch (error) {
+    const code = error instanceof KafkaError ? error.code : undefined
+    if (code === 'UNSUPPORTED_VERSION') return { jobs: undefined, limit }
+    if (code === 'MESSAGE_TOO_LARGE' && limit > 1) return listFirstJobs(clients, query, Math.floor(limit / 3))
+    throw error
   }
 }
 

@@ -14,6 +14,7 @@ import {
   wholeNumber
 } from '@odradek/operations'
 import { readDeadLetter } from '@odradek/operations/dead-letter'
+import { requireNoFailedJob } from '@odradek/operations/queues'
 import { recordAt } from '../api/requests.ts'
 import { HttpError } from '../http.ts'
 import type { Call, Route } from '../router.ts'
@@ -49,6 +50,8 @@ export const recordRoutes: readonly Route<Page | Redirect>[] = [
       const record = await recordAt(call)
       const letter = readDeadLetter(record)
       const to = (form.get('to') ?? '').trim() || (letter?.topic ?? call.params.topic)
+      await requireNoFailedJob(call.clients.admin, record, to)
+
       const typed = parseRecordForm(form, letter?.record ?? record)
       const edited = await keepEncoding(call.clients, typed, { original: record, to })
       // A tombstone removes a key only in the partition that has it, and the producer may have had another partitioner.

@@ -1,5 +1,6 @@
 // Changes of the cluster, for the pages and the HTTP interface.
 import { errorText, murmur2, toPositive } from '@odradek/base'
+import { requireNoFailedJob } from '../queues/guards.ts'
 import type { Content, RecordView } from '../records/contents.ts'
 import type { StartPosition } from '../records/read.ts'
 import { Refusal } from '../refusal.ts'
@@ -85,11 +86,14 @@ export function copyRecord({ key, value, headers }: RecordView, partition?: numb
   return { key: key && contentBytes(key), value: value && contentBytes(value), headers: copies, partition }
 }
 
-export const sendCopy = (
+export async function sendCopy(
   clients: Clients,
   record: RecordView,
   { from, to }: { from: string; to: string }
-): Promise<SentRecord> => sendRecord(clients, to, copyRecord(record, to === from ? record.partition : undefined))
+): Promise<SentRecord> {
+  await requireNoFailedJob(clients.admin, record, to)
+  return sendRecord(clients, to, copyRecord(record, to === from ? record.partition : undefined))
+}
 
 export const contentBytes = ({ text, base64 = '' }: Content): Buffer =>
   text === undefined ? Buffer.from(base64, 'base64') : Buffer.from(text)

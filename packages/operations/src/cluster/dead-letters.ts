@@ -24,17 +24,35 @@ export async function replay(
   const { topic, partition, originalOffset: offset } = letter
   await requireNoQueueTopic(clients.admin, topic)
 
-  const unlessEmpty = (error: unknown): RecordView => {
-    // A letter without a value would arrive as a tombstone, and a mere report as an empty record.
-    const hasContent = record.value !== null && !record.headers.some(({ key }) => key === 'dlq.report.only')
-    if (!hasContent || !(error instanceof Refusal && error.code === 'NOT_FOUND')) throw error
-    return letter.record
+  const send = async (sent: RecordView) => ({
+    topic,
+    ...(await sendRecord(clients, topic, copyRecord(sent, partition)))
+  })
+  if (offset === undefined) return send(letter.record)
+
+  // A letter without a value would arrive as a tombstone, and a mere report as an empty record.
+  const hasContent = record.value !== null && !record.headers.some(({ key }) => key === 'dlq.report.only')
+  const original = await readRecord(clients, { topic, partition: partition ?? Number.NaN, offset }, signal).catch(
+    (error: unknown) => {
+      if (!hasContent || !(error instanceof Refusal && error.code === 'NOT_FOUND')) throw error
+    }
+  )
+
+  // The topic may have been created again, and have another record at that offset.
+  if (original === undefined || (hasContent && !hasSameContent(original, record))) return send(letter.record)
+  if (!hasContent && original.timestamp > record.timestamp + CLOCK_SKEW_MS) {
+    const problem = `The record at offset ${offset} of ${topic} is newer than its dead letter`
+    throw new Refusal('CONFLICT', `${problem}, so it may be another one. If it is the right one, send it from its page`)
   }
-  const sent =
-    offset === undefined
-      ? letter.record
-      : await readRecord(clients, { topic, partition: partition ?? Number.NaN, offset }, signal).catch(unlessEmpty)
-  return { topic, ...(await sendRecord(clients, topic, copyRecord(sent, partition))) }
+  return send(original)
+}
+
+/** How far the clock of a producer may be ahead of the one that dated a letter. */
+const CLOCK_SKEW_MS = 1000
+
+function hasSameContent(a: RecordView, b: RecordView): boolean {
+  const parts = ['key', 'value'] as const
+  return parts.every((part) => a[part]?.text === b[part]?.text && a[part]?.base64 === b[part]?.base64)
 }
 
 export interface Replayed {

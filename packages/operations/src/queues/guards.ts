@@ -1,6 +1,8 @@
 // Keeps the actions for consumer groups from running finished jobs again.
 import { topicPartitionKey } from '@odradek/base'
 import type { Admin, TopicPartition } from '@odradek/client'
+import type { RecordView } from '../records/contents.ts'
+import { readDeadLetter } from '../records/dead-letter.ts'
 import { Refusal } from '../refusal.ts'
 import { findOwningQueue } from './queues.ts'
 import { readShareProgress } from './share-progress.ts'
@@ -62,5 +64,13 @@ export async function requireNoQueueGroups(admin: Admin, groupIds: readonly stri
 export async function requireNoQueueTopic(admin: Admin, topic: string): Promise<void> {
   const queue = await findOwningQueue(admin, topic)
   if (queue === undefined) return
-  throw new Refusal('CONFLICT', `These are failed jobs of the queue ${queue}: run them again on its page under Queues`)
+  throw new Refusal(
+    'CONFLICT',
+    `These are failed jobs of the queue ${queue}: run them again on its page under Queues. To correct one, discard it there and add a new job`
+  )
+}
+
+/** The same for a copy of one record, changed or not. Its job would run, and stay listed as failed. */
+export async function requireNoFailedJob(admin: Admin, record: RecordView, to: string): Promise<void> {
+  if (readDeadLetter(record)?.topic === to) await requireNoQueueTopic(admin, to)
 }

@@ -1,4 +1,4 @@
-export { requireNoQueueGroups } from './guards.ts'
+export { requireNoFailedJob, requireNoQueueGroups } from './guards.ts'
 export {
   countQueues,
   type FailedJobsAction,
