@@ -1,6 +1,6 @@
 // One partition of `__share_group_state`: the progress of share groups in their partitions. The topic is not compacted.
 // A state that has not changed for long is written again, so that all records before the oldest state can be deleted.
-import { TimelineMap } from '@odradek/base'
+import { TimelineCell, TimelineMap } from '@odradek/base'
 import type { MetadataDelta, MetadataImage } from '@odradek/metadata'
 import { ErrorCode, ShareSnapshotValue, ShareUpdateValue } from '@odradek/protocol'
 import type { CoordinatorResult, CoordinatorShard, ShardEnvironment } from '../runtime/shard.ts'
@@ -52,6 +52,8 @@ const UNSET = -1
 
 export class ShareStateShard implements CoordinatorShard<ShareStateRecord> {
   readonly states: TimelineMap<string, ShareState>
+  /** The offset of the last tombstone, or 0. */
+  readonly #lastDeletion: TimelineCell<number>
   readonly #environment: ShardEnvironment<ShareStateRecord>
   readonly #config: ShareCoordinatorConfig
   readonly #image: () => MetadataImage
@@ -67,6 +69,7 @@ export class ShareStateShard implements CoordinatorShard<ShareStateRecord> {
   ) {
     this.#environment = environment
     this.states = new TimelineMap(environment.registry)
+    this.#lastDeletion = new TimelineCell(environment.registry, 0)
     this.#config = options.config
     this.#image = options.image
     this.#deleteBefore = options.deleteBefore
@@ -74,9 +77,12 @@ export class ShareStateShard implements CoordinatorShard<ShareStateRecord> {
 
   replay(offset: number, _producerId: number, _producerEpoch: number, { kind, key, value }: ShareStateRecord): void {
     const id = coordinatorKey(key)
-    if (value === null) this.states.delete(id)
-    else if (kind === 'snapshot') this.states.set(id, toShareState(key, value, offset))
-    else {
+    if (value === null) {
+      this.states.delete(id)
+      this.#lastDeletion.set(offset)
+    } else if (kind === 'snapshot') {
+      this.states.set(id, toShareState(key, value, offset))
+    } else {
       const before = this.states.get(id)
       // An update without a snapshot belongs to a deleted partition and is ignored.
       if (before !== undefined) this.states.set(id, updated(before, value))
@@ -245,9 +251,10 @@ export class ShareStateShard implements CoordinatorShard<ShareStateRecord> {
   }
 
   #prune(): Result<void> {
-    let oldest = Number.POSITIVE_INFINITY
+    let oldest = this.states.size === 0 ? this.#lastDeletion.get() : Number.POSITIVE_INFINITY
     for (const { snapshotOffset } of this.states.values()) oldest = Math.min(oldest, snapshotOffset)
-    if (oldest <= 0 || oldest === Number.POSITIVE_INFINITY) return DONE
+    if (oldest <= 0) return DONE
+
     // The newest snapshots can be lost until they are committed.
     const onAppended = (errorCode: number): void => {
       if (errorCode === ErrorCode.NONE) this.#deleteBefore(this.#environment.partition, oldest)

@@ -282,6 +282,16 @@ test('from metadata.version 4.4 on, the epoch -1 does not pass the fences of the
   assert.deepEqual(await errorCodes(0), Array(4).fill(ErrorCode.NONE))
 })
 
+test('the share coordinator deletes its records also when no state is left', async () => {
+  const bench = await start()
+  await answering(bench, bench.shareState).initialize(keyOf(bench), { stateEpoch: 2, startOffset: 7 })
+  bench.setTopics({ orders: null })
+
+  await bench.advance(400_000)
+
+  assert.equal(bench.prunedTo, 1, 'only the tombstone stays')
+})
+
 test('records of the share coordinator are not deleted before the snapshot that replaces them is committed', async () => {
   for (const isRefused of [true, false]) {
     const bench = await start()
