@@ -284,8 +284,9 @@ test('from metadata.version 4.4 on, the epoch -1 does not pass the fences of the
 
 test('the share coordinator deletes its records also when no state is left', async () => {
   const bench = await start()
-  await answering(bench, bench.shareState).initialize(keyOf(bench), { stateEpoch: 2, startOffset: 7 })
-  bench.setTopics({ orders: null })
+  const shareState = answering(bench, bench.shareState)
+  await shareState.initialize(keyOf(bench), { stateEpoch: 2, startOffset: 7 })
+  await shareState.delete(keyOf(bench))
 
   await bench.advance(400_000)
 
