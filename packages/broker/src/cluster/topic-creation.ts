@@ -175,12 +175,17 @@ function configuredTopic(name: string, config: BrokerConfig): NewTopic {
     default:
       return {
         name,
-        numPartitions: CONTROLLER_DEFAULT,
-        replicationFactor: CONTROLLER_DEFAULT,
+        numPartitions: ownOrDefault(config, 'num.partitions'),
+        replicationFactor: ownOrDefault(config, 'default.replication.factor'),
         assignments: [],
         configs: []
       }
   }
+}
+
+/** A value that is set on this broker takes precedence over that of the controller. */
+function ownOrDefault(config: BrokerConfig, name: 'num.partitions' | 'default.replication.factor'): number {
+  return config.isSet(name) ? config.get(name) : CONTROLLER_DEFAULT
 }
 
 function remoteLogMetadataTopic(config: BrokerConfig): NewTopic {

@@ -18,11 +18,12 @@ import {
 } from '@odradek/protocol'
 import { partial } from '@odradek/testkit/partial'
 import { aliveBrokers } from '../../src/cluster/endpoints.ts'
-import { TopicCreation } from '../../src/cluster/topic-creation.ts'
+import { TopicCreation, type TopicCreationOptions } from '../../src/cluster/topic-creation.ts'
 import type { BrokerContext } from '../../src/node/broker-context.ts'
 import type { RequestContext } from '../../src/request/handler.ts'
 import type { RawClient } from '../support/raw-client.ts'
 import { batchOf, createTopic, produce, startBroker, type TestBroker } from '../support/test-broker.ts'
+import { VirtualNode } from '../support/virtual-node.ts'
 
 let broker: TestBroker
 let client: RawClient
@@ -128,6 +129,22 @@ describe('Metadata', () => {
     for (const many of ['a', 'b', 'c']) creation.begin(Array.from({ length: 400 }, (_, index) => `${many}${index}`))
     creation.begin(['a0'])
     assert.equal(asked, 1_000)
+  })
+
+  test('creates a topic with the numbers that are set on the broker, and leaves the others to the controller', () => {
+    for (const [overrides, expected] of [
+      [{ 'num.partitions': '4' }, [4, -1]],
+      [{ 'default.replication.factor': '3' }, [-1, 3]]
+    ] as const) {
+      const { config, world } = new VirtualNode(overrides)
+      const asked: unknown[] = []
+      const createTopics: TopicCreationOptions['createTopics'] = ({ topics = [] }) => {
+        asked.push(topics[0].numPartitions, topics[0].replicationFactor)
+        return new Promise(() => {})
+      }
+      new TopicCreation({ config, world, createTopics }).begin(['new'])
+      assert.deepEqual(asked, expected)
+    }
   })
 
   test('refuses an invalid topic name, whether topics are created or not', async () => {

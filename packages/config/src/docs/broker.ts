@@ -48,7 +48,8 @@ export const brokerDocs: Readonly<Record<string, string>> = {
   'controller.socket.timeout.ms': "Socket timeout of a broker's connection to the controller.",
   'cordoned.log.dirs': 'Log directories that get no new partitions; * for all.',
   'create.topic.policy.class.name': 'Class that may refuse the creation of a topic.',
-  'default.replication.factor': 'Replication factor of topics that are created without one.',
+  'default.replication.factor':
+    'Replication factor of topics that are created without one. The value of the controller counts, and for a topic that is created on first use that of the broker, if it is set.',
   'delegation.token.expiry.check.interval.ms': 'How often expired delegation tokens are removed.',
   'delegation.token.expiry.time.ms': 'A delegation token lasts this long unless it is renewed.',
   'delegation.token.max.lifetime.ms': 'A delegation token cannot be renewed beyond this age.',
@@ -205,7 +206,8 @@ export const brokerDocs: Readonly<Record<string, string>> = {
   'node.id': 'Number of this node, unique in the cluster.',
   'num.io.threads': 'Threads that handle requests; only checked here, where one event loop handles them.',
   'num.network.threads': 'Threads that read and write sockets; only checked here, where odradek.cores uses more cores.',
-  'num.partitions': 'Partitions of topics that are created without a number.',
+  'num.partitions':
+    'Partitions of topics that are created without a number. The value of the controller counts, and for a topic that is created on first use that of the broker, if it is set.',
   'num.recovery.threads.per.data.dir': 'Logs of one directory that are recovered at a time.',
   'num.replica.alter.log.dirs.threads':
     'Threads that move replicas between log directories; one a directory when unset.',
