@@ -60,14 +60,15 @@ async function handleShareFetch(
   if (!hasShareGroups(broker)) return { errorCode: ErrorCode.UNSUPPORTED_VERSION, errorMessage: NO_SHARE_GROUPS }
   const errorMessage = memberProblem(request) ?? renewalProblem(request)
   if (errorMessage !== undefined) return { errorCode: ErrorCode.INVALID_REQUEST, errorMessage }
-  const session = beginSession(broker, request, context)
-  if (typeof session === 'number') {
+  const begun = beginSession(broker, request, context)
+  if (typeof begun === 'number') {
     dropPartitions(request)
     // Delays the refusal, because the client would retry immediately.
-    if (session === ErrorCode.SHARE_SESSION_LIMIT_REACHED)
+    if (begun === ErrorCode.SHARE_SESSION_LIMIT_REACHED)
       await sleep(broker.world, Math.min(Math.max(0, request.maxWaitMs), REFUSAL_DELAY_MS_MAX))
-    return { errorCode: session }
+    return { errorCode: begun }
   }
+  const { session, added } = begun
   const { apiVersion } = context
   const { isRenewAck } = request
   const { epoch } = session
@@ -84,7 +85,7 @@ async function handleShareFetch(
   const isOvertaken = worker !== undefined && session.epoch !== epoch
   const maxWaitMs = isOvertaken ? 0 : request.maxWaitMs
   const isStrict = shareAcquireMode === RECORD_LIMIT
-  const options = { maxWaitMs, minBytes, maxBytes, maxRecords, batchSize, isStrict, worker }
+  const options = { maxWaitMs, minBytes, maxBytes, maxRecords, batchSize, isStrict, added, worker }
   const reads = isFinal || isRenewAck ? [] : await new ShareFetch(broker, session, options, context).run()
 
   if (isFinal || hasTooManyMissing(broker, session)) {
@@ -130,7 +131,7 @@ function beginSession(
   broker: BrokerContext,
   request: ShareFetchRequest,
   { connectionId, identity }: RequestContext
-): ShareSession | number {
+): { session: ShareSession; added: SharedTopicPartition[] } | number {
   const { sessions } = broker.sharing.partitions
   const { shareSessionEpoch, topics, forgottenTopicsData } = request
   const groupId = request.groupId ?? ''
@@ -140,16 +141,22 @@ function beginSession(
     shareSessionEpoch === INITIAL_EPOCH
       ? sessions.create(groupId, memberId, { connectionId, owner: identity.owner })
       : sessions.continue(groupId, memberId, shareSessionEpoch)
-  if (typeof session === 'number' || shareSessionEpoch === FINAL_EPOCH) return session
+  if (typeof session === 'number') return session
+  const added: SharedTopicPartition[] = []
+  if (shareSessionEpoch === FINAL_EPOCH) return { session, added }
+
   for (const { topicId, partitions } of topics) {
     for (const { partitionIndex: partition } of partitions) {
-      const name = topicIdPartitionKey({ topicId, partition })
-      if (!session.partitions.has(name)) session.partitions.set(name, { topicId, partition })
+      const wanted = { topicId, partition }
+      const name = topicIdPartitionKey(wanted)
+      if (session.partitions.has(name)) continue
+      session.partitions.set(name, wanted)
+      added.push(wanted)
     }
   }
   for (const { topicId, partitions } of forgottenTopicsData)
     for (const partition of partitions) session.partitions.delete(topicIdPartitionKey({ topicId, partition }))
-  if (sessions.resize(session)) return session
+  if (sessions.resize(session)) return { session, added }
   void broker.sharing.partitions.end(session)
   return ErrorCode.SHARE_SESSION_LIMIT_REACHED
 }

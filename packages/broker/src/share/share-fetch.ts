@@ -36,6 +36,8 @@ export interface ShareFetchOptions {
   readonly maxRecords: number
   readonly batchSize: number
   readonly isStrict: boolean
+  /** The partitions that this request adds to the session. The response lists them also without records. */
+  readonly added: readonly SharedTopicPartition[]
   /** Undefined for the members that Apache Kafka knows. */
   readonly worker?: ShareWorker | undefined
 }
@@ -116,23 +118,39 @@ export class ShareFetch {
       const maxRecords = this.#isWorker ? this.#fairShare(readable) : this.#options.maxRecords
 
       const fromMemory = this.#isWorker ? this.#takeFromOpenBatch(readable, maxRecords) : undefined
-      if (fromMemory !== undefined) return [...errors, fromMemory]
+      if (fromMemory !== undefined) return this.#withAdded([...errors, fromMemory], readable)
 
       const some = this.#limitToNeeded(readable)
       let { reads, missingBytes } = await this.#read(some, maxRecords, isOver)
       if (reads.length === 0 && some.size < readable.size)
         ({ reads, missingBytes } = await this.#read(readable, maxRecords, isOver))
       // Partitions that cannot be read do not end the wait for the others: the client would ask again at once.
-      if (reads.length > 0 || isOver || !this.#isWanted) return [...errors, ...reads]
+      if (reads.length > 0 || isOver || !this.#isWanted) return this.#withAdded([...errors, ...reads], readable)
 
       const hasMoved =
         Array.from(readable).some(([partition, offset]) => this.#nextOffset(partition) !== offset) ||
         waiting.some((partition) => this.#nextOffset(partition) !== undefined)
+      const needsNoRecords = this.#options.minBytes <= 0 && readable.size > 0
+      if (needsNoRecords && !hasMoved) return this.#withAdded(errors, readable)
+
       // The next read is larger, because many batches without records may follow.
       if (hasMoved) this.#readBytesMin = Math.min(2 * this.#readBytesMin, READ_BYTES_MAX)
       else await this.#wait([...readable.keys(), ...waiting], missingBytes)
     }
     return []
+  }
+
+  /** Appends an empty read for each new partition that is readable: its start offset is fixed from here on. */
+  #withAdded(reads: SharedRead[], readable: ReadonlyMap<SharePartition, number>): SharedRead[] {
+    const { added } = this.#options
+    if (added.length === 0) return reads
+
+    const unlisted = new Set(readable.keys().map(({ partition }) => topicIdPartitionKey(partition)))
+    for (const read of reads) unlisted.delete(topicIdPartitionKey(read))
+    const empty = added
+      .filter((wanted) => unlisted.has(topicIdPartitionKey(wanted)))
+      .map((wanted) => ({ ...wanted, errorCode: ErrorCode.NONE, records: NO_RECORDS, acquiredRecords: [] }))
+    return [...reads, ...empty]
   }
 
   #nextOffset(partition: SharePartition): number | undefined {

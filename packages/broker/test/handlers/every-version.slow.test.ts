@@ -117,6 +117,8 @@ function testEveryVersion(except: readonly string[] = []): void {
         const { name } = handler.api
         const { good, bad } = requestBodies({ topicId, producerIds })[name](version)
         if (name === 'DeleteTopics') await createTopic(client, 'doomed')
+        // The response lists the partition only when its state has loaded.
+        if (name === 'ShareFetch') Object.assign(good, { minBytes: 0, maxWaitMs: 60_000 })
         const end = broker.server.replicas.get('topic', 0)?.log.highWatermark ?? -1
         const expected = expectedResponse(name, version, { topicId, end, port: broker.port })
         const response = await respond(client, handler, version, good)

@@ -36,7 +36,7 @@ test('every worker gets all partitions, without waiting for an interval', async 
   assert.equal(first.heartbeats[0].heartbeatIntervalMs, 10, 'the interval is short while the state is created')
   assert.equal(second.heartbeats.length, 1)
   assert.ok(second.heartbeats[0].heartbeatIntervalMs >= 500)
-  assert.deepEqual(second.partitions.toSorted(), [0, 1, 2, 3])
+  assert.deepEqual(second.partitions, [0, 1, 2, 3])
 })
 
 test('a new group gets the records that were sent after its worker began, and no earlier ones', async () => {
@@ -185,4 +185,17 @@ test('records taken out of a compressed batch keep their offset, time, key and h
   assert.deepEqual((await worker.fetch(3)).records, sent.slice(0, 3))
   await worker.acknowledge([{ firstOffset: 1, lastOffset: 1 }], [RELEASE])
   assert.deepEqual((await worker.fetch(3)).records, [sent[1], sent[3], sent[4]])
+})
+
+test('a fetch of at least 0 bytes waits for no record, and lists a partition when it is new to the session', {
+  timeout: 60_000
+}, async () => {
+  await createTopic(client, 'idle', { partitions: 5 })
+  const member = await joinShareGroup(broker, { topic: 'idle', isWorker: false })
+  const fetch = () => member.fetch(1, { minBytes: 0, maxWaitMs: 600_000 })
+
+  assert.deepEqual(member.partitions, [0, 1, 2, 3, 4])
+  assert.deepEqual([(await fetch()).isListed, (await fetch()).isListed], [true, false])
+  await produce(client, 'idle', batchOf('after the start'))
+  assert.deepEqual((await fetch()).values, ['after the start'])
 })

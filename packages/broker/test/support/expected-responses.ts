@@ -162,7 +162,7 @@ const ANSWERS: Record<string, (version: number, fixture: ResponseFixture) => Rep
       ]
     }
   ],
-  ShareFetch: () => [[NONE], ['SHARE_SESSION_NOT_FOUND'], { acquisitionLockTimeoutMs: 30_000 }],
+  ShareFetch: () => [[NONE, NONE], ['SHARE_SESSION_NOT_FOUND'], { acquisitionLockTimeoutMs: 30_000 }],
   ShareAcknowledge: () => [[NONE, 'INVALID_REQUEST'], ['INVALID_SHARE_SESSION_EPOCH'], {}],
   StreamsGroupHeartbeat: () => [[NONE], ['INVALID_REQUEST'], { memberId: 't', heartbeatIntervalMs: 5000 }],
   StreamsGroupDescribe: () => [

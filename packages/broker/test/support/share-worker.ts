@@ -27,12 +27,12 @@ export async function joinShareGroup(broker: TestBroker, options: MemberOptions)
   const [{ topicId, partitions }] = heartbeats.at(-1)?.assignment?.topicPartitions ?? []
   let epoch = 0
 
-  async function fetch(maxRecords: number, { maxWaitMs = 20_000 } = {}) {
+  async function fetch(maxRecords: number, { maxWaitMs = 20_000, minBytes = 1 } = {}) {
     const response = await fetches.call(kafka.ShareFetchRequest, kafka.ShareFetchResponse, 2, {
       ...member,
       shareSessionEpoch: epoch++,
       shareAcquireMode: 1,
-      minBytes: 1,
+      minBytes,
       maxRecords,
       maxWaitMs,
       topics: [{ topicId, partitions: [{ partitionIndex: 0 }] }],
@@ -44,7 +44,8 @@ export async function joinShareGroup(broker: TestBroker, options: MemberOptions)
     const batches = kafka.iterateBatches(partition?.records ?? Buffer.alloc(0))
     for (const batch of batches) batch.ensureValid()
     const records = batches.flatMap((batch) => kafka.decodeRecords(batch))
-    return { acquired: partition?.acquiredRecords ?? [], records, values: records.map(({ value }) => String(value)) }
+    const values = records.map(({ value }) => String(value))
+    return { isListed: partition !== undefined, acquired: partition?.acquiredRecords ?? [], records, values }
   }
 
   async function acknowledge(ranges: readonly OffsetRange[], acknowledgeTypes: number[], { isUnseen = false } = {}) {

@@ -139,7 +139,7 @@ export function heldRecord(
 }
 
 export function listPartitions(partitions: Partitions): { topicId: Uuid; partitions: number[] }[] {
-  return Array.from(partitions, ([topicId, of]) => ({ topicId, partitions: [...of] }))
+  return Array.from(partitions, ([topicId, of]) => ({ topicId, partitions: [...of].sort((a, b) => a - b) }))
 }
 
 function partitionsFrom(topics: readonly { topicId: Uuid; partitions: readonly number[] }[]): Partitions {
