@@ -54,6 +54,7 @@ const FAILING_MAX = 10_000
 const FORGOTTEN_MS = 60_000
 /** In ten seconds. */
 const LOGGED_FAILURES_MAX = 100
+const LOGGER = 'org.apache.kafka.common.network.Selector'
 
 export class Authentication {
   readonly #options: AuthenticationOptions
@@ -69,7 +70,7 @@ export class Authentication {
   constructor(options: AuthenticationOptions) {
     this.#options = options
     this.listeners = new ListenerSecurity(options.world, options.config)
-    this.#log = new RateLimitedLog(options.world, 'org.apache.kafka.common.network.Selector', {
+    this.#log = new RateLimitedLog(options.world, LOGGER, {
       linesMax: LOGGED_FAILURES_MAX
     })
     this.#decoySecret = options.world.random.bytes(32)

@@ -3,6 +3,7 @@
 import { type AlterOp, type ConfigEntry, type ConfigNames, ConfigSource } from '@odradek/config'
 import { ErrorCode } from '@odradek/protocol'
 import type { LogLevel } from '@odradek/world'
+import { LOGGER_NAMES } from './logger-names.ts'
 
 /** The reason why a change of settings is refused. */
 export interface ConfigRefusal {
@@ -21,9 +22,27 @@ export interface LoggerLevels {
 const ROOT = 'root'
 const LEVELS: readonly string[] = ['DEBUG', 'ERROR', 'FATAL', 'INFO', 'TRACE', 'WARN'] satisfies LogLevel[]
 
+/** The levels of all loggers, also of those without a line so far, and of their packages, such as `kafka.server`. */
+function allLevels(loggers: LoggerLevels | undefined): ReadonlyMap<string, LogLevel | 'OFF'> {
+  const levels = new Map(loggers?.levels())
+  const rootLevel = levels.get(ROOT)
+  if (rootLevel === undefined) return levels
+
+  for (const logger of [...levels.keys(), ...LOGGER_NAMES]) {
+    const parts = logger.split('.')
+    let level = rootLevel
+    for (let depth = 1; depth <= parts.length; depth++) {
+      const name = parts.slice(0, depth).join('.')
+      level = levels.get(name) ?? level
+      levels.set(name, level)
+    }
+  }
+  return levels
+}
+
 export function describeLoggers(loggers: LoggerLevels | undefined, names: ConfigNames): ConfigEntry[] {
   const isAsked = (name: string) => names === null || names === undefined || names.has(name)
-  return Array.from(loggers?.levels() ?? [])
+  return Array.from(allLevels(loggers))
     .filter(([name]) => isAsked(name))
     .map(([name, value]) => ({
       name,
@@ -43,7 +62,7 @@ export function alterLoggers(
   ops: readonly AlterOp[],
   validateOnly: boolean
 ): ConfigRefusal | undefined {
-  const known = loggers?.levels() ?? new Map()
+  const known = allLevels(loggers)
   for (const op of ops) {
     const refusal = refuseOp(known, op)
     if (refusal !== undefined) return refusal

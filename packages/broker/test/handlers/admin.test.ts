@@ -295,6 +295,16 @@ describe('loggers', () => {
     assert.deepEqual([hasLogged('before'), hasLogged('meanwhile'), hasLogged('afterwards')], [false, true, false])
   })
 
+  test('have levels before their first line, and follow their package', async () => {
+    const name = 'kafka.server.ReplicaFetcherThread'
+    assert.equal(await alter('kafka.server', 'TRACE'), ErrorCode.NONE)
+    assert.deepEqual([await levelOf('kafka'), await levelOf(name)], ['INFO', 'TRACE'])
+    assert.equal(await alter(name, 'ERROR'), ErrorCode.NONE)
+    assert.equal(await alter('kafka.server', null, 1), ErrorCode.NONE)
+    assert.deepEqual([await levelOf('kafka.server'), await levelOf(name)], ['INFO', 'ERROR'])
+    assert.equal(broker.world.logger.isEnabled('WARN', name), false)
+  })
+
   test('are not created by setting a level, and accept six levels', async () => {
     assert.equal(await alter('no.such.Logger', 'DEBUG'), ErrorCode.INVALID_CONFIG)
     assert.equal(await levelOf('no.such.Logger'), undefined)

@@ -81,7 +81,7 @@ class Thresholds {
     if (logger === ROOT_LOGGER) this.#root = level ?? this.#root
     else if (level === undefined) this.#own.delete(logger)
     else this.#own.set(logger, level)
-    const names = [...this.#known.keys()]
+    const names = [...this.#known.keys(), logger]
     this.#known.clear()
     for (const name of names) this.of(name)
   }
