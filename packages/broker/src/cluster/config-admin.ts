@@ -60,6 +60,7 @@ export async function screenResources<R extends Resource>(
   return { forwarded, responses }
 }
 
+const CORDONED_LOG_DIRS = 'cordoned.log.dirs'
 const ALTERED_TYPES: readonly number[] = [
   CONFIG_RESOURCE_TOPIC,
   CONFIG_RESOURCE_BROKER,
@@ -71,7 +72,8 @@ const ALTERED_TYPES: readonly number[] = [
 export async function refuseAlteration(
   broker: ConfiguredNode,
   resource: Resource,
-  alteration: Alteration
+  alteration: Alteration,
+  { isForwarded }: { readonly isForwarded: boolean }
 ): Promise<ConfigRefusal | undefined> {
   const { resourceType, resourceName } = resource
   const { ops } = alteration
@@ -80,8 +82,9 @@ export async function refuseAlteration(
   if (nulls !== undefined) return nulls
 
   if (resourceType === CONFIG_RESOURCE_TOPIC) return refuseRemovedMark(broker, resourceName, alteration)
-  // a controller accepts the settings of any broker, because that broker has checked them
-  if (resourceType !== CONFIG_RESOURCE_BROKER || broker.isController === true) return undefined
+  if (resourceType !== CONFIG_RESOURCE_BROKER) return undefined
+  // A controller accepts the forwarded settings of any broker, because that broker has checked them.
+  if (broker.isController === true) return isForwarded ? undefined : refuseNewCordon(broker, resourceName, ops)
   if (isCordonOfOther(broker, resourceName, ops)) return undefined
 
   const otherNode =
@@ -105,13 +108,31 @@ async function refuseRemovedMark(
   return problem && { errorCode: problem.errorCode, errorMessage: problem.errorMessage ?? '' }
 }
 
+/** A controller does not know the paths of a broker, so it would accept a mistyped one, which cordons nothing. */
+function refuseNewCordon(
+  { image }: ConfiguredNode,
+  resourceName: string,
+  ops: readonly AlterOp[]
+): ConfigRefusal | undefined {
+  const paths = (list: string | null | undefined) => (list ?? '').split(',').map((path) => path.trim())
+  const accepted = ['', '*', ...paths(image.configs(CONFIG_RESOURCE_BROKER, resourceName).get(CORDONED_LOG_DIRS))]
+  const unchecked = ops
+    .filter(({ name, op }) => name === CORDONED_LOG_DIRS && (op === 'SET' || op === 'APPEND'))
+    .flatMap(({ value }) => paths(value))
+    .find((path) => !accepted.includes(path))
+  if (unchecked === undefined) return undefined
+
+  const errorMessage = `A controller cannot check the directory ${unchecked}. Cordon it through its broker, with --bootstrap-server.`
+  return { errorCode: ErrorCode.INVALID_CONFIG, errorMessage }
+}
+
 /** A cordon of all directories needs no check by its broker, which may be down. Apache Kafka refuses this. */
 function isCordonOfOther({ nodeId }: ConfiguredNode, resourceName: string, ops: readonly AlterOp[]): boolean {
   const isOther = /^\d{1,9}$/.test(resourceName) && Number(resourceName) !== nodeId
   if (!isOther || ops.length !== 1) return false
 
   const [{ name, op, value }] = ops
-  return name === 'cordoned.log.dirs' && op === 'SET' && value === '*'
+  return name === CORDONED_LOG_DIRS && op === 'SET' && value === '*'
 }
 
 /** A broker changes the levels of its loggers itself and returns the outcome. */

@@ -24,10 +24,15 @@ async function handleAlterConfigs(
   context: RequestContext
 ): Promise<Input<AlterConfigsResponse>> {
   const { forwarded, responses } = await screenResources(request.resources, (resource) =>
-    refuseAlteration(node, resource, {
-      ops: resource.configs.map(({ name, value }) => ({ name, op: 'SET', value })),
-      deletesOthers: true
-    })
+    refuseAlteration(
+      node,
+      resource,
+      {
+        ops: resource.configs.map(({ name, value }) => ({ name, op: 'SET', value })),
+        deletesOthers: true
+      },
+      context
+    )
   )
   if (forwarded.length === 0) return { responses }
   const response = await node.callController('alterConfigs', { ...request, resources: forwarded }, context)

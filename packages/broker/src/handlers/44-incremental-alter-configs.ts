@@ -34,7 +34,7 @@ async function handleIncrementalAlterConfigs(
   context: RequestContext
 ): Promise<Input<IncrementalAlterConfigsResponse>> {
   const { forwarded, responses } = await screenResources(request.resources, (resource) =>
-    respond(node, resource, request.validateOnly)
+    respond(node, resource, request.validateOnly, context)
   )
   if (forwarded.length === 0) return { responses }
   const response = await node.callController('incrementalAlterConfigs', { ...request, resources: forwarded }, context)
@@ -46,7 +46,8 @@ async function handleIncrementalAlterConfigs(
 async function respond(
   node: NodeContext,
   resource: Resource,
-  validateOnly: boolean
+  validateOnly: boolean,
+  context: RequestContext
 ): Promise<ConfigOutcome | undefined> {
   const isLogger = resource.resourceType === CONFIG_RESOURCE_BROKER_LOGGER
   const ops: AlterOp[] = []
@@ -57,5 +58,5 @@ async function respond(
   }
 
   if (isLogger) return alterBrokerLoggers(node, resource, ops, validateOnly)
-  return refuseAlteration(node, resource, { ops, deletesOthers: false })
+  return refuseAlteration(node, resource, { ops, deletesOthers: false }, context)
 }

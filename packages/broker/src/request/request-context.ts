@@ -74,6 +74,8 @@ export class RequestContext implements RequestFacts {
   readonly hasQuotas: boolean
   readonly isLoggingIn: boolean
   readonly isResumed: boolean
+  /** A broker has sent the request in an envelope. */
+  readonly isForwarded: boolean
   /** Exists on listeners with SASL, for its two requests. */
   readonly session: SaslSession | undefined
   /** Exists for a handler with `mayPark`. */
@@ -109,6 +111,7 @@ export class RequestContext implements RequestFacts {
     this.hasQuotas = arrival.hasQuotas
     this.isLoggingIn = connection.identity === undefined || arrival.session !== undefined
     this.isResumed = arrival.isResumed
+    this.isForwarded = arrival.sender !== undefined
     this.session = arrival.session
     this.parking = arrival.parking
     this.releaseRequest = arrival.release

@@ -11,6 +11,8 @@ import {
   encodeRequestFrame,
   encodeVersioned,
   FetchRequest,
+  IncrementalAlterConfigsRequest,
+  IncrementalAlterConfigsResponse,
   type Input,
   type MessageCodec
 } from '@odradek/protocol'
@@ -67,4 +69,24 @@ describe('an envelope', () => {
       ErrorCode.UNSUPPORTED_VERSION
     )
   })
+})
+
+test('a controller cordons a directory only for its broker, which has checked the path, but lifts a cordon for anyone', async () => {
+  const cordon = (value: string) => ({
+    resources: [{ resourceType: 4, resourceName: '1', configs: [{ name: 'cordoned.log.dirs', value }] }]
+  })
+  const setDirectly = async (value: string) => {
+    const { responses } = await controller.call(
+      IncrementalAlterConfigsRequest,
+      IncrementalAlterConfigsResponse,
+      1,
+      cordon(value)
+    )
+    return responses[0].errorCode
+  }
+
+  assert.equal(await setDirectly('/dta'), ErrorCode.INVALID_CONFIG)
+  await envelope(IncrementalAlterConfigsRequest, 1, cordon('/data'))
+  assert.equal(await setDirectly('/data, /dta'), ErrorCode.INVALID_CONFIG)
+  for (const value of ['/data', '*', '']) assert.equal(await setDirectly(value), ErrorCode.NONE, value)
 })
