@@ -47,18 +47,16 @@ export function joinConsumerGroup(
   request: JoinGroupRequest,
   reply: Respond<JoinGroupResponse>
 ): GroupStep {
-  const refuse = (errorCode: number, memberId = request.memberId): GroupStep => {
+  const refuse = (errorCode: number, memberId = ''): GroupStep => {
     reply(JoinGroupResponse.create({ errorCode, memberId, protocolName: null }))
     return DONE
   }
   const { canUpgrade, canDowngrade } = state.config.consumer
   if (!hasRoomFor(state, group, { memberId: request.memberId, instanceId: request.groupInstanceId }))
-    return refuse(ErrorCode.GROUP_MAX_SIZE_REACHED, '')
+    return refuse(ErrorCode.GROUP_MAX_SIZE_REACHED)
   // The migration policy `disabled` allows no mixed groups.
   if (!canUpgrade && !canDowngrade) return refuse(ErrorCode.INCONSISTENT_GROUP_PROTOCOL)
-  const protocols = request.protocols.map(({ name, metadata }) => ({ name, metadata: Buffer.from(metadata) }))
-  const subscription = protocols.length === 0 ? undefined : decodeSubscription(protocols[0].metadata, state.image())
-  if (subscription === undefined || request.protocolType !== CONSUMER_PROTOCOL_TYPE || !fitsOthers(group, request))
+  if (request.protocolType !== CONSUMER_PROTOCOL_TYPE || !fitsOthers(group, request))
     return refuse(ErrorCode.INCONSISTENT_GROUP_PROTOCOL)
 
   const memberId =
@@ -67,8 +65,12 @@ export function joinConsumerGroup(
     return refuse(ErrorCode.MEMBER_ID_REQUIRED, memberId)
   const found = findJoining(group, memberId, request)
   if (typeof found === 'number') return refuse(found)
+
+  const protocols = request.protocols.map(({ name, metadata }) => ({ name, metadata: Buffer.from(metadata) }))
+  const subscription = decodeSubscription(protocols[0].metadata, state.image())
+  if (subscription === undefined) return refuse(ErrorCode.INCONSISTENT_GROUP_PROTOCOL)
   const shortage = group.members.has(found.replaced ?? memberId) ? undefined : state.shortage(request.groupId)
-  if (shortage !== undefined) return refuse(shortage.errorCode)
+  if (shortage !== undefined) return refuse(shortage.errorCode, request.memberId)
   const before = found.member
   const subscribed: ConsumerMember = {
     ...before,

@@ -199,7 +199,9 @@ function openGroup(
       return { group: new ConsumerGroup(new SnapshotRegistry(), groupId), records: view.remove() }
     }
     const upgraded = upgrade(state, groupId)
-    if (upgraded !== undefined) return upgraded
+    if (typeof upgraded !== 'string') return upgraded
+    const errorMessage = `The classic group ${groupId} cannot become a consumer group: ${upgraded}.`
+    return { errorCode: ErrorCode.GROUP_ID_NOT_FOUND, errorMessage }
   }
 
   const errorMessage =

@@ -20,19 +20,23 @@ interface Upgrade {
   readonly onAccepted: () => void
 }
 
-/** Converts the classic group to a consumer group, with the necessary records; undefined when that is impossible. */
-export function upgrade(state: GroupState, groupId: string): Upgrade | undefined {
+/** Converts the classic group to a consumer group, with the necessary records, or returns why that is impossible. */
+export function upgrade(state: GroupState, groupId: string): Upgrade | string {
   const { canUpgrade, membersMax } = state.config.consumer
   const classic = state.classicGroup(groupId)
-  if (classic === undefined || !canUpgrade || !classic.usesConsumerProtocol || classic.members.size > membersMax)
-    return undefined
+  if (!canUpgrade) return 'group.consumer.migration.policy forbids it'
+  if (classic?.usesConsumerProtocol !== true) return 'its members are no consumers'
+  if (classic.members.size > membersMax) return 'it has more members than group.consumer.max.size allows'
+
   const epoch = Math.max(classic.generationId, 1)
   const records: ConsumerGroupRecord[] = []
   const members: ConsumerMember[] = []
   for (const each of classic.members.values()) {
     const subscription = decodeSubscription(each.protocols[0].metadata, state.image())
     const partitions = partitionsOfAssignment(each.assignment, state.image())
-    if (subscription === undefined || partitions === undefined) return undefined
+    if (subscription === undefined) return `the subscription of member ${each.memberId} cannot be read`
+    if (partitions === undefined) return 'its assignor adds data of its own, so change to a built-in one first'
+
     const { memberId, clientId, clientHost, rebalanceTimeoutMs, sessionTimeoutMs } = each
     const member: ConsumerMember = {
       ...newMember(memberId),

@@ -101,7 +101,9 @@ test('with the migration disabled, an active classic group refuses the consumer 
   bench.setTopics({ orders: 4 })
   await settle(bench, new ClassicConsumer(bench, ['orders']))
   const b = new ConsumerClient(bench, 'b', { subscribedTopicNames: ['orders'] })
-  assert.equal((await b.beat()).errorCode, ErrorCode.GROUP_ID_NOT_FOUND)
+  const { errorCode, errorMessage } = await b.beat()
+  assert.equal(errorCode, ErrorCode.GROUP_ID_NOT_FOUND)
+  assert.match(errorMessage ?? '', /group\.consumer\.migration\.policy/)
 })
 
 test('an empty consumer group is listed until the classic group that replaces it is committed', async () => {

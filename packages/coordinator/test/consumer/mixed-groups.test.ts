@@ -52,6 +52,17 @@ test('a classic member needs a member id and a subscription, and learns of each 
   assert.equal(topics[0].partitions[0].errorCode, ErrorCode.ILLEGAL_GENERATION)
 })
 
+test('a classic member gets its id before its subscription is read, and no id with a refusal', async () => {
+  const { join, beat } = await prepare()
+  await beat()
+  const withoutSubscription = { protocols: [{ name: 'range' }] }
+
+  const { errorCode, memberId } = await join('', withoutSubscription)
+  assert.equal(errorCode, ErrorCode.MEMBER_ID_REQUIRED)
+  const refusal = await join(memberId, withoutSubscription)
+  assert.deepEqual([refusal.errorCode, refusal.memberId], [ErrorCode.INCONSISTENT_GROUP_PROTOCOL, ''])
+})
+
 test('a classic member is removed after its session, or its rebalance timeout without a SyncGroup, from its last request on', async () => {
   const short = { rebalanceTimeoutMs: 2000 }
   for (const [options, next, leftMs] of [
