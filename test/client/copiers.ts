@@ -112,6 +112,15 @@ export class Copiers {
       [],
       'no transaction is open'
     )
+    assert.equal(await this.#sumStableOffsets(), RECORDS, 'the group has committed all records')
+  }
+
+  /** Fails while the coordinator holds an offset of a transaction that has not ended. */
+  async #sumStableOffsets(): Promise<number> {
+    const kafka = this.#place.kafka(this.#sim.node('auditor'))
+    const groups = await this.#sim.complete(kafka.admin().listConsumerGroupOffsets(['g'], { requireStable: true }))
+    await this.#sim.complete(kafka.close())
+    return Array.from(groups.get('g')?.offsets.values() ?? []).reduce((sum, each) => sum + (each?.offset ?? 0), 0)
   }
 
   async #read(name: string): Promise<{ key: string; value: string }[]> {

@@ -78,8 +78,11 @@ async function copyAmongFaults(
   kinds: readonly FaultKind[]
 ): Promise<void> {
   const operation = operationOf(Number(sim.seed))
+  // Before transaction.version 2 a producer keeps its epoch and adds partitions itself, as librdkafka always does.
+  const keepsEpochs = Number(sim.seed) % 2 === 0
   const cluster = await SimCluster.start(sim, {
     ...operation.cluster,
+    releaseVersion: keepsEpochs && groupProtocol === 'classic' ? '3.9' : undefined,
     settings: { ...operation.cluster.settings, ...SETTINGS }
   })
   const copiers = new Copiers(placeOf(cluster), groupProtocol)
