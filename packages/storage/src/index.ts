@@ -21,6 +21,7 @@ export { readCheckpointOffsets, readMetaProperties, writeMetaProperties } from '
 export { isDiskFull } from './directory/disk-full.ts'
 export type { TopicPartition } from './directory/layout.ts'
 export {
+  hasRoomForFutureName,
   META_PROPERTIES,
   METADATA_TOPIC,
   offsetName,

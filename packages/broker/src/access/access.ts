@@ -2,6 +2,7 @@
 // runs: resources that the client may not use are removed from the request and answered by `failure`, as if the handler
 // had failed only for them. The handler sees the rest.
 
+import { ZERO_UUID } from '@odradek/base'
 import { AclOperation, ConfigResourceType, ErrorCode, ResourceType } from '@odradek/protocol'
 import { CLUSTER_NAME } from '@odradek/security'
 import type { ClusterView } from '../cluster/cluster-view.ts'
@@ -182,7 +183,7 @@ export function resolveTopicName(
   { image }: Pick<ClusterView, 'image'>,
   { name, topicId }: { readonly name: string; readonly topicId: string }
 ): string | undefined {
-  return name === '' ? image.topicById(topicId)?.name : name
+  return name === '' && topicId !== ZERO_UUID ? image.topicById(topicId)?.name : name
 }
 
 /** A member may subscribe to topics that it may describe. */

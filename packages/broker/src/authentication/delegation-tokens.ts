@@ -40,7 +40,7 @@ export class TokenLogins {
     this.#keys.set(token, keys)
     const known = keys.get(mechanism) ?? this.#make(tokenSecret(secretKey, token.tokenId).toString('base64'), mechanism)
     keys.set(mechanism, known)
-    const expiresAtMs = Math.min(token.maxTimestamp, token.expirationTimestamp)
+    const expiresAtMs = Math.min(token.maxTimestamp, token.expirationTimestamp, Number.MAX_SAFE_INTEGER)
     return { keys: known, proof: { user: parsePrincipal(token.owner).name, isByToken: true, expiresAtMs } }
   }
 

@@ -198,14 +198,15 @@ function describePartition(
   partition: PartitionRegistration
 ): Input<MetadataResponsePartition> {
   const { leader, leaderEpoch, replicas, isr } = partition
-  const errorCode = leaderCodes.get(leader) ?? ErrorCode.LEADER_NOT_AVAILABLE
-  // Version 0 has no error for offline replicas, so they are omitted.
-  const omitsOffline = context.apiVersion === 0
+  const leaderCode = leaderCodes.get(leader) ?? ErrorCode.LEADER_NOT_AVAILABLE
+  const hasLeader = leaderCode === ErrorCode.NONE
+  // Version 0 has no list of offline replicas, so they are omitted, and the error code says so.
+  const omitsOffline = context.apiVersion === 0 && !replicas.every((id) => leaderCodes.has(id))
 
   return {
-    errorCode,
+    errorCode: hasLeader && omitsOffline ? ErrorCode.REPLICA_NOT_AVAILABLE : leaderCode,
     partitionIndex,
-    leaderId: errorCode === ErrorCode.NONE ? leader : NO_LEADER,
+    leaderId: hasLeader ? leader : NO_LEADER,
     leaderEpoch,
     replicaNodes: omitsOffline ? replicas.filter((id) => leaderCodes.has(id)) : replicas,
     isrNodes: omitsOffline ? isr.filter((id) => leaderCodes.has(id)) : isr,

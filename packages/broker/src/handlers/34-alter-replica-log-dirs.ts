@@ -3,7 +3,7 @@
 
 import { OdradekError } from '@odradek/base'
 import { AlterReplicaLogDirsRequest, AlterReplicaLogDirsResponse, ErrorCode, type Input } from '@odradek/protocol'
-import { METADATA_TOPIC } from '@odradek/storage'
+import { hasRoomForFutureName, METADATA_TOPIC } from '@odradek/storage'
 import { ALTER, needsCluster } from '../access/access.ts'
 import { missingTopicCode } from '../cluster/topic-lookup.ts'
 import { isCordoned } from '../lifecycle/cordoned.ts'
@@ -41,7 +41,7 @@ function requestedMoves(request: AlterReplicaLogDirsRequest): Move[] {
 }
 
 async function startMove(broker: BrokerContext, { topic, partition, path }: Move): Promise<number> {
-  if (topic === METADATA_TOPIC) return ErrorCode.INVALID_TOPIC_EXCEPTION
+  if (topic === METADATA_TOPIC || !hasRoomForFutureName({ topic, partition })) return ErrorCode.INVALID_TOPIC_EXCEPTION
   const directory = broker.logs.directories().find((info) => info.path === path)
   if (directory === undefined) return ErrorCode.LOG_DIR_NOT_FOUND
   if (isCordoned(broker.config, path)) return ErrorCode.INVALID_REPLICA_ASSIGNMENT

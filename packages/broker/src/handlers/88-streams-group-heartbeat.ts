@@ -44,10 +44,10 @@ function handleStreamsGroupHeartbeat(
   const errorMessage = topicProblem(request)
   if (errorMessage !== undefined) return { errorCode: ErrorCode.STREAMS_INVALID_TOPOLOGY, errorMessage }
   const response = broker.groups.streamsGroupHeartbeat(groupContext(context), request)
-  const respond = (result: StreamsHeartbeat): Response => ({
-    ...withTopics(broker, result, context),
-    ...(context.apiVersion >= TASK_OFFSETS_VERSION ? taskOffsetSettings(broker, request.groupId) : {})
-  })
+  const respond = (result: StreamsHeartbeat): Response => {
+    const hasSettings = context.apiVersion >= TASK_OFFSETS_VERSION && result.response.errorCode === ErrorCode.NONE
+    return { ...withTopics(broker, result, context), ...(hasSettings && taskOffsetSettings(broker, request.groupId)) }
+  }
   return response instanceof Promise ? response.then(respond) : respond(response)
 }
 

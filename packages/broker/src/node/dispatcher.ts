@@ -10,6 +10,7 @@ import { AssertionError, assert, DecodeError } from '@odradek/base'
 import {
   ApiKey,
   type ApiVersionsRequest,
+  ApiVersionsResponse,
   type DecodedRequestHeader,
   decodeRequestHeader,
   ErrorCode,
@@ -186,6 +187,7 @@ export class Dispatcher<B extends NodeContext> implements FrameHandler {
       if (session?.expects(apiKey) === true) return undefined
       if (session?.pendingRefusal === undefined)
         authentication.onAbortedLogin(connection, `Unexpected request with API key ${apiKey} during the SASL handshake`)
+      if (session !== undefined && apiKey === ApiKey.API_VERSIONS) return refuseLateApiVersions(frame)
       throw new DecodeError(`API key ${apiKey} arrived before authentication: is the client configured for SASL?`)
     }
     if (isSaslRequest(apiKey) || connection.identity.sessionEndMs > this.#world.clock.monotonicMs()) return undefined
@@ -404,4 +406,15 @@ export class Dispatcher<B extends NodeContext> implements FrameHandler {
     const failure = handler.failure(request, errorCode, context)
     return failure === undefined ? 'close' : this.#encode(handler, context, failure)
   }
+}
+
+/** ApiVersions must precede SaslHandshake. The client learns why its connection ends. */
+function refuseLateApiVersions(frame: Buffer): FrameResult {
+  const { correlationId, apiVersion } = decodeRequestHeader(frame)
+  const header = {
+    correlationId,
+    apiVersion: apiVersion > ApiVersionsResponse.maxVersion ? 0 : Math.max(0, apiVersion)
+  }
+  const buffers = encodeResponseFrame(ApiVersionsResponse, header, { errorCode: ErrorCode.ILLEGAL_SASL_STATE })
+  return { buffers, onSent: undefined, isLast: true }
 }

@@ -128,7 +128,8 @@ const securityHandlers = [
   alterUserScramCredentialsHandler,
   createDelegationTokenHandler,
   renewDelegationTokenHandler,
-  expireDelegationTokenHandler
+  expireDelegationTokenHandler,
+  describeDelegationTokenHandler
 ]
 
 export function brokerHandlers(): HandlerTable<BrokerContext> {
@@ -182,7 +183,6 @@ export function brokerHandlers(): HandlerTable<BrokerContext> {
     unregisterControllerHandler,
     ...securityHandlers,
     describeClientQuotasHandler,
-    describeDelegationTokenHandler,
     ...newGroupHandlers,
     getTelemetrySubscriptionsHandler,
     pushTelemetryHandler,

@@ -382,6 +382,7 @@ test('are also needed for the rarer forms of requests', async () => {
     ],
     ['FindCoordinator', 6, { keyType: 2, coordinatorKeys: [`g:${topicId}:0`] }, 'CLUSTER_AUTHORIZATION_FAILED'],
     ['Metadata', 12, { topics: [{ topicId, name: null }] }, 'TOPIC_AUTHORIZATION_FAILED'],
+    ['Produce', 12, { acks: 1, topicData: [{ name: '', partitionData: [{}] }] }, 'TOPIC_AUTHORIZATION_FAILED'],
     [
       'OffsetFetch',
       9,

@@ -30,4 +30,9 @@ test('a client that hangs up after a refused token, or sends a request without a
   assert.equal(counts.failed, 2)
   const lines = broker.lines.filter((line) => line.includes('Failed authentication with /127.0.0.1'))
   assert.match(lines.join(''), /The token is refused.*Unexpected request with API key 3/s)
+
+  const late = await broker.connect()
+  await late.call(protocol.SaslHandshakeRequest, protocol.SaslHandshakeResponse, 1, { mechanism: 'OAUTHBEARER' })
+  const { errorCode } = await late.call(protocol.ApiVersionsRequest, protocol.ApiVersionsResponse, 3, {})
+  assert.deepEqual([errorCode, await late.isEndedByBroker()], [protocol.ErrorCode.ILLEGAL_SASL_STATE, true])
 })

@@ -98,7 +98,7 @@ describe('ApiVersions', () => {
     const client = await broker.connectToController()
     const response = await client.call(ApiVersionsRequest, ApiVersionsResponse, 3, software)
     const keys = response.apiKeys.map(({ apiKey }) => apiKey)
-    assert.ok(keys.includes(55))
+    assert.ok(keys.includes(41) && keys.includes(55))
     assert.equal(keys.includes(0), false)
     for (const key of keys)
       assert.ok(apiKeys.get(key)?.listeners.includes('controller'), `${key} is an API of controllers`)

@@ -134,6 +134,23 @@ test('clients are not sent to a leader or coordinator that is fenced, unknown or
   }
 })
 
+test('version 0 of Metadata says that it has left out a fenced replica', async () => {
+  const broker = createBroker()
+  broker.publish(brokerRecord(2, { fenced: true }), partitionRecord({ leader: 1, replicas: [1, 2], isr: [1] }))
+  for (const [version, expected] of [
+    [0, { errorCode: ErrorCode.REPLICA_NOT_AVAILABLE, leaderId: 1, replicaNodes: [1] }],
+    [1, { errorCode: NONE, leaderId: 1, replicaNodes: [1, 2] }]
+  ] as const) {
+    const { topics } = await callHandler<MetadataResponse>(
+      metadataHandler,
+      broker,
+      { topics: [{ name: 'events' }] },
+      version
+    )
+    assertFields(topics[0].partitions[0], expected)
+  }
+})
+
 test('a fenced broker is listed only on request, or by itself', async () => {
   const broker = createBroker()
   broker.publish(brokerRecord(1, { fenced: true }), brokerRecord(2, { fenced: true }))

@@ -3,7 +3,13 @@ import assert from 'node:assert/strict'
 import { after, test } from 'node:test'
 import { OdradekError } from '@odradek/base'
 import { MetadataImage } from '@odradek/metadata'
-import { ErrorCode, errorByCode, type MessageCodec } from '@odradek/protocol'
+import {
+  ErrorCode,
+  errorByCode,
+  type MessageCodec,
+  StreamsGroupHeartbeatRequest,
+  StreamsGroupHeartbeatResponse
+} from '@odradek/protocol'
 import { eventually } from '@odradek/testkit'
 import { brokerHandlers } from '../../src/node/handler-tables.ts'
 import { requestBodies } from '../support/requests.ts'
@@ -79,7 +85,9 @@ const rows: [api: string, error: keyof typeof ErrorCode, changes: object[]][] = 
   [
     'AlterReplicaLogDirs',
     'INVALID_TOPIC_EXCEPTION',
-    [{ dirs: [{ path: '/data', topics: [{ name: '__cluster_metadata', partitions: [0] }] }] }]
+    ['__cluster_metadata', 't'.repeat(249)].map((name) => ({
+      dirs: [{ path: '/data', topics: [{ name, partitions: [0] }] }]
+    }))
   ],
   [
     'OffsetCommit',
@@ -100,6 +108,12 @@ for (const [api, error, changes] of rows)
   test(`${api} refuses with ${error}`, async () => {
     for (const change of changes) assert.equal(await call(api, change), error, JSON.stringify(change))
   })
+
+test('a refused heartbeat of a streams group has nothing but its error', async () => {
+  const response = await client.call(StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse, 1, { groupId: '' })
+  const error = { errorCode: ErrorCode.INVALID_REQUEST, errorMessage: response.errorMessage }
+  assert.deepEqual(response, StreamsGroupHeartbeatResponse.create(error))
+})
 
 test('the requests of a type of group are unsupported without its feature', async () => {
   const node = { image: MetadataImage.EMPTY, config: server.config }

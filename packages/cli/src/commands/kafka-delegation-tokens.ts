@@ -175,5 +175,5 @@ export function tokensTable(tokens: readonly DelegationToken[]): string {
 /** In local time, without seconds. */
 function dateText(timeMs: number): string {
   const local = new Date(timeMs - new Date(timeMs).getTimezoneOffset() * 60_000)
-  return local.toISOString().slice(0, 16)
+  return Number.isNaN(local.getTime()) ? 'never' : local.toISOString().slice(0, 16)
 }

@@ -1,6 +1,7 @@
 // Delegation tokens (KIP-48): an authenticated user gets a temporary secret, with which other programs can authenticate
 // as that user. The secret is derived from the token's id with a key that all nodes have; no record contains it.
 import { createHmac, timingSafeEqual } from 'node:crypto'
+import { LONG_MAX } from '@odradek/base'
 import {
   type CreateDelegationTokenRequest,
   CreateDelegationTokenResponse,
@@ -40,9 +41,9 @@ const TOKEN_BYTES = 300
 const PRINCIPAL_BYTES = 40
 const NO_TIME = -1
 
-/** Adds `ms` to a time, and caps the result at the largest safe integer. */
+/** Adds `ms` to a time, or returns `Long.MAX_VALUE`, which means never, if the sum is no safe integer. */
 function later(nowMs: number, ms: number): number {
-  return Math.min(nowMs + ms, Number.MAX_SAFE_INTEGER)
+  return Number.isSafeInteger(nowMs + ms) ? nowMs + ms : LONG_MAX
 }
 
 export function tokenSecret(secretKey: string, tokenId: string): Buffer {

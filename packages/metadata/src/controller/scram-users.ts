@@ -17,10 +17,13 @@ export function alterScramUsers(
 ): ControllerOutcome<AlterUserScramCredentialsResponse> {
   const outcomes = new Map<string, MetadataRecord | ApiError>()
   const alter = (user: string, outcome: () => MetadataRecord | ApiError): void => {
-    const isRepeated = outcomes.has(user)
+    const before = outcomes.get(user)
+    const isRefused = before !== undefined && !('type' in before)
+    if (isRefused) return
+
     outcomes.set(
       user,
-      isRepeated
+      before !== undefined
         ? apiError('DUPLICATE_RESOURCE', 'A user credential cannot be altered twice in the same request')
         : outcome()
     )

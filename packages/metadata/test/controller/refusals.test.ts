@@ -177,6 +177,11 @@ for (const refusals of [...creations, ...deletions]) {
   })
 }
 
+test('a user that is named twice gets the error of its first change', () => {
+  const deletions = [0, 1].map((mechanism) => ({ name: 'a', mechanism }))
+  assertRefused(new TestController(), 'alterUserScramCredentials', { deletions }, 'UNSUPPORTED_SASL_MECHANISM')
+})
+
 test('an old metadata.version gets no record that its nodes cannot read', () => {
   const controller = new TestController({ metadataVersion: '3.4-IV0' })
   assertRefused(

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { LONG_MAX } from '@odradek/base'
 import { CreateDelegationTokenRequest } from '@odradek/protocol'
 import {
   createDelegationToken,
@@ -31,4 +32,17 @@ test('no request extends a token beyond the limits of the broker or its own life
   controller.now += 5000
   controller.propose(removeExpiredTokens)
   assert.deepEqual(left(), [0, 0, 10_000])
+})
+
+test('a token without an end expires at Long.MAX_VALUE', () => {
+  const controller = new TestController()
+  const requester = { principal: { type: 'User', name: 'a' }, host: '' }
+  const tokens = { secretKey: 'a key', maxLifetimeMs: LONG_MAX, renewalMs: LONG_MAX }
+  const { expiryTimestampMs, maxTimestampMs } = controller.propose((state) =>
+    createDelegationToken(
+      { ...state, options: { ...state.options, tokens } },
+      { ...CreateDelegationTokenRequest.create(), requester }
+    )
+  )
+  assert.deepEqual([expiryTimestampMs, maxTimestampMs], [LONG_MAX, LONG_MAX])
 })

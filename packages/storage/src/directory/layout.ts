@@ -1,7 +1,7 @@
 // Kafka's names of files and folders in a log directory, and their parser. own-files.ts has those that Odradek adds.
 
 import type { Uuid } from '@odradek/base'
-import { writeUuid } from '@odradek/base'
+import { writeUuid, ZERO_UUID } from '@odradek/base'
 import { isPortableName, parseFolderName } from '@odradek/world'
 
 export const LOG_SUFFIX = '.log'
@@ -67,6 +67,11 @@ export function parsePartitionDirectory(name: string): (TopicPartition & { kind:
   if (live)
     return { topic: live[1], partition: Number(live[2]), kind: renamed ? (renamed[2] as DirectoryKind) : 'live' }
   return undefined
+}
+
+/** False when the folder of a moving log could not hold the whole topic name, by which a restart finds its log. */
+export function hasRoomForFutureName({ topic, partition }: TopicPartition): boolean {
+  return parsePartitionDirectory(renamedDirectory(topic, partition, ZERO_UUID, 'future'))?.topic === topic
 }
 
 /** Kafka shortens the topic name so that the renamed folder's name stays within 255 bytes. */

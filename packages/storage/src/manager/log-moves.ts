@@ -4,7 +4,7 @@ import { OdradekError, randomUuid, SerialQueue } from '@odradek/base'
 import { parsePartitionMetadata } from '../directory/checkpoints.ts'
 import { forgetDeparted, writeCleanerOffsets, writeLogStartOffsets } from '../directory/directory-files.ts'
 import type { TopicPartition } from '../directory/layout.ts'
-import { PARTITION_METADATA, parsePartitionDirectory, partitionName, renamedDirectory } from '../directory/layout.ts'
+import { hasRoomForFutureName, PARTITION_METADATA, partitionName, renamedDirectory } from '../directory/layout.ts'
 import type { LogDirectory } from '../directory/log-directory.ts'
 import { MOVED_FILE } from '../directory/own-files.ts'
 import type { StorageNode } from '../directory/storage-node.ts'
@@ -52,14 +52,13 @@ export class LogMoves {
     if (current?.future.directory === directory) return
     await this.#cancel(log.name)
     if (log.directory === directory) return
-    const name = this.#futureName(log.topicPartition)
-    if (parsePartitionDirectory(name)?.topic !== log.topicPartition.topic)
+    if (!hasRoomForFutureName(log.topicPartition))
       throw new OdradekError(
         'STORAGE_NO_DIRECTORY',
         `no directory accepts the copy of ${log.name}: its name would be too long`
       )
     await forgetDeparted(directory, log.name)
-    const path = `${directory.path}/${name}`
+    const path = `${directory.path}/${this.#futureName(log.topicPartition)}`
     await this.#node.world.disk.mkdir(path)
     await this.#grow(log, directory, path)
   }
