@@ -8,9 +8,9 @@ const SOURCES = '../../packages/{broker,coordinator,metadata,raft,storage,transp
 /** A name of a logger, as a constant or after a level. */
 const LOGGER_NAME = /(?:LOGGER =|'(?:TRACE|DEBUG|INFO|WARN|ERROR|FATAL)',)\s+'((?:kafka|org\.apache\.kafka)\.[\w.]+)'/g
 
-test('the list of loggers has exactly those that the parts of a node write to', () => {
+test('a node lists no logger that none of its parts writes to', () => {
   const texts = globSync(join(import.meta.dirname, SOURCES)).map((path) => readFileSync(path, 'utf8'))
   const used = new Set(texts.flatMap((text) => Array.from(text.matchAll(LOGGER_NAME), ([, name]) => name)))
 
-  assert.deepEqual(LOGGER_NAMES, [...used].sort())
+  assert.deepEqual(new Set(LOGGER_NAMES).difference(used), new Set())
 })

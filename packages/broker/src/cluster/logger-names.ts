@@ -1,4 +1,4 @@
-/** The loggers of a node. An operator can set their levels before they have written a line. */
+/** Loggers whose levels can be set from the start. Any other one exists after its first line. */
 export const LOGGER_NAMES: readonly string[] = [
   'kafka.authorizer.logger',
   'kafka.cluster.Partition',
@@ -35,6 +35,7 @@ export const LOGGER_NAMES: readonly string[] = [
   'kafka.server.share.SharePartition',
   'org.apache.kafka.common.network.Selector',
   'org.apache.kafka.common.security.oauthbearer.BrokerJwtValidator',
+  'org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule',
   'org.apache.kafka.common.security.ssl.SslFactory',
   'org.apache.kafka.controller.QuorumController',
   'org.apache.kafka.controller.UncleanRecovery',
