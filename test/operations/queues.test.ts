@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { after, test } from 'node:test'
 import { eventually } from '@odradek/testkit'
+import { Kafka, startKafka } from 'odradek'
 import { openBench } from './bench.ts'
 
 const bench = await openBench()
@@ -144,13 +145,18 @@ test('the pages of a topic count and show its delayed records', async () => {
 
 test('a list of jobs that is too large for a response is refused with the limit that fits', async () => {
   await using queue = kafka.queue<string>('large', { partitions: 4 })
-  for (let count = 0; count < 8; count++) await queue.add('x'.repeat(900_000), { key: 'one partition' })
+  const add = async (count: number) => {
+    for (let added = 0; added < count; added++) await queue.add('x'.repeat(900_000), { key: 'one partition' })
+  }
+  await add(8)
+  assert.equal((await queue.listWaiting()).length, 8, 'empty partitions leave their room to the full one')
 
-  await assert.rejects(queue.listWaiting(), /set limit to 5 or less/)
-  assert.equal((await queue.listWaiting({ limit: 5 })).length, 5)
+  await add(12)
+  await assert.rejects(queue.listWaiting(), /set limit to 19 or less/)
+  assert.equal((await queue.listWaiting({ limit: 19 })).length, 19)
   assert.deepEqual(await queue.listDelayed(), [])
-  await isRefused('odradek queue jobs large', /set limit to 5 or less/)
-  assert.match(await succeeds('GET /queues/large'), /These are the first 3 jobs/)
+  await isRefused('odradek queue jobs large', /set limit to 19 or less/)
+  assert.match(await succeeds('GET /queues/large'), /These are the first 11 jobs/)
 })
 
 test('a dead letter of a share group does not send back the record that has its offset in a new topic', async () => {
@@ -166,4 +172,15 @@ test('a dead letter of a share group does not send back the record that has its 
   await succeeds('POST /topics/renewed.dlq/records/0/0/replay')
   assert.match(await succeeds('GET /topics/renewed/records/0/1'), /failed/)
   await isRefused('POST /topics/renewed.dlq/records/0/1/replay', /newer than its dead letter/)
+})
+
+test("a job is not added in the transaction of another cluster's producer", async () => {
+  await using elsewhere = await startKafka()
+  await using foreign = new Kafka({ brokers: elsewhere.bootstrapServers })
+  await using queue = kafka.queue('local')
+
+  const producer = foreign.producer({ transactionalId: 'shop' })
+  const adding = producer.transaction((transaction) => queue.add('a', { transaction }))
+
+  await assert.rejects(adding, /on the cluster of the queue local/)
 })

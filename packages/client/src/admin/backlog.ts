@@ -70,7 +70,7 @@ export interface Backlog extends BacklogCounts {
   readonly unfinishedRecords: readonly UnfinishedRecord[]
   /**
    * The limit that each list meets. It is below `limit` when the records are too large: a broker lists about 16 MB of
-   * each kind, divided among its partitions.
+   * each kind.
    */
   readonly limits: { readonly delayed: number; readonly unfinished: number }
   readonly partitions: readonly PartitionBacklog[]
@@ -94,7 +94,16 @@ export async function describeBacklog(
 
   const [description] = (await describeTopics(cluster, [topic], call)).values()
   const partitions = description.partitions.map(({ partition }) => ({ topic, partition }))
-  const reports = await askLeaders(cluster, partitions, { groupId: groupId ?? '', limit, isQueue }, call)
+  const query = { groupId: groupId ?? '', limit, isQueue }
+  const reports = await askLeaders(cluster, partitions, query, call)
+
+  // The partitions of a request share its room evenly, so those that have filled theirs get more by themselves.
+  const isCut = (report: PartitionReport) => Math.min(report.delayedLimit, report.unfinishedLimit) < limit
+  const cut = [...reports.values()].filter(isCut).map(({ partition }) => ({ topic, partition }))
+  if (cut.length > 0 && cut.length < partitions.length) {
+    for (const [key, report] of await askLeaders(cluster, cut, query, call)) reports.set(key, report)
+  }
+
   return combine(
     [...reports.values()].sort((a, b) => a.partition - b.partition),
     limit

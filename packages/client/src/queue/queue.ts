@@ -260,7 +260,8 @@ export class Queue<V = unknown, In = V> implements AsyncDisposable {
       }
 
       return transaction[JOIN]((producer) => {
-        const sending = this.#send(producer, readJobs(), options.signal)
+        const isOwn = transaction === this.#ownProducer
+        const sending = this.#send(producer, readJobs(), { isOwn, signal: options.signal })
         this.#adding.add(sending)
         return sending.finally(() => this.#adding.delete(sending))
       })
@@ -269,7 +270,11 @@ export class Queue<V = unknown, In = V> implements AsyncDisposable {
     }
   }
 
-  async #send(producer: JoinedProducer, jobs: readonly NewJob<In>[], signal: AbortSignal | undefined): Promise<void> {
+  async #send(
+    producer: JoinedProducer,
+    jobs: readonly NewJob<In>[],
+    { isOwn, signal }: { readonly isOwn: boolean; readonly signal: AbortSignal | undefined }
+  ): Promise<void> {
     const { name, value: serde } = this.#topic
     const nowMs = this.#context.cluster.world.clock.now()
     const serialized = jobs.map((job) => toRecord(job, serde, name))
@@ -280,7 +285,10 @@ export class Queue<V = unknown, In = V> implements AsyncDisposable {
     const records = serialized.map((record, at) => withDueTime(record, dueTimes[at], clockLeadMs))
 
     await needing(this.#context, `Write on the topic ${name}`, producer.sendBatch(this.#rawTopic, records, { signal }))
-    await unlessAborted(this.#setup.confirmTopic(producer.topicId(name)), signal)
+
+    const topicId = producer.topicId(name)
+    await unlessAborted(this.#setup.confirmTopic(topicId), signal)
+    if (!isOwn && records.length > 0) await unlessAborted(this.#setup.requireOwnTopic(topicId), signal)
   }
 
   async #markResolved(id: string): Promise<void> {

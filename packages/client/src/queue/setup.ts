@@ -64,6 +64,7 @@ export class Setup {
   readonly #group: ConfigResource
   readonly #checks = new Map<JobKind, { readonly done: Promise<Check>; readonly untilMs: number }>()
   #confirmed: { readonly topicId: string | undefined; readonly done: Promise<void> } | undefined
+  #ownTopicId: string | undefined
   #hasComparedShape = false
   #hasCheckedGroup = false
 
@@ -103,6 +104,19 @@ export class Setup {
       })
     }
     return this.#confirmed.done
+  }
+
+  /** Rejects unless a producer that is not the queue's own has written to the queue's topic. */
+  async requireOwnTopic(topicId: string | undefined): Promise<void> {
+    if (topicId === undefined || topicId === this.#ownTopicId) return
+
+    const { cluster, layout } = this.#context
+    const [own] = (await describeTopics(cluster, [layout.topic])).values()
+    this.#ownTopicId = own.topicId
+    if (topicId === own.topicId) return
+
+    const problem = `The transaction has written to another topic with the name ${layout.topic}`
+    throw illegalState(`${problem}: its producer must be on the cluster of the queue ${layout.name}`)
   }
 
   /** Needs rights on the job's own topic alone while that is in order. */

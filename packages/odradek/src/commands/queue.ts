@@ -77,7 +77,7 @@ const jobs: Verb = {
       const found: JobRow[] = []
       for (const state of only === undefined ? JOB_STATES : [only]) {
         const some = await listJobs(clients, { queue: args.rest[0], state, limit, signal: io.signal })
-        if (some.length === limit) io.err(`there may be more than these ${limit} ${state} jobs: raise --limit\n`)
+        if (some.length === limit) io.err(`there may be more than these ${limit} ${state} jobs: see --limit\n`)
         found.push(...some)
       }
       return {
