@@ -7,6 +7,8 @@ final class Substitutes {
     private static final String BUILDER = "principal.builder.class";
     private static final String AUTHORIZER = "authorizer.class.name";
     private static final String STORAGE_MANAGER = "remote.log.storage.manager.class.name";
+    private static final String STORAGE_PREFIX = "remote.log.storage.manager.impl.prefix";
+    private static final String LOCAL_TIER = "org.apache.kafka.server.log.remote.storage.LocalTieredStorage";
     private static final String SERVER_RULES = "RULE:^O=A server,CN=.*$/server/,RULE:^O=A .*,CN=super-user$/server/,";
 
     /** Principal builders that take a name from the certificate, and the mapping rules that do the same. */
@@ -40,14 +42,27 @@ final class Substitutes {
         // The harness of 4.0 ends this list with a comma, which 4.4 refuses.
         settings.computeIfPresent("controller.listener.names", (name, list) -> list.toString().replaceAll(",$", ""));
 
+        replaceTiers(settings);
+    }
+
+    private static void replaceTiers(Properties settings) {
         if (settings.getProperty(STORAGE_MANAGER, "").contains("NoOp")) useRealTiers(settings);
+
+        // Without a folder Kafka's class takes a temporary one, and Odradek refuses to start.
+        if (LOCAL_TIER.equals(settings.get(STORAGE_MANAGER))) {
+            String folder = System.getProperty("java.io.tmpdir") + "/tier-" + Attempt.current.startMs;
+            settings.putIfAbsent(settings.getProperty(STORAGE_PREFIX, "rsm.config.") + "dir", folder);
+        }
+
+        // These tests run Kafka's metadata manager as a client. It gives its topic a retention, which Odradek refuses.
+        if (Attempt.current.test.contains(".remote.metadata.storage.")) {
+            settings.put("odradek.internal.topics.unsafe.enable", "true");
+        }
     }
 
     /** Takes the place of Kafka's managers that store nothing. */
     private static void useRealTiers(Properties settings) {
-        settings.put(STORAGE_MANAGER, "org.apache.kafka.server.log.remote.storage.LocalTieredStorage");
-        settings.put("rsm.config.dir", System.getProperty("java.io.tmpdir") + "/tier-" + Attempt.current.startMs);
-
+        settings.put(STORAGE_MANAGER, LOCAL_TIER);
         settings.remove("remote.log.metadata.manager.class.name");
         for (String name : List.of("replication.factor", "min.isr", "num.partitions")) {
             settings.put("rlmm.config.remote.log.metadata.topic." + name, "1");
