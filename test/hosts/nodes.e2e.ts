@@ -61,7 +61,8 @@ describe('on separate hosts', { skip: missingForHosts(), concurrency: 2 }, () =>
     await load.progress()
     await load.finish()
 
-    const findings = await shell(laptop, `odradek doctor -b ${broker} || true`).result()
+    // A finding makes the doctor exit with 2, and the error has its output.
+    const findings = await odradek('doctor').catch(String)
     assert.deepEqual(findings.match(/(?<="check":")[^"]+/g), ['voters-two'])
   })
 
