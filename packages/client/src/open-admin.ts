@@ -1,6 +1,6 @@
 // `@odradek/client/admin`: an admin client without producers, consumers and telemetry, for short-lived programs.
 import { type AdminSettings, adminConfigDefinitions } from '@odradek/config'
-import type { Logger } from '@odradek/world'
+import type { Logger, World } from '@odradek/world'
 import { createNodeWorld } from '@odradek/world/node'
 import { Admin } from './admin/admin.ts'
 import type { AdminOptions } from './kafka.ts'
@@ -19,13 +19,13 @@ export { Admin, Cluster }
  * The caller closes the admin client. Throws INVALID_CONFIG for settings that do not exist, have wrong values or
  * contradict each other.
  */
-export function openAdmin(options: AdminOptions, logger: Logger): Admin {
-  return new Admin(openCluster(options, logger))
+export function openAdmin(options: AdminOptions, logger: Logger, world?: World): Admin {
+  return new Admin(openCluster(options, logger, world))
 }
 
 /** The connections of an admin client, for requests that it has no method for. The caller closes them. */
-export function openCluster(options: AdminOptions, logger: Logger): Cluster {
+export function openCluster(options: AdminOptions, logger: Logger, otherWorld?: World): Cluster {
   const { settings, given } = resolveOptions<AdminSettings>('admin client', adminConfigDefinitions, options)
-  const world = createNodeWorld({ logger, onHalt: () => {} })
+  const world = otherWorld ? { ...otherWorld, logger } : createNodeWorld({ logger, onHalt: () => {} })
   return new Cluster(clusterOptions(world, settings, { given, kind: 'admin-client', clientId: 'adminclient-1' }))
 }

@@ -11,7 +11,15 @@ import type {
   ShareConsumerOptions
 } from '@odradek/client'
 import type { Logger } from '@odradek/world'
-import { clientSettings, readBytes, ToolError, type ToolIo, timeOfLog, warnOfUnreachableBrokers } from './tool.ts'
+import {
+  clientEnvironment,
+  clientSettings,
+  readBytes,
+  ToolError,
+  type ToolIo,
+  timeOfLog,
+  warnOfUnreachableBrokers
+} from './tool.ts'
 
 export type Settings = Record<string, string>
 
@@ -65,7 +73,7 @@ async function createClient<C>(
   const label = { producer: 'Producer', consumer: 'Consumer', 'share consumer': 'ShareConsumer' }[kind]
   const client = settings['client.id'] === undefined ? label : `${label} clientId=${settings['client.id']}`
   warnOfUnreachableBrokers(client, settings['bootstrap.servers'], io)
-  const kafka = new Kafka({ logger: logger(client, io) })
+  const kafka = new Kafka(clientEnvironment(io, logger(client, io)))
   try {
     return make(kafka, settings)
   } catch (error) {

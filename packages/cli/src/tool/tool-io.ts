@@ -2,6 +2,7 @@
 import { readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { fileText, OdradekError } from '@odradek/base'
+import type { Logger, World } from '@odradek/world'
 
 export interface ToolIo {
   out(data: string | Uint8Array): void
@@ -18,6 +19,13 @@ export interface ToolIo {
   readonly env?: Readonly<Record<string, string | undefined>>
   /** True when a person types the input and reads the output. */
   readonly isTerminal?: boolean
+  /** The clock and the network of the command's clients, for a simulated cluster. Default: those of the process. */
+  readonly world?: World
+}
+
+/** Returns the options of `new Kafka` for a command's clients that log to `logger`. */
+export function clientEnvironment({ world }: ToolIo, logger: Logger): { logger?: Logger; world?: World } {
+  return world === undefined ? { logger } : { world: { ...world, logger } }
 }
 
 /** An error in the request of the user; `javaClass` is its exception in Kafka's tool. */

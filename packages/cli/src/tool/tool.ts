@@ -15,7 +15,7 @@ export { watchAdvertised } from './advertised.ts'
 export { withoutMark } from './input-text.ts'
 export { digits } from './json-lines.ts'
 export { OPEN_RECORDS_MAX, OpenRecords } from './open-records.ts'
-export { readBytes, readInput, ToolError, type ToolIo } from './tool-io.ts'
+export { clientEnvironment, readBytes, readInput, ToolError, type ToolIo } from './tool-io.ts'
 
 let interrupted: AbortSignal | undefined
 let isUnread: boolean | undefined
@@ -99,7 +99,7 @@ export async function withAdmin<T>(target: Target, io: ToolIo, use: (admin: Admi
   const logger = { isEnabled: () => false, log: () => {} }
   warnOfUnreachableBrokers('AdminClient', target.bootstrapServer, io)
   const settings: AdminOptions = { ...target.defaults, ...given, ...bootstrap }
-  await using admin = opened(() => openAdmin(settings, logger))
+  await using admin = opened(() => openAdmin(settings, logger, io.world))
   return await use(admin)
 }
 

@@ -64,7 +64,7 @@ async function examineTheCluster(args: Arguments, io: CommandIo): Promise<Checku
     if (givenUp !== undefined) await giveUpRecords(admin, givenUp.split(','), pause)
     const { unchecked = [], repaired = [] } = args.has('scrub') ? await scrubCluster(admin, randomUUID(), pause) : {}
     for (const id of repaired) io.err(`Broker ${id} has repaired damage, which its log names. Check its disk.\n`)
-    const clients = clientsOf(kafka, settings)
+    const clients = clientsOf(kafka, settings, io.world)
     await untilRejoined(clients, repaired, pause)
     found = await examineCluster(
       clients,

@@ -3,6 +3,7 @@ import type { ConsumerOptions, Kafka } from '@odradek/client'
 import { adminConfigDefinitions, consumerConfigDefinitions, producerConfigDefinitions } from '@odradek/config'
 import { Catalog, type Clients, LagWatch } from '@odradek/operations'
 import { TaskSlot } from '@odradek/operations/tasks'
+import type { World } from '@odradek/world'
 import { createNodeWorld } from '@odradek/world/node'
 
 export type Settings = Readonly<Record<string, string>>
@@ -23,11 +24,14 @@ const known = (settings: Settings, definitions: ReadonlyMap<string, unknown>): S
 
 export const ofAdmin = (settings: Settings): Settings => known(settings, adminConfigDefinitions)
 
-export function clientsOf(kafka: Kafka, settings: Settings): Clients {
+export function clientsOf(
+  kafka: Kafka,
+  settings: Settings,
+  world: World = createNodeWorld({ logLevel: 'OFF' })
+): Clients {
   const openConsumer = (own: ConsumerOptions = {}) =>
     kafka.consumer({ ...known(settings, consumerConfigDefinitions), ...READING, ...SOON, ...SMALL, ...own })
   const metadata = openConsumer()
-  const world = createNodeWorld({ logLevel: 'OFF' })
   return {
     admin: kafka.admin(ofAdmin(settings)),
     metadata,

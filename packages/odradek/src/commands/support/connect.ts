@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { closest, OdradekError } from '@odradek/base'
-import { clientSettings, watchAdvertised } from '@odradek/cli/tool'
+import { clientEnvironment, clientSettings, watchAdvertised } from '@odradek/cli/tool'
 import type { Kafka } from '@odradek/client'
 import type { Logger } from '@odradek/world'
 import { type Arguments, usageError } from './arguments.ts'
@@ -106,7 +106,7 @@ export async function withKafka<T>(
   const { brokers, settings } = await lookedUp(await connectionSettings(args, io), io)
   const { Kafka, PartialFailureError } = await import('@odradek/client')
   const advertised = watchAdvertised(brokers)
-  await using kafka = new Kafka({ brokers, logger: createLogger(io) })
+  await using kafka = new Kafka({ brokers, ...clientEnvironment(io, createLogger(io)) })
   const withDefaults = { 'default.api.timeout.ms': '15000', ...settings }
   try {
     const result = await use(kafka, withDefaults, brokers)

@@ -9,7 +9,8 @@ import { createProgressBar } from './progress.ts'
 
 export function withClients(args: Arguments, io: CommandIo, use: (clients: TaskClients) => Promise<number>) {
   return withKafka(args, io, async (kafka, settings) => {
-    const clients = { admin: kafka.admin(await adminSettings(settings)), world: createNodeWorld({ logLevel: 'OFF' }) }
+    const world = io.world ?? createNodeWorld({ logLevel: 'OFF' })
+    const clients = { admin: kafka.admin(await adminSettings(settings)), world }
     await requireMajority(clients)
     return await use(clients)
   })
