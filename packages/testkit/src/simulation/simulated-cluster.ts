@@ -76,6 +76,8 @@ export class SimulatedCluster {
   /** The client of the test. No fault affects its requests. */
   readonly kafka: Kafka
   readonly admin: Admin
+  /** The brokers that run, by their ids. */
+  readonly servers = new Map<number, BrokerServer>()
   /** The last broker applies changes of the metadata this late. */
   metadataDelayMs = 0
   /** Sees each request of the other clients first. `handle` passes it on to the faults and the broker. */
@@ -145,6 +147,13 @@ export class SimulatedCluster {
     return { [Symbol.dispose]: () => this.sim.network.heal(machine) }
   }
 
+  /** Stops a broker cleanly, so that the controller fences it at once. */
+  async stopBroker(id: number): Promise<void> {
+    await this.servers.get(id)?.shutdown()
+    this.servers.delete(id)
+    this.sim.node(this.#nodes[id - 1].host).kill()
+  }
+
   /** All brokers lose their power, and with it what they have not synced. Resolves when they are back. */
   async losePower(): Promise<void> {
     for (const { host } of this.#nodes) {
@@ -192,7 +201,7 @@ export class SimulatedCluster {
     return (await this.read(topic)).map(({ rawValue }) => String(rawValue))
   }
 
-  async #startBroker({ host, config }: BrokerNode): Promise<void> {
+  async #startBroker({ id, host, config }: BrokerNode): Promise<void> {
     const { world } = this.sim.node(host)
     const faults = new RequestFaults(world.timers)
     const isLast = host === this.#nodes.at(-1)?.host
@@ -208,7 +217,7 @@ export class SimulatedCluster {
       }
     }
     this.#faults.set(host, faults)
-    await BrokerServer.start({ world, config, interceptor })
+    this.servers.set(id, await BrokerServer.start({ world, config, interceptor }))
   }
 
   #intercept(request: InterceptedRequest, faults: RequestFaults): Handled {
@@ -245,5 +254,5 @@ function configureBroker(id: number, { name = 'broker', settings }: ClusterOptio
   const properties = Object.fromEntries(
     given.flatMap(([setting, value]) => (value === undefined ? [] : [[setting, value]]))
   )
-  return { host, config: loadBrokerConfig({ properties }).config }
+  return { id, host, config: loadBrokerConfig({ properties }).config }
 }

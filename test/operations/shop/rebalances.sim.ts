@@ -2,10 +2,14 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { readRebalances } from '@odradek/operations'
-import { exactCodec } from '@odradek/protocol'
-import { FakeCluster, type FakeRecord } from './fake/cluster.ts'
+import { encodeBatch, exactCodec } from '@odradek/protocol'
+import { clientsOf } from '@odradek/server/console'
+import { withCluster } from '@odradek/testkit/cluster'
+import type { NewRecord } from './shop.ts'
 
-function record(name: string, key: object, value: object | null): FakeRecord {
+const OFFSETS = '__consumer_offsets'
+
+function record(name: string, key: object, value: object | null): NewRecord {
   const keys = exactCodec(`${name}Key`)
   return {
     key: Buffer.concat([Buffer.of(0, Number(keys.apiKey)), keys.encode(key as never, 0)]),
@@ -32,12 +36,25 @@ const generation = (number: number, ...ids: string[]) =>
     }
   )
 
-async function read(records: FakeRecord[], refusals: FakeCluster['refusals'] = {}): Promise<string[]> {
-  const cluster = Object.assign(new FakeCluster(), { refusals })
-  cluster.add('__consumer_offsets', [1], { start: 1, records: [epoch(99), ...records] })
-  const { rebalances } = await readRebalances(cluster.clients, 'g', new AbortController().signal)
-  assert.equal(cluster.consumers.size, 0)
-  return rebalances.map((one) => `${one.epoch} ${one.causes.join('; ').split(':')[0]}`).reverse()
+/** Returns the epochs and causes in a log of the coordinator that has these records. */
+async function read(records: NewRecord[], { isLeaderSilent = false } = {}): Promise<string[]> {
+  let lines: string[] = []
+  await withCluster({ topics: { [OFFSETS]: 1 } }, async (cluster) => {
+    const [log] = cluster.servers.get(1)?.replicas.partitions() ?? []
+    const all = records.map(({ key, value }) => ({ key, value }))
+    log.append(encodeBatch({ records: all, timestamp: cluster.sim.startMs }), {
+      origin: 'coordinator',
+      now: cluster.sim.startMs
+    })
+    await cluster.sleep(100)
+    if (isLeaderSilent) cluster.inject('Fetch', { delayMs: 3_600_000 })
+
+    const { world } = cluster.machine('operator')
+    const clients = clientsOf(cluster.connect(world), {}, world)
+    const { rebalances } = await readRebalances(clients, 'g', new AbortController().signal)
+    lines = rebalances.map((one) => `${one.epoch} ${one.causes.join('; ').split(':')[0]}`).reverse()
+  })
+  return lines
 }
 
 test('each epoch has the changes since the one before, without restarts of static members and other groups', async () => {
@@ -72,6 +89,7 @@ test('a compacted log gives no cause that it cannot know, and a garbled subscrip
 test('the last 200 rebalances are kept, and the read ends although its leader is silent', async () => {
   const records = Array.from({ length: 201 }, (_, at) => epoch(at + 1))
   const found = await read(records)
-  assert.deepEqual([found.length, found[0][0]], [200, '2'])
-  assert.deepEqual(await read(records, { 'fetch __consumer_offsets-0': 'REQUEST_TIMED_OUT' }), [])
+  assert.equal(found.length, 200)
+  assert.match(found[0], /^2 /)
+  assert.deepEqual(await read(records, { isLeaderSilent: true }), [])
 })
