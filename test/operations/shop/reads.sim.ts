@@ -69,8 +69,8 @@ const withLetters =
 const OF_SHARE_GROUP = { '__dlq.errors.topic': 'orders', '__dlq.errors.partition': '0', '__dlq.errors.offset': '3' }
 
 scenario(
-  'the letter of a share group stands in for its original only if that is gone',
-  [withLetters([{ value: 'copy', headers: OF_SHARE_GROUP }])],
+  'the letter of a share group stands in for its original if that is gone and it has a value',
+  [withLetters([{ value: null, headers: OF_SHARE_GROUP }])],
   async (shop, clients) => {
     await replay(clients)
     assert.equal(await lastValue(shop, 'orders'), 'v3')

@@ -2,44 +2,38 @@
 // the others.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { ApiKey, type DescribeTopicPartitionsRequest, ErrorCode } from '@odradek/protocol'
-import { describeConfigs } from '../../src/admin/configs.ts'
-import { alterConsumerGroupOffsets } from '../../src/admin/group-offsets.ts'
-import { describeTopics } from '../../src/admin/topics.ts'
-import { FakeCluster } from '../support/fake-cluster.ts'
+import { withCluster } from '@odradek/testkit/cluster'
 
-test('a topic without a name is refused alone, and the others are described', async () => {
-  const fake = await FakeCluster.start([1])
-  // Like Apache Kafka, this broker fails the whole request.
-  fake.handlers.set(ApiKey.DESCRIBE_TOPIC_PARTITIONS, ({ body }) => {
-    const { topics } = body as DescribeTopicPartitionsRequest
-    if (topics.some(({ name }) => name === ''))
-      return { topics: topics.map(({ name }) => ({ name, errorCode: ErrorCode.UNKNOWN_SERVER_ERROR })) }
-    return { topics: topics.map(({ name }) => ({ name, topicId: 'AAAAAAAAQACAAAAAAAAAAQ', partitions: [] })) }
-  })
-  const cluster = fake.connect()
-  const { values, errors } = await fake.sim.complete(describeTopics(cluster, ['a', '']).outcomes())
-  assert.deepEqual([...values.keys()], ['a'])
-  assert.equal(errors.get('')?.code, 'INVALID_TOPIC_EXCEPTION')
-  const none = await fake.sim.complete(describeTopics(cluster, ['']).outcomes())
-  assert.equal(none.errors.get('')?.code, 'INVALID_TOPIC_EXCEPTION')
-  cluster.close()
-})
+test('a topic without a name is refused alone, and the others are described', () =>
+  withCluster({ topics: { a: 1 } }, async (cluster) => {
+    const admin = cluster.connect(cluster.machine('operator').world).admin()
+    const { values, errors } = await admin.describeTopics(['a', '']).outcomes()
+    assert.deepEqual([...values.keys()], ['a'])
+    assert.equal(errors.get('')?.code, 'INVALID_TOPIC_EXCEPTION')
 
-test('a broker that is not given by its id is an error at once', async () => {
-  const fake = await FakeCluster.start([1])
-  const cluster = fake.connect()
-  const { errors } = await fake.sim.complete(describeConfigs(cluster, [{ type: 'BROKER', name: 'one' }]).outcomes())
-  assert.equal(errors.get('BROKER:one')?.code, 'INVALID_REQUEST')
-  assert.ok(fake.sim.nowMs < 1000)
-  cluster.close()
-})
+    // Apache Kafka would fail a whole request that has such a name.
+    const requests = cluster.inject('DescribeTopicPartitions', {})
+    const alone = await admin.describeTopics(['']).outcomes()
+    assert.equal(alone.errors.get('')?.code, 'INVALID_TOPIC_EXCEPTION')
+    assert.equal(requests.count, 0)
+  }))
 
-test('negative offsets are not written to a group', async () => {
-  const fake = await FakeCluster.start([1])
-  const cluster = fake.connect()
-  assert.throws(() => alterConsumerGroupOffsets(cluster, 'g', [{ topic: 'a', partition: 0, offset: -1 }]), {
-    code: 'INVALID_CONFIG'
-  })
-  cluster.close()
-})
+test('a broker that is not given by its id is an error at once', () =>
+  withCluster({}, async ({ admin, sim }) => {
+    const startMs = sim.nowMs
+    const { errors } = await admin.describeConfigs([{ type: 'BROKER', name: 'one' }]).outcomes()
+    assert.equal(errors.get('BROKER:one')?.code, 'INVALID_REQUEST')
+    assert.ok(sim.nowMs - startMs < 1000)
+  }))
+
+test('negative offsets are not written to a group', () =>
+  withCluster({ topics: { a: 1 } }, async ({ admin }) => {
+    const alter = async () => await admin.alterConsumerGroupOffsets('g', [{ topic: 'a', partition: 0, offset: -1 }])
+    await assert.rejects(alter, { code: 'INVALID_CONFIG' })
+  }))
+
+test('a filter of ACLs with an unknown field is refused, because it would match too much', () =>
+  withCluster({}, async ({ admin }) => {
+    const misspelled = { resourceName: 'a', principle: 'User:a' }
+    await assert.rejects(admin.deleteAcls([misspelled]).then(), /did you mean principal/)
+  }))

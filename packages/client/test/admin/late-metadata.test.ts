@@ -1,78 +1,68 @@
 // Brokers that learn of a change seconds after the controller has made it.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { ApiKey, ErrorCode } from '@odradek/protocol'
+import { type SimulatedCluster, withCluster } from '@odradek/testkit/cluster'
 import { Kafka } from '../../src/index.ts'
-import { FakeCluster } from '../support/fake-cluster.ts'
 
-const topicId = 'AAAAAAAAQACAAAAAAAAAAQ'
-const partition = { leader: 1, epoch: 1 }
+const TWO_BROKERS = { brokerCount: 2 }
+const TOPIC = { name: 't', replicasAssignments: { 0: [1], 1: [1] } }
 
-/** The controller has the topic at once; broker 1 has it after 2 s and broker 2 after `lagMs`. */
-async function lagging(errorCode: number, lagMs = 7_000) {
-  const fake = await FakeCluster.start([1, 2])
-  const { sim } = fake
-  const startMs = sim.nowMs
-  const isKnown = (brokerId: number): boolean => sim.nowMs - startMs >= (brokerId === 1 ? 2_000 : lagMs)
-  fake.topics.set('t', { topicId, partitions: [partition, partition] })
-  fake.handlers.set(ApiKey.CREATE_TOPICS, () => ({ topics: [{ name: 't', topicId, errorCode, numPartitions: 2 }] }))
-  fake.handlers.set(ApiKey.METADATA, ({ body }, { id }) => {
-    const response = fake.metadata(body)
-    const unknown = { errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, partitions: [] }
-    return isKnown(id) ? response : { ...response, topics: response.topics.map(({ name }) => ({ name, ...unknown })) }
-  })
-  fake.handlers.set(ApiKey.DESCRIBE_TOPIC_PARTITIONS, (_, { id }) =>
-    isKnown(id)
-      ? { topics: fake.metadata({ topics: null } as never).topics }
-      : { topics: [{ name: 't', errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION }] }
-  )
-  const connect = (brokers: string): Kafka => new Kafka({ brokers, world: fake.client.world })
-  return { fake, sim, connect, elapsedMs: () => sim.nowMs - startMs }
+/** The number of partitions of `t` that the second broker knows, to which `metadataDelayMs` applies. */
+async function countPartitions({ sim, brokers }: SimulatedCluster): Promise<number> {
+  sim.network.partition('stranger', 'broker-1')
+  await using kafka = new Kafka({ brokers: brokers[1], world: sim.node('stranger').world })
+  return (await kafka.consumer({ allowAutoCreateTopics: false }).partitionsFor('t')).length
 }
 
-for (const errorCode of [ErrorCode.NONE, ErrorCode.TOPIC_ALREADY_EXISTS])
-  test(`every broker knows a topic after createTopics, to which the controller replied with ${errorCode}`, async () => {
-    const { sim, connect } = await lagging(errorCode)
-    const [first, second] = [connect('b1:9092'), connect('b2:9092')]
-    const created = await sim.complete(first.admin().createTopics(['t'], { ifNotExists: true }).then())
+test('every broker knows a topic after createTopics', () =>
+  withCluster(TWO_BROKERS, async (cluster) => {
+    cluster.metadataDelayMs = 7_000
+
+    const created = await cluster.admin.createTopics([TOPIC])
+    assert.equal(created.get('t')?.isNew, true)
+    assert.equal(await countPartitions(cluster), 2)
+  }))
+
+test('every broker knows a topic after createTopics, although another client has just created it', () =>
+  withCluster(TWO_BROKERS, async (cluster) => {
+    cluster.metadataDelayMs = 7_000
+    const other = cluster.connect(cluster.machine('other').world).admin()
+    void other.createTopics([TOPIC]).then()
+    await cluster.sleep(1_000)
+
+    const created = await cluster.admin.createTopics([TOPIC], { ifNotExists: true })
+    assert.equal(created.get('t')?.isNew, false)
     assert.equal(created.get('t')?.numPartitions, 2)
-    assert.equal(created.get('t')?.isNew, errorCode === ErrorCode.NONE)
-    assert.equal((await sim.complete(second.consumer().partitionsFor('t'))).length, 2)
-    await sim.complete(Promise.all([first.close(), second.close()]))
-  })
+    assert.equal(await countPartitions(cluster), 2)
+  }))
 
-test('a broker that stays behind or hangs delays createTopics, but does not fail it', async () => {
-  for (const hangs of [false, true]) {
-    const { fake, sim, connect, elapsedMs } = await lagging(ErrorCode.NONE, Infinity)
-    if (hangs) fake.lie = (_, __, { id }) => (id === 2 ? 'silence' : undefined)
-    const kafka = connect('b1:9092')
-    await sim.complete(kafka.admin().createTopics(['t'], { timeoutMs: 10_000 }).then())
-    assert.equal(Math.round(elapsedMs() / 1000), hangs ? 5 : 10)
-    await sim.complete(kafka.close())
-  }
-})
+test('a broker that stays behind delays createTopics until its timeout, but does not fail it', () =>
+  withCluster(TWO_BROKERS, async (cluster) => {
+    cluster.metadataDelayMs = 600_000
+    const startMs = cluster.sim.nowMs
 
-test('brokers know the new partitions after createPartitions', async () => {
-  const { fake, sim, connect } = await lagging(ErrorCode.NONE, 0)
-  await sim.advance(2_000)
-  fake.handlers.set(ApiKey.CREATE_PARTITIONS, () => {
-    fake.client.world.timers.schedule(3_000, () => fake.topics.get('t')?.partitions.push(partition))
-    return { results: [{ name: 't' }] }
-  })
-  const kafka = connect('b1:9092')
-  await sim.complete(kafka.admin().createPartitions({ t: 3 }).then())
-  assert.equal((await sim.complete(kafka.consumer().partitionsFor('t'))).length, 3)
-  await sim.complete(kafka.close())
-})
+    await cluster.admin.createTopics([TOPIC], { timeoutMs: 10_000 })
+    assert.equal(Math.round((cluster.sim.nowMs - startMs) / 1000), 10)
+  }))
 
-test('a filter of ACLs with an unknown field is refused, because it would match too much', async () => {
-  const kafka = new Kafka({ brokers: 'b1:9092', world: (await FakeCluster.start([])).client.world })
-  await assert.rejects(
-    kafka
-      .admin()
-      .deleteAcls([{ principle: 'User:a' } as never])
-      .then(),
-    /did you mean principal/
-  )
-  await kafka.close()
-})
+test('a broker that hangs delays createTopics, but does not fail it', () =>
+  withCluster(TWO_BROKERS, async (cluster) => {
+    const { sim, servers } = cluster
+    cluster.metadataDelayMs = 600_000
+    const startMs = sim.nowMs
+    const creating = cluster.admin.createTopics([TOPIC], { timeoutMs: 10_000 }).then()
+
+    await cluster.until(() => servers.get(1)?.image.topic('t'))
+    sim.node('broker-2').suspend()
+    await creating
+    assert.ok(sim.nowMs - startMs < 8_000, `${sim.nowMs - startMs} ms`)
+  }))
+
+test('every broker knows the new partitions after createPartitions', () =>
+  withCluster(TWO_BROKERS, async (cluster) => {
+    await cluster.admin.createTopics([TOPIC])
+    cluster.metadataDelayMs = 3_000
+
+    await cluster.admin.createPartitions({ t: { totalCount: 3, assignments: [[1]] } })
+    assert.equal(await countPartitions(cluster), 3)
+  }))

@@ -3,21 +3,18 @@ import assert from 'node:assert/strict'
 import { Writable } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
 import { test } from 'node:test'
-import { ApiKey } from '@odradek/protocol'
 import { createSimulation } from '@odradek/world/sim'
-import { ConsumerRecords } from '../../src/consumer/consumer-records.ts'
-import { PartitionState } from '../../src/consumer/fetch/partition-state.ts'
 import type { ConsumerInterceptor } from '../../src/consumer/interceptors.ts'
 import { PollWait } from '../../src/consumer/poll-wait.ts'
 import type { ConsumerRecord } from '../../src/consumer/record.ts'
-import { Kafka } from '../../src/kafka.ts'
-import type { Producer } from '../../src/producer/producer.ts'
-import { FakeCluster, type FakeHandler, settled } from '../support/fake-cluster.ts'
-import { answerGroup, reading, topicPartition } from '../support/reading.ts'
+import { pollRecords, topicPartition, withReader } from '../support/one-partition.ts'
+import { settled } from '../support/settled.ts'
 
-test('interceptors see returned and committed records, may drop records, and may fail', async () => {
+const MEMBER = { isAssigned: false }
+
+test('interceptors see returned and committed records, may drop records, and may fail', () => {
   const seen: string[] = []
-  const interceptors: ConsumerInterceptor[] = [
+  const interceptorClasses: ConsumerInterceptor[] = [
     {
       onConsume(records) {
         seen.push(`consume ${records.length}`)
@@ -32,153 +29,135 @@ test('interceptors see returned and committed records, may drop records, and may
       }
     }
   ]
-  const { fake, consumer } = await reading(10, { interceptorClasses: interceptors, enableAutoCommit: false })
-  const records = await fake.sim.complete(consumer.poll())
-  assert.deepEqual(
-    records.records(topicPartition).map(({ offset }) => offset),
-    [0, 2, 4, 6, 8]
-  )
-  await fake.sim.complete(consumer.commitSync())
-  await fake.sim.complete(consumer.close())
-  assert.deepEqual(seen, ['consume 10', 'commit 10', 'close'])
-  await assert.rejects(reading(0, { interceptorClasses: [{}] }), { code: 'INVALID_CONFIG' })
-})
 
-test('an interceptor that returns other records is refused, and nothing is committed for it', async () => {
-  const copying: ConsumerInterceptor = { onConsume: (records) => records.map((record) => Object.create(record)) }
-  const { fake, consumer } = await reading(5, { interceptorClasses: [copying] })
+  return withReader(
+    { count: 10, consumer: { interceptorClasses, enableAutoCommit: false } },
+    async ({ kafka, consumer }) => {
+      const records = await consumer.poll()
+      assert.deepEqual(
+        records.records(topicPartition).map(({ offset }) => offset),
+        [0, 2, 4, 6, 8]
+      )
+      await consumer.commitSync()
+      await consumer.close()
+      assert.deepEqual(seen, ['consume 10', 'commit 10', 'close'])
 
-  await assert.rejects(fake.sim.complete(consumer.poll()), /onConsume has to return some of the records/)
-  assert.equal(await fake.sim.complete(consumer.position(topicPartition)), 0)
-  assert.throws(() => consumer.stream(Object({ ack: 'manual' })), /stream\(undefined, options\)/)
-})
-
-test('an interceptor that returns a promise or an iterator loses no record', async () => {
-  const lazy = { onConsume: (records: unknown[]) => records.values() }
-  const { fake, consumer } = await reading(5, { interceptorClasses: [{ onConsume: async () => {} }, lazy] })
-  assert.equal((await fake.sim.complete(consumer.poll())).count, 5)
-})
-
-test('a stream is a source for Node and web pipelines, which finish records with ack', async () => {
-  for (const kind of ['node', 'web'] as const) {
-    const { fake, consumer, committed } = await reading(10)
-    assert.throws(() => consumer.stream().toReadable(), { code: 'INVALID_CONFIG' })
-    const stop = new AbortController()
-    const stream = consumer.stream(undefined, { ack: 'manual', signal: stop.signal })
-    const values: string[] = []
-    const finish = (record: ConsumerRecord): void => {
-      values.push(String(record.value))
-      if (values.length > 7) return
-      record.ack()
-      if (values.length === 7) stop.abort()
+      assert.throws(() => kafka.consumer({ interceptorClasses: [Object({})] }), { code: 'INVALID_CONFIG' })
     }
-    const sink = new Writable({
-      objectMode: true,
-      write(record, _, done) {
-        finish(record)
-        done()
-      }
-    })
-    const piped =
-      kind === 'node'
-        ? pipeline(stream.toReadable(), sink)
-        : stream.toReadableStream().pipeTo(new WritableStream({ write: finish }))
-    await fake.sim.complete(piped)
-    assert.deepEqual(values.slice(0, 7), ['0', '1', '2', '3', '4', '5', '6'])
-    await fake.sim.complete(consumer.close())
-    assert.equal(committed.at(-1), 7)
-  }
+  )
 })
 
-test('a handler that hangs delays the end of a run and close only for a limited time, and its record stays uncommitted', async () => {
-  const { fake, consumer, committed } = await reading(5)
-  const stop = new AbortController()
-  const run = consumer.run(undefined, ({ offset }) => (offset === 2 ? new Promise(() => stop.abort()) : undefined), {
-    signal: stop.signal,
-    endTimeoutMs: 1000
+test('an interceptor that returns other records is refused, and nothing is committed for it', () => {
+  const copying: ConsumerInterceptor = { onConsume: (records) => records.map((record) => Object.create(record)) }
+
+  return withReader({ consumer: { interceptorClasses: [copying] } }, async ({ consumer }) => {
+    await assert.rejects(consumer.poll(), /onConsume has to return some of the records/)
+    assert.equal(await consumer.position(topicPartition), 0)
+    assert.throws(() => consumer.stream(Object({ ack: 'manual' })), /stream\(undefined, options\)/)
   })
-  const { code } = await fake.sim.complete(settled(run))
-  assert.equal(code, 'REQUEST_TIMED_OUT')
-  await fake.sim.complete(consumer.close())
-  assert.equal(committed.at(-1), 2)
 })
 
-test('close waits for the handlers of a group only for its timeout', async () => {
-  const { fake, consumer, committed } = await reading(5)
-  await fake.sim.complete(consumer.unsubscribe())
-  answerGroup(fake, {})
-  let hasHung = false
-  const run = settled(
-    consumer.run('a', ({ offset }) => {
+test('an interceptor that returns a promise or an iterator loses no record', () => {
+  const untyped = [{ onConsume: async () => {} }, { onConsume: (records: unknown[]) => records.values() }]
+
+  return withReader({ consumer: { interceptorClasses: untyped.map(Object) } }, async ({ consumer }) => {
+    assert.equal((await consumer.poll()).count, 5)
+  })
+})
+
+for (const kind of ['Node', 'web'] as const) {
+  test(`a stream is a source for ${kind} pipelines, which finish records with ack`, () =>
+    withReader({ count: 10 }, async ({ consumer, committed }) => {
+      assert.throws(() => consumer.stream().toReadable(), { code: 'INVALID_CONFIG' })
+      const stop = new AbortController()
+      const stream = consumer.stream(undefined, { ack: 'manual', signal: stop.signal })
+      const values: string[] = []
+      const finish = (record: ConsumerRecord): void => {
+        values.push(String(record.value))
+        if (values.length > 7) return
+        record.ack()
+        if (values.length === 7) stop.abort()
+      }
+      const sink = new Writable({
+        objectMode: true,
+        write(record, _, done) {
+          finish(record)
+          done()
+        }
+      })
+
+      if (kind === 'Node') await pipeline(stream.toReadable(), sink)
+      else await stream.toReadableStream().pipeTo(new WritableStream({ write: finish }))
+      assert.deepEqual(values.slice(0, 7), ['0', '1', '2', '3', '4', '5', '6'])
+
+      await consumer.close()
+      assert.equal(await committed(), 7)
+    }))
+}
+
+test('a handler that hangs delays the end of a run and close only for a limited time, and its record stays uncommitted', () =>
+  withReader({}, async ({ consumer, committed }) => {
+    const stop = new AbortController()
+    const handle = ({ offset }: ConsumerRecord) => (offset === 2 ? new Promise(() => stop.abort()) : undefined)
+
+    const run = consumer.run(undefined, handle, { signal: stop.signal, endTimeoutMs: 1000 })
+    await assert.rejects(run, { code: 'REQUEST_TIMED_OUT' })
+    await consumer.close()
+    assert.equal(await committed(), 2)
+  }))
+
+test('close waits for the handlers of a group only for its timeout, and the run ends without an error', () =>
+  withReader(MEMBER, async ({ cluster, consumer, committed, measureMs }) => {
+    let hasHung = false
+    const run = consumer.run('a', ({ offset }) => {
       hasHung ||= offset === 3
       return offset === 3 ? new Promise(() => {}) : undefined
     })
-  )
-  while (!hasHung) await fake.sim.advance(100)
-  const before = fake.sim.nowMs
-  await fake.sim.complete(consumer.close({ timeoutMs: 1000 }))
-  assert.ok(fake.sim.nowMs - before < 1500)
-  assert.deepEqual(await fake.sim.complete(run), { value: undefined }, 'close has told of the handler')
-  assert.equal(committed.at(-1), 3)
-})
+    await cluster.until(() => hasHung)
 
-test('a signal ends unsubscribe and close while the group does not answer', async () => {
-  for (const method of ['unsubscribe', 'close'] as const) {
-    const { fake, consumer } = await reading(5)
-    await fake.sim.complete(consumer.unsubscribe())
-    answerGroup(fake, 'silence')
-    consumer.subscribe('a')
-    assert.equal((await fake.sim.complete(consumer.poll({ timeoutMs: 5000 }))).count, 5)
-    const before = fake.sim.nowMs
-    const stop = new AbortController()
-    const ended = settled(consumer[method]({ signal: stop.signal }))
-    await fake.sim.advance(100)
-    stop.abort(new Error('enough'))
-    const outcome = await fake.sim.complete(ended)
-    assert.equal(outcome.message, method === 'close' ? undefined : 'enough')
-    assert.ok(fake.sim.nowMs - before < 5000)
-    assert.deepEqual(consumer.subscription(), method === 'close' ? ['a'] : [])
-    await fake.sim.complete(consumer.close())
-  }
-})
+    assert.ok((await measureMs(consumer.close({ timeoutMs: 1000 }))) < 1500)
+    await run
+    assert.equal(await committed(), 3)
+  }))
 
-test('a loop over a stream has ended when it throws: the consumer has left its group and may subscribe again', async () => {
-  const { fake, consumer } = await reading(3)
-  const { sim } = fake
-  answerGroup(fake, {})
-  const fetch = fake.handlers.get(ApiKey.FETCH) as FakeHandler
-  fake.handlers.set(ApiKey.FETCH, (request, broker) => {
-    const response = fetch(request, broker)
-    return response === 'silence' ? { responses: [] } : response
-  })
-  fake.delayMs = ({ apiKey }) => (apiKey === ApiKey.FETCH ? 100 : 0)
-  await sim.complete(consumer.unsubscribe())
-  const loop = async (): Promise<void> => {
-    for await (const { offset } of consumer.stream('a')) if (offset === 1) consumer.wakeup()
-  }
-  assert.equal((await sim.complete(settled(loop()))).code, 'WAKEUP')
-  assert.deepEqual([consumer.subscription(), consumer.assignment()], [[], []])
-  const seen: number[] = []
-  const again = async (): Promise<void> => {
-    for await (const { offset } of consumer.stream('a')) if (seen.push(offset) === 3) break
-  }
-  await sim.complete(again())
-  assert.deepEqual(seen, [0, 1, 2])
-  await sim.complete(consumer.close())
-})
+for (const method of ['unsubscribe', 'close'] as const) {
+  test(`a signal ends ${method} while the group does not respond`, () =>
+    withReader(MEMBER, async ({ cluster, consumer, measureMs }) => {
+      consumer.subscribe('a')
+      await pollRecords(consumer)
+      for (const api of ['ConsumerGroupHeartbeat', 'LeaveGroup'] as const) cluster.inject(api, { delayMs: 60_000 })
+      const stop = new AbortController()
+      cluster.sim.at(100, 'abort', () => stop.abort(new Error('enough')))
 
-test('close ends within its timeout although a listener hangs', async () => {
-  const { fake, consumer } = await reading(3)
-  const { sim } = fake
-  answerGroup(fake, {})
-  await sim.complete(consumer.unsubscribe())
-  consumer.subscribe('a', { onRevoked: () => new Promise<void>(() => {}) })
-  while ((await sim.complete(consumer.poll())).isEmpty);
-  const startMs = sim.nowMs
-  await sim.complete(consumer.close({ timeoutMs: 2_000 }))
-  assert.ok(sim.nowMs - startMs < 6_000, `${sim.nowMs - startMs} ms`)
-  assert.equal(await fake.openSockets(), 0)
-})
+      const ended = settled(consumer[method]({ signal: stop.signal }))
+      assert.ok((await measureMs(ended)) < 5000)
+      assert.equal((await ended).message, method === 'close' ? undefined : 'enough')
+      assert.deepEqual(consumer.subscription(), method === 'close' ? ['a'] : [])
+    }))
+}
+
+test('a loop over a stream has ended when it throws: the consumer has left its group and may subscribe again', () =>
+  withReader({ ...MEMBER, count: 3 }, async ({ cluster, consumer }) => {
+    const loop = async (): Promise<void> => {
+      for await (const { offset } of consumer.stream('a')) if (offset === 1) consumer.wakeup()
+    }
+    await assert.rejects(loop, { code: 'WAKEUP' })
+    assert.deepEqual(consumer.subscription(), [])
+    assert.deepEqual(consumer.assignment(), [])
+
+    await cluster.kafka.producer().send('a', { value: 'later' })
+    for await (const { value } of consumer.stream('a')) if (String(value) === 'later') break
+  }))
+
+test('close ends within its timeout although a listener hangs', () =>
+  withReader(MEMBER, async ({ consumer, machine, measureMs }) => {
+    consumer.subscribe('a', { onRevoked: () => new Promise<void>(() => {}) })
+    await pollRecords(consumer)
+
+    const ms = await measureMs(consumer.close({ timeoutMs: 2_000 }))
+    assert.ok(ms < 6_000, `${ms} ms`)
+    assert.equal(await machine.openConnections(), 0)
+  }))
 
 test('a waiting poll is woken although position() was called meanwhile', async () => {
   const wait = new PollWait(createSimulation({ seed: 1 }).node('client').world)
@@ -192,27 +171,15 @@ test('a waiting poll is woken although position() was called meanwhile', async (
   assert.deepEqual(woken, ['poll', 'position'])
 })
 
-test('the transactional producer of a consumer is closed with the consumer', async () => {
-  const fake = await FakeCluster.start([1])
-  const kafka = new Kafka({ brokers: 'b1:9092', world: fake.client.world })
-  const consumer = kafka.consumer({ groupId: 'g', enableAutoCommit: false })
-  const batch = new ConsumerRecords(
-    [{ offset: 0 } as ConsumerRecord],
-    [{ state: new PartitionState('a', 0), from: 0, to: 1 }]
-  )
-  consumer.poll = async () => batch
-  const made: Producer[] = []
-  const { producer } = kafka
-  kafka.producer = (options) => {
-    const one = producer.call(kafka, options)
-    one.transaction = async () => undefined as never
-    made.push(one)
-    return one
-  }
-  assert.equal(await kafka.transaction(consumer, async () => {}), 1)
-  assert.equal(await kafka.transaction(consumer, async () => {}), 1)
-  assert.equal(made.length, 1)
-  await fake.sim.complete(consumer.close())
-  assert.throws(() => made[0].beginTransaction(), { code: 'CLIENT_CLOSED' })
-  await fake.sim.complete(kafka.close())
-})
+test('the transactions of a consumer share a producer, which is closed with the consumer', () =>
+  withReader({ ...MEMBER, consumer: { enableAutoCommit: false, maxPollRecords: 1 } }, async (reader) => {
+    const { cluster, kafka, consumer, committed, machine } = reader
+    consumer.subscribe('a')
+
+    for (let handled = 0; handled < 2; ) handled += await kafka.transaction(consumer, async () => {})
+    assert.equal((await cluster.admin.listTransactions()).length, 1)
+
+    await consumer.close()
+    assert.equal(await committed(), 2)
+    assert.equal(await machine.openConnections(), 0)
+  }))

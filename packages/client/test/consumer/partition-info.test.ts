@@ -1,164 +1,157 @@
 // partitionsFor and listTopics of consumers and producers, as Java's.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { ApiKey, ErrorCode, type MetadataRequest, MetadataResponse } from '@odradek/protocol'
-import { Kafka } from '../../src/kafka.ts'
-import { FakeCluster, settled } from '../support/fake-cluster.ts'
+import { type SimulatedCluster, withCluster } from '@odradek/testkit/cluster'
+import type { Kafka } from '../../src/index.ts'
 
-const node = (id: number) => ({ id, host: `b${id}`, port: 9092, rack: null })
+const settings = { 'auto.create.topics.enable': 'false', 'metadata.max.idle.interval.ms': '0' }
 
-async function start() {
-  const fake = await FakeCluster.start([1, 2])
-  fake.topics.set('a', { topicId: 'AAAAAAAAQACAAAAAAAAAAQ', partitions: [{ leader: 1, epoch: 0 }] })
-  fake.topics.set('b', { topicId: 'AAAAAAAAQACAAAAAAAAAAg', partitions: [{ leader: 2, epoch: 0 }] })
-  const errors = new Map<string, number>()
-  const kafka = new Kafka({
-    brokers: 'b1:9092',
-    world: fake.client.world,
-    requestTimeoutMs: 2_000,
-    defaultApiTimeoutMs: 5_000
-  })
-  fake.handlers.set(ApiKey.METADATA, ({ body }) => {
-    const honest = fake.metadata(body)
-    const topics = honest.topics.map((topic) => {
-      const errorCode = errors.get(topic.name ?? '') ?? topic.errorCode
-      if (errorCode !== ErrorCode.NONE) return { ...topic, errorCode, partitions: [] }
-      const [first] = topic.partitions
-      const second = {
-        ...first,
-        partitionIndex: 1,
-        leaderId: -1,
-        replicaNodes: [2, 7],
-        isrNodes: [2],
-        offlineReplicas: [7]
-      }
-      return { ...topic, partitions: topic.name === 'a' ? [first, second] : topic.partitions }
-    })
-    return MetadataResponse.create({ ...honest, topics })
-  })
-  fake.handlers.set(ApiKey.LIST_OFFSETS, () => 'silence')
-  const asked = (): readonly MetadataRequest[] =>
-    [...fake.brokers.values()].flatMap((broker) =>
-      broker.asked.filter(({ apiKey }) => apiKey === ApiKey.METADATA).map(({ body }) => body)
-    )
-  return { fake, kafka, errors, asked, run: <T>(promise: Promise<T>) => fake.sim.complete(promise) }
+function connect(cluster: SimulatedCluster): Kafka {
+  return cluster.connect(cluster.machine('application').world, { requestTimeoutMs: 2_000, defaultApiTimeoutMs: 5_000 })
 }
 
-const expected = [
-  { topic: 'a', partition: 0, leader: node(1), replicas: [node(1)], inSyncReplicas: [node(1)], offlineReplicas: [] },
-  {
-    topic: 'a',
-    partition: 1,
-    leader: undefined,
-    replicas: [node(2), { id: 7, host: '', port: -1, rack: null }],
-    inSyncReplicas: [node(2)],
-    offlineReplicas: [{ id: 7, host: '', port: -1, rack: null }]
-  }
-]
+function scenario(name: string, run: (kafka: Kafka, cluster: SimulatedCluster) => Promise<void>): void {
+  test(name, () => withCluster({ topics: { a: 2, b: 1 }, settings }, (cluster) => run(connect(cluster), cluster)))
+}
 
-test('partitionsFor returns the leader, the replicas, the in-sync and the offline ones', async () => {
-  const { kafka, run } = await start()
-  assert.deepEqual(await run(kafka.consumer().partitionsFor('a')), expected)
-  assert.deepEqual(await run(kafka.producer().partitionsFor('a')), expected)
-  await run(kafka.close())
-})
+const sortedNames = (topics: ReadonlyMap<string, unknown>): string[] => [...topics.keys()].sort()
 
-test('listTopics returns all topics by name, and does not keep asking for all of them', async () => {
-  const { fake, kafka, errors, asked, run } = await start()
-  const consumer = kafka.consumer({ metadataMaxAgeMs: 10_000 })
-  consumer.assign([{ topic: 'b', partition: 0 }])
-  const topics = await run(consumer.listTopics())
-  assert.deepEqual([...topics.keys()].sort(), ['a', 'b'])
-  assert.deepEqual(topics.get('a'), expected)
-  const before = asked().length
-  await fake.sim.advance(60_000)
-  const later = asked().slice(before)
-  assert.ok(later.length > 0)
-  for (const { topics: names } of later) assert.notEqual(names, null)
-  errors.set('b', ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
-  assert.deepEqual([...(await run(consumer.listTopics())).keys()], ['a'])
-  await run(kafka.close())
-})
+test('partitionsFor and listTopics return the leader, the replicas, the in-sync and the offline ones', () =>
+  withCluster({ brokerCount: 2 }, async (cluster) => {
+    await cluster.admin.createTopics([
+      { name: 'a', replicasAssignments: { 0: [1, 2] } },
+      { name: 'lost', replicasAssignments: { 0: [2] } }
+    ])
+    await cluster.stopBroker(2)
+    await cluster.sleep(100)
 
-test('a missing topic has no partitions for a consumer; a producer waits for it until max.block.ms', async () => {
-  const { fake, kafka, run } = await start()
-  const consumer = kafka.consumer({ allowAutoCreateTopics: false })
-  assert.deepEqual(await run(consumer.partitionsFor('none')), [])
-  const producer = kafka.producer({ maxBlockMs: 3_000 })
-  const startMs = fake.sim.nowMs
-  assert.equal((await run(settled(producer.partitionsFor('none')))).code, 'REQUEST_TIMED_OUT')
-  assert.ok(fake.sim.nowMs - startMs >= 3_000)
-  await run(kafka.close())
-})
+    const leader = { id: 1, host: 'broker-1', port: 9092, rack: null }
+    const stopped = { id: 2, host: '', port: -1, rack: null }
+    const replicas = { replicas: [leader, stopped], inSyncReplicas: [leader], offlineReplicas: [stopped] }
+    const expected = [{ topic: 'a', partition: 0, leader, ...replicas }]
+    const kafka = connect(cluster)
+    assert.deepEqual(await kafka.consumer().partitionsFor('a'), expected)
+    assert.deepEqual(await kafka.producer().partitionsFor('a'), expected)
 
-test('a transient error is retried, a permanent one is a typed error, and a signal ends the call', async () => {
-  const { fake, kafka, errors, run } = await start()
+    const topics = await kafka.consumer().listTopics()
+    assert.deepEqual(topics.get('a'), expected)
+    assert.deepEqual(
+      topics.get('lost')?.map((partition) => partition.leader),
+      [undefined]
+    )
+  }))
+
+scenario('listTopics returns all topics by name, without those that were deleted', async (kafka, { admin }) => {
   const consumer = kafka.consumer()
-  errors.set('a', ErrorCode.LEADER_NOT_AVAILABLE)
-  const pending = consumer.partitionsFor('a')
-  await fake.sim.advance(1_000)
-  errors.clear()
-  assert.equal((await run(pending)).length, 2)
-  for (const [errorCode, code] of [
-    [ErrorCode.TOPIC_AUTHORIZATION_FAILED, 'TOPIC_AUTHORIZATION_FAILED'],
-    [ErrorCode.INVALID_TOPIC_EXCEPTION, 'INVALID_TOPIC_EXCEPTION']
-  ] as const) {
-    errors.set('c', errorCode)
-    for (const client of [consumer, kafka.producer()]) {
-      const { code: given, message } = await run(settled<unknown>(client.partitionsFor('c')))
-      assert.equal(given, code)
-      assert.match(message ?? '', /\bc\b/)
-    }
+  consumer.assign([{ topic: 'b', partition: 0 }])
+  assert.deepEqual(sortedNames(await consumer.listTopics()), ['a', 'b'])
+
+  await admin.deleteTopics(['b'])
+  assert.deepEqual(sortedNames(await consumer.listTopics()), ['a'])
+})
+
+scenario('a consumer does not keep asking for all topics after listTopics', async (_, cluster) => {
+  const { world } = cluster.machine('application')
+  let received = ''
+  const connect: typeof world.network.connect = async (options) => {
+    const socket = await world.network.connect(options)
+    const setHandlers = socket.setHandlers.bind(socket)
+    socket.setHandlers = (handlers) =>
+      setHandlers({
+        ...handlers,
+        onData(chunk, ...rest) {
+          received += chunk.toString('latin1')
+          handlers.onData(chunk, ...rest)
+        }
+      })
+    return socket
   }
-  errors.set('b', ErrorCode.LEADER_NOT_AVAILABLE)
-  const controller = new AbortController()
-  const { signal } = controller
-  const waiting = [
+  await cluster.createTopics({ assigned: 1, unrelated: 1 })
+  const consumer = cluster
+    .connect({ ...world, network: { ...world.network, connect } })
+    .consumer({ metadataMaxAgeMs: 10_000 })
+  consumer.assign([{ topic: 'assigned', partition: 0 }])
+  await consumer.listTopics()
+
+  received = ''
+  await cluster.sleep(60_000)
+  assert.ok(received.includes('assigned'))
+  assert.ok(!received.includes('unrelated'))
+})
+
+scenario(
+  'a missing topic has no partitions for a consumer; a producer waits for it until max.block.ms',
+  async (kafka, { sim }) => {
+    assert.deepEqual(await kafka.consumer({ allowAutoCreateTopics: false }).partitionsFor('none'), [])
+
+    const startMs = sim.nowMs
+    await assert.rejects(kafka.producer({ maxBlockMs: 3_000 }).partitionsFor('none'), { code: 'REQUEST_TIMED_OUT' })
+    assert.ok(sim.nowMs - startMs >= 3_000)
+  }
+)
+
+scenario('a transient error is retried, and a permanent one is a typed error', async (kafka, cluster) => {
+  const consumer = kafka.consumer()
+  cluster.inject('Metadata', { error: 'LEADER_NOT_AVAILABLE', times: 3 })
+  assert.equal((await consumer.partitionsFor('a')).length, 2)
+
+  for (const client of [consumer, kafka.producer()]) {
+    await assert.rejects(client.partitionsFor('no/name'), { code: 'INVALID_TOPIC_EXCEPTION', message: /no\/name/ })
+  }
+
+  cluster.inject('Metadata', { error: 'TOPIC_AUTHORIZATION_FAILED' })
+  for (const client of [kafka.consumer(), kafka.producer()]) {
+    await assert.rejects(client.partitionsFor('c'), { code: 'TOPIC_AUTHORIZATION_FAILED' })
+  }
+})
+
+scenario('a signal ends a call that waits, and a closed consumer refuses it', async (kafka, cluster) => {
+  const consumer = kafka.consumer()
+  using _ = cluster.cutOff('application')
+  const user = new AbortController()
+  const { signal } = user
+  cluster.sim.at(500, 'abort', () => user.abort(new Error('enough')))
+
+  const calls = [
     consumer.partitionsFor('b', { signal }),
     consumer.listTopics({ signal }),
     kafka.producer().partitionsFor('b', { signal })
   ]
-  const outcomes = Promise.all(waiting.map((each) => settled<unknown>(each)))
-  await fake.sim.advance(500)
-  controller.abort(new Error('enough'))
-  for (const { message } of await run(outcomes)) assert.equal(message, 'enough')
-  await run(consumer.close())
-  for (const call of [settled<unknown>(consumer.partitionsFor('a')), settled<unknown>(consumer.listTopics())])
-    assert.equal((await run(call)).code, 'CLIENT_CLOSED')
-  await run(kafka.close())
+  await Promise.all(calls.map((call) => assert.rejects(call, { message: 'enough' })))
+
+  await consumer.close()
+  await assert.rejects(consumer.partitionsFor('a'), { code: 'CLIENT_CLOSED' })
+  await assert.rejects(consumer.listTopics(), { code: 'CLIENT_CLOSED' })
 })
 
-test('listTopics includes a topic that was last asked for long ago', async () => {
-  const { fake, kafka, run } = await start()
+scenario('listTopics includes a topic that was last asked for long ago', async (kafka, cluster) => {
   const consumer = kafka.consumer()
   for (let minute = 0; minute < 12; minute++) {
     // The topic becomes idle between two periodic refreshes.
-    if (minute === 2) await run(consumer.partitionsFor('a'))
-    await fake.sim.advance(61_000)
-    assert.deepEqual([...(await run(consumer.listTopics())).keys()], ['a', 'b'], `minute ${minute}`)
+    if (minute === 2) await consumer.partitionsFor('a')
+    await cluster.sleep(61_000)
+    assert.deepEqual(sortedNames(await consumer.listTopics()), ['a', 'b'], `minute ${minute}`)
   }
-  await run(kafka.close())
 })
 
-test('topics are found although their metadata expires before it arrives', async () => {
-  const { kafka, run } = await start()
+scenario('topics are found although their metadata expires before it arrives', async (kafka) => {
   const consumer = kafka.consumer({ metadataMaxAgeMs: 0 })
-  assert.deepEqual(await run(consumer.partitionsFor('a')), expected)
-  assert.deepEqual([...(await run(consumer.listTopics())).keys()], ['a', 'b'])
-  await run(kafka.close())
+  assert.equal((await consumer.partitionsFor('a')).length, 2)
+  assert.deepEqual(sortedNames(await consumer.listTopics()), ['a', 'b'])
 })
 
-test('listTopics includes a topic that was created after the answer to a running request', async () => {
-  const { fake, kafka, run } = await start()
-  const consumer = kafka.consumer()
-  let later: ReturnType<typeof consumer.listTopics> | undefined
-  fake.handlers.set(ApiKey.METADATA, ({ body }) => {
-    const response = fake.metadata(body)
-    fake.topics.set('new', { topicId: 'AAAAAAAAQACAAAAAAAAAAw', partitions: [{ leader: 1, epoch: 0 }] })
-    later ??= consumer.listTopics()
-    return response
-  })
-  await run(consumer.listTopics())
-  assert.deepEqual([...(await run(later ?? assert.fail())).keys()], ['a', 'b', 'new'])
-  await run(kafka.close())
-})
+scenario(
+  'listTopics includes a topic that was created after the response to a running request',
+  async (kafka, cluster) => {
+    const consumer = kafka.consumer()
+    await consumer.listTopics()
+    cluster.sim.network.clog('broker-1', 'application', 1_500)
+    const earlier = consumer.listTopics()
+    await cluster.sleep(1_000)
+
+    await cluster.createTopics({ new: 1 })
+    const later = consumer.listTopics()
+    await earlier
+    assert.deepEqual(sortedNames(await later), ['a', 'b', 'new'])
+  }
+)

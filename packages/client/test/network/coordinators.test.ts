@@ -1,18 +1,20 @@
 // The cache of coordinators in a client.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { ApiKey } from '@odradek/protocol'
-import { FakeCluster } from '../support/fake-cluster.ts'
+import { withCluster } from '@odradek/testkit/cluster'
+import { Cluster } from '../../src/network/cluster.ts'
 
-test('coordinators are cached for at most a thousand groups', async () => {
-  const fake = await FakeCluster.start([1])
-  const cluster = fake.connect()
-  const find = (key: string): Promise<number> => fake.sim.complete(cluster.coordinator('group', key))
-  for (let at = 0; at < 1_500; at++) assert.equal(await find(`g${at}`), 1)
-  const asked = fake.count(ApiKey.FIND_COORDINATOR)
-  for (let at = 500; at < 1_500; at++) await find(`g${at}`)
-  assert.equal(fake.count(ApiKey.FIND_COORDINATOR), asked)
-  await find('g0')
-  assert.equal(fake.count(ApiKey.FIND_COORDINATOR), asked + 1)
-  cluster.close()
-})
+test('coordinators are cached for at most a thousand groups', () =>
+  withCluster({}, async (brokers) => {
+    const { world } = brokers.machine('application')
+    const cluster = new Cluster({ world, brokers: brokers.brokers[0], apiTimeoutMs: 10_000, requestTimeoutMs: 2_000 })
+    const find = (number: number) => cluster.coordinator('group', `g${number}`)
+    for (let number = 0; number < 1_100; number++) assert.equal(await find(number), 1)
+
+    const searches = brokers.inject('FindCoordinator', {})
+    for (let number = 100; number < 1_100; number++) await find(number)
+    assert.equal(searches.count, 0)
+
+    await find(0)
+    assert.equal(searches.count, 1)
+  }))

@@ -3,12 +3,20 @@ import assert from 'node:assert/strict'
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { describe, test } from 'node:test'
 import { type ProducerSettings, producerConfigDefinitions } from '@odradek/config'
-import { ApiKey, ErrorCode } from '@odradek/protocol'
-import { json, Kafka, number, type ProducerInterceptor, type RecordMetadata, string, topic } from '../../src/index.ts'
+import {
+  json,
+  Kafka,
+  number,
+  type ProducerInterceptor,
+  type ProducerOptions,
+  type RecordMetadata,
+  string,
+  topic
+} from '../../src/index.ts'
 import { resolveOptions } from '../../src/options.ts'
 import { producerConfig } from '../../src/producer/settings.ts'
-import { settled } from '../support/fake-cluster.ts'
-import { ProduceCluster } from '../support/produce-log.ts'
+import { withProducer } from '../support/producing.ts'
+import { settled } from '../support/settled.ts'
 
 describe('settings', () => {
   const kafka = new Kafka({ brokers: 'nowhere:1' })
@@ -40,150 +48,133 @@ describe('settings', () => {
 })
 
 describe('a record', () => {
-  test('lingers in an idle producer only when linger.ms is set, and shares its batch with those of its turn', async () => {
-    const tookMs: number[] = []
-    for (const options of [{ lingerMs: undefined }, { lingerMs: 5 }]) {
-      const cluster = await ProduceCluster.start(1)
-      const { sim } = cluster.fake
-      const producer = cluster.producer(options)
-      const sendTwo = () => sim.complete(Promise.all(['a', 'b'].map((value) => producer.send('t', { value }))))
-      await sendTwo()
-      const beginMs = sim.nowMs
-      for (let round = 0; round < 10; round++) await sendTwo()
-      tookMs.push((sim.nowMs - beginMs) / 10)
-      assert.equal(cluster.log(0).batches.length, 11)
-      await sim.complete(producer.close())
-    }
-    assert.ok(tookMs[0] < 3 && tookMs[1] >= 5, String(tookMs))
-  })
+  for (const lingerMs of [undefined, 50]) {
+    test(`waits for a linger.ms of ${lingerMs} in an idle producer, and shares its request with those of its turn`, () =>
+      withProducer({ lingerMs }, async (producer, cluster) => {
+        const sendTwo = () => Promise.all(['a', 'b'].map((value) => producer.send('t', { value })))
+        await sendTwo()
+        const requests = cluster.inject('Produce', {})
 
-  test('is refused at once without a value or a topic, or with an invalid partition or timestamp', async () => {
-    const cluster = await ProduceCluster.start(1)
-    const producer = cluster.producer()
-    const send = producer.send.bind(producer) as (...given: unknown[]) => Promise<RecordMetadata>
-    for (const [record, message] of [
-      [{ topic: 't' }, /null for a tombstone/],
-      [
-        { topic: 't', messages: [{ value: 'x' }] },
-        /sendBatch\(\) sends many records, and odradek\/kafkajs accepts messages/
-      ],
-      [{ topic: '', value: 'x' }, /needs a topic/],
-      [{ topic: 't', value: 'x', partition: -1 }, /partition/],
-      [{ topic: 't', value: 'x', timestamp: 1.5 }, /timestamp/],
-      [{ topic: 't', value: 3 }, /number/],
-      [{ topic: 't', value: 'x', headers: { a: 3 } }, /header a/]
-    ] as const)
-      assert.match((await settled(send(record))).message ?? '', message)
-    assert.match((await settled(send('t'))).message ?? '', /an object with a value, not undefined/)
-    assert.match((await settled(send('t', 'x'))).message ?? '', /an object with a value, not a string/)
-    await cluster.fake.sim.complete(producer.close())
-  })
+        const startMs = cluster.sim.nowMs
+        const arrived = cluster.before('Produce', () => {}).then(() => cluster.sim.nowMs - startMs)
+        await sendTwo()
+        assert.equal(requests.count, 1)
+        const waitedMs = await arrived
+        assert.ok(lingerMs === undefined ? waitedMs < 4 : waitedMs >= lingerMs, `${waitedMs} ms`)
+      }))
+  }
 
-  test("goes through the serializers of the producer when its topic is a name, as objects or names of Kafka's classes", async () => {
-    const cluster = await ProduceCluster.start(1)
+  test('is refused at once without a value or a topic, or with an invalid partition or timestamp', () =>
+    withProducer({}, async (producer) => {
+      const send = producer.send.bind(producer) as (...given: unknown[]) => Promise<RecordMetadata>
+      for (const [record, message] of [
+        [{ topic: 't' }, /null for a tombstone/],
+        [
+          { topic: 't', messages: [{ value: 'x' }] },
+          /sendBatch\(\) sends many records, and odradek\/kafkajs accepts messages/
+        ],
+        [{ topic: '', value: 'x' }, /needs a topic/],
+        [{ topic: 't', value: 'x', partition: -1 }, /partition/],
+        [{ topic: 't', value: 'x', timestamp: 1.5 }, /timestamp/],
+        [{ topic: 't', value: 3 }, /number/],
+        [{ topic: 't', value: 'x', headers: { a: 3 } }, /header a/]
+      ] as const)
+        assert.match((await settled(send(record))).message ?? '', message)
+      assert.match((await settled(send('t'))).message ?? '', /an object with a value, not undefined/)
+      assert.match((await settled(send('t', 'x'))).message ?? '', /an object with a value, not a string/)
+    }))
+
+  test("goes through the serializers of the producer when its topic is a name, as objects or names of Kafka's classes", () => {
     const keySerializer = 'org.apache.kafka.common.serialization.IntegerSerializer'
-    const producer = cluster.producer({ keySerializer, valueSerializer: json() as never })
-    await cluster.fake.sim.complete(producer.send('t', { key: 258, value: { a: 1 } }))
-    const [{ records }] = cluster.log(0).batches
-    assert.equal(records[0].key?.toString('hex'), '00000102')
-    assert.equal(records[0].value?.toString(), '{"a":1}')
-    await cluster.fake.sim.complete(producer.close())
+
+    return withProducer({ keySerializer, valueSerializer: json() as never }, async (producer, cluster) => {
+      await producer.send('t', { key: 258, value: { a: 1 } })
+      const [{ rawKey, rawValue }] = await cluster.read('t')
+      assert.equal(rawKey?.toString('hex'), '00000102')
+      assert.equal(rawValue?.toString(), '{"a":1}')
+    })
   })
 
-  test('goes to the partition of a custom partitioner, which gets it as given and as bytes', async () => {
-    const cluster = await ProduceCluster.start(3)
-    const typed = topic('t', { key: number('int'), value: string() })
-    const producer = cluster.producer({
-      partitionerClass: ({ key, keyBytes, valueBytes, partitionCount, availablePartitions }) => {
+  test('goes to the partition of a custom partitioner, which gets it as given and as bytes', () => {
+    const options: ProducerOptions = {
+      partitionerClass: ({ key, keyBytes, valueBytes, availablePartitions }) => {
         assert.equal(keyBytes?.length, 4)
         assert.equal(valueBytes?.toString(), 'x')
-        assert.deepEqual(availablePartitions, [0, 1, 2])
-        return (key as number) % partitionCount
+        assert.deepEqual(availablePartitions, [0, 1, 2, 3, 4, 5, 6, 7])
+        return Number(key)
       }
+    }
+
+    return withProducer(options, async (producer) => {
+      const typed = topic('wide', { key: number('int'), value: string() })
+      assert.equal((await producer.send(typed, { key: 5, value: 'x' })).partition, 5)
+      await assert.rejects(producer.send(typed, { key: 8, value: 'x' }), /returned 8/)
     })
-    const { partition } = await cluster.fake.sim.complete(producer.send(typed, { key: 5, value: 'x' }))
-    assert.equal(partition, 2)
-    const bad = cluster.producer({ partitionerClass: () => 3 })
-    assert.match((await cluster.fake.sim.complete(settled(bad.send('t', { value: 'x' })))).message ?? '', /returned 3/)
-    await cluster.fake.sim.complete(Promise.all([producer.close(), bad.close()]))
   })
 
-  test('ignores its key when partitioner.ignore.keys is set', async () => {
-    const cluster = await ProduceCluster.start(8)
-    const producer = cluster.producer({ 'partitioner.ignore.keys': true })
-    const sends = Array.from({ length: 30 }, (_, i) => producer.send('t', { key: `k${i}`, value: 'x' }))
-    const partitions = new Set((await cluster.fake.sim.complete(Promise.all(sends))).map(({ partition }) => partition))
-    assert.equal(partitions.size, 1)
-    await cluster.fake.sim.complete(producer.close())
-  })
+  test('ignores its key when partitioner.ignore.keys is set', () =>
+    withProducer({ 'partitioner.ignore.keys': true }, async (producer) => {
+      const sends = Array.from({ length: 30 }, (_, at) => producer.send('wide', { key: `k${at}`, value: 'x' }))
+      const partitions = new Set((await Promise.all(sends)).map(({ partition }) => partition))
+      assert.equal(partitions.size, 1)
+    }))
 })
 
-test('the buffers of a record may be filled again when send returns, also while it waits for its topic or for memory', async () => {
-  const cluster = await ProduceCluster.start(1)
-  const { sim } = cluster.fake
-  const producer = cluster.producer({ batchSize: 1000, bufferMemory: 2000 })
-  const reused = Buffer.alloc(200)
-  for (const letters of ['abc', 'defghijk']) {
-    for (const letter of letters)
-      void producer.send('t', { key: reused.fill(letter), value: reused, headers: { copy: reused } })
-    assert.equal(producer.isFull, letters.length > 3)
-    await sim.complete(producer.flush())
-  }
-  const records = cluster.log(0).batches.flatMap(({ records }) => records)
-  const written = records.map(({ key, value, headers }) =>
-    [key, value, headers[0].value].map((bytes) => String(bytes)[0]).join('')
-  )
-  assert.equal(written.join(' '), 'aaa bbb ccc ddd eee fff ggg hhh iii jjj kkk')
-  await sim.complete(producer.close())
-})
+test('the buffers of a record may be filled again when send returns, also while it waits for its topic or for memory', () =>
+  withProducer({ batchSize: 1000, bufferMemory: 2000 }, async (producer, cluster) => {
+    const reused = Buffer.alloc(200)
+    for (const letters of ['abc', 'defghijk']) {
+      for (const letter of letters) {
+        void producer.send('t', { key: reused.fill(letter), value: reused, headers: { copy: reused } })
+      }
+      assert.equal(producer.isFull, letters.length > 3)
+      await producer.flush()
+    }
 
-test('close sends waiting records when its time limit is text from the environment, or null', async () => {
-  for (const timeoutMs of ['5000', null]) {
-    const cluster = await ProduceCluster.start(1)
-    const producer = cluster.producer({ lingerMs: 100 })
-    const sent = producer.send('t', { value: 'last' })
-    await cluster.fake.sim.complete(producer.close({ timeoutMs } as object))
-    assert.equal((await sent).offset, 0)
-  }
-})
+    const written = (await cluster.read('t')).map(({ rawKey, rawValue, headers }) =>
+      [rawKey, rawValue, headers[0].value].map((bytes) => String(bytes)[0]).join('')
+    )
+    assert.equal(written.join(' '), 'aaa bbb ccc ddd eee fff ggg hhh iii jjj kkk')
+  }))
 
-describe('a signal', () => {
-  test('ends a send with its reason, whether the topic is known or not', async () => {
-    const cluster = await ProduceCluster.start(1)
-    const { sim } = cluster.fake
-    const producer = cluster.producer({ lingerMs: 2_000 })
+for (const timeoutMs of ['5000', null]) {
+  test(`close sends waiting records when its time limit is ${JSON.stringify(timeoutMs)}`, () =>
+    withProducer({ lingerMs: 100 }, async (producer) => {
+      const sent = producer.send('t', { value: 'last' })
+      await producer.close({ timeoutMs } as object)
+      assert.equal((await sent).offset, 0)
+    }))
+}
+
+test('a signal ends a send with its reason, whether the topic is known or not', () =>
+  withProducer({ lingerMs: 2_000 }, async (producer, cluster) => {
+    const stopped = { message: 'stopped' }
     const signal = AbortSignal.abort(new Error('stopped'))
-    const outcomes = [settled(producer.send('t', { value: 'a' }, { signal }))]
-    await sim.complete(producer.partitionsFor('t'))
-    outcomes.push(settled(producer.send('t', { value: 'b' }, { signal })))
-    outcomes.push(settled(producer.sendBatch('t', [{ value: 'c' }], { signal }) as Promise<never>))
+    await assert.rejects(producer.send('t', { value: 'a' }, { signal }), stopped)
+
+    await producer.partitionsFor('t')
+    await assert.rejects(producer.send('t', { value: 'b' }, { signal }), stopped)
+    await assert.rejects(producer.sendBatch('t', [{ value: 'c' }], { signal }), stopped)
+
     const later = new AbortController()
-    outcomes.push(settled(producer.send('t', { value: 'lingers' }, { signal: later.signal })))
-    await sim.advance(100)
-    later.abort(new Error('stopped'))
-    for (const outcome of outcomes) assert.equal((await sim.complete(outcome)).message, 'stopped')
-    await sim.complete(producer.close())
-    const written = cluster.log(0).batches.flatMap(({ records }) => records.map(({ value }) => String(value)))
-    assert.deepEqual(written, ['lingers'], 'a record in a batch may still be written')
-  })
-})
+    cluster.sim.at(100, 'abort', () => later.abort(new Error('stopped')))
+    await assert.rejects(producer.send('t', { value: 'lingers' }, { signal: later.signal }), stopped)
+
+    await producer.close()
+    assert.deepEqual(await cluster.values('t'), ['lingers'], 'a record in a batch may still be written')
+  }))
 
 describe('a producer', () => {
-  test('continues after a refusal for a missing ACL once the ACL is created', async () => {
-    const cluster = await ProduceCluster.start(1)
-    const { sim, handlers } = cluster.fake
-    const honest = handlers.get(ApiKey.INIT_PRODUCER_ID)
-    handlers.set(ApiKey.INIT_PRODUCER_ID, () => ({ errorCode: ErrorCode.CLUSTER_AUTHORIZATION_FAILED }))
-    const producer = cluster.producer()
-    const send = () => sim.complete(settled(producer.send('t', { value: 'x' })))
-    assert.equal((await send()).code, 'CLUSTER_AUTHORIZATION_FAILED')
-    if (honest !== undefined) handlers.set(ApiKey.INIT_PRODUCER_ID, honest)
-    assert.equal((await send()).value?.offset, 0)
-    await sim.complete(producer.close())
-  })
+  test('continues after a refusal for a missing ACL once the ACL is created', () =>
+    withProducer({}, async (producer, cluster) => {
+      const refusal = cluster.inject('InitProducerId', { error: 'CLUSTER_AUTHORIZATION_FAILED' })
+      await assert.rejects(producer.send('t', { value: 'x' }), { code: 'CLUSTER_AUTHORIZATION_FAILED' })
 
-  test('interceptors change records and see their result; their errors change nothing', async () => {
-    const cluster = await ProduceCluster.start(1)
+      refusal.remove()
+      assert.equal((await producer.send('t', { value: 'x' })).offset, 0)
+    }))
+
+  test('interceptors change records and see their result; their errors change nothing', () => {
     const heard: (RecordMetadata | string)[] = []
     const failed: RecordMetadata[] = []
     let isClosed = false
@@ -202,55 +193,68 @@ describe('a producer', () => {
         throw new Error('broken')
       }
     }
-    const producer = cluster.producer({ interceptorClasses: [broken, interceptor] })
-    const metadata = await cluster.fake.sim.complete(producer.send('t', { value: 'x' }))
-    assert.deepEqual(cluster.log(0).batches[0].records[0].headers, [{ key: 'seen', value: Buffer.from('yes') }])
-    assert.equal((await settled(producer.send({ topic: 't', value: undefined }))).code, 'INVALID_CONFIG')
-    assert.deepEqual(heard, [metadata, 'INVALID_CONFIG'])
-    cluster.fault = () => ({ errorCode: ErrorCode.INVALID_RECORD })
-    await cluster.fake.sim.complete(settled(producer.send('t', { value: 'x' })))
-    const unknown = { topic: 't', offset: -1, timestamp: -1 }
-    assert.deepEqual(failed, [
-      { ...unknown, partition: -1 },
-      { ...unknown, partition: 0 }
-    ])
-    await cluster.fake.sim.complete(producer.close())
-    assert.ok(isClosed)
+
+    return withProducer({ interceptorClasses: [broken, interceptor] }, async (producer, cluster) => {
+      const metadata = await producer.send('t', { value: 'x' })
+      const [{ headers }] = await cluster.read('t')
+      assert.deepEqual(
+        headers.map(({ key, value }) => `${key}=${value}`),
+        ['seen=yes']
+      )
+      assert.equal((await settled(producer.send({ topic: 't', value: undefined }))).code, 'INVALID_CONFIG')
+      assert.deepEqual(heard, [metadata, 'INVALID_CONFIG'])
+
+      cluster.inject('Produce', { error: 'INVALID_RECORD' })
+      await assert.rejects(producer.send('t', { value: 'x' }))
+      const unknown = { topic: 't', offset: -1, timestamp: -1 }
+      assert.deepEqual(failed, [
+        { ...unknown, partition: -1 },
+        { ...unknown, partition: 0 }
+      ])
+
+      await producer.close()
+      assert.ok(isClosed)
+    })
   })
 
-  test('diagnostics channels and metrics report each step', async () => {
-    const cluster = await ProduceCluster.start(1)
-    const heard: string[] = []
-    const listener = (_: unknown, name: string | symbol) =>
-      void heard.push(String(name).replace('odradek:producer:', ''))
-    const names = ['send', 'request', 'acknowledge', 'error'].map((event) => `odradek:producer:${event}`)
-    for (const name of names) subscribe(name, listener)
-    cluster.fault = ({ bytes }) => (bytes.includes('bad') ? { errorCode: ErrorCode.INVALID_RECORD } : undefined)
-    const producer = cluster.producer({ lingerMs: 0 })
-    await cluster.fake.sim.complete(producer.send('t', { value: 'good' }))
-    await cluster.fake.sim.complete(settled(producer.send('t', { value: 'bad' })))
-    for (const name of names) unsubscribe(name, listener)
-    assert.deepEqual(heard, ['send', 'request', 'acknowledge', 'send', 'request', 'error'])
-    const metrics = producer.metrics()
-    assert.deepEqual(
-      ['record-send-total', 'record-error-total'].map((name) => metrics.get(name)),
-      [2, 1]
-    )
-    assert.equal(metrics.get('buffer-available-bytes'), metrics.get('buffer-total-bytes'))
-    await cluster.fake.sim.complete(producer.close())
-  })
+  test('diagnostics channels and metrics report each step', (t) =>
+    withProducer({ lingerMs: 0 }, async (producer, cluster) => {
+      const heard: string[] = []
+      for (const event of ['send', 'request', 'acknowledge', 'error']) {
+        const listener = () => void heard.push(event)
+        subscribe(`odradek:producer:${event}`, listener)
+        t.after(() => unsubscribe(`odradek:producer:${event}`, listener))
+      }
+
+      await producer.send('t', { value: 'good' })
+      cluster.inject('Produce', { error: 'INVALID_RECORD' })
+      await assert.rejects(producer.send('t', { value: 'bad' }))
+
+      assert.deepEqual(heard, ['send', 'request', 'acknowledge', 'send', 'request', 'error'])
+      const metrics = producer.metrics()
+      assert.equal(metrics.get('record-send-total'), 2)
+      assert.equal(metrics.get('record-error-total'), 1)
+      assert.equal(metrics.get('buffer-available-bytes'), metrics.get('buffer-total-bytes'))
+    }))
 
   test('a failed batch is an unhandled rejection only when no caller awaits a record of it', async () => {
-    const cluster = await ProduceCluster.start(1)
-    cluster.fault = () => ({ errorCode: ErrorCode.INVALID_RECORD })
-    const producer = cluster.producer({ lingerMs: 0 })
-    await cluster.fake.sim.complete(producer.partitionsFor('t'))
     const errors: (Error | null)[] = []
-    producer.send('t', { value: 'a' }, (error) => void errors.push(error))
-    await cluster.fake.sim.complete(settled(producer.send('t', { value: 'b' })))
-    assert.equal(errors.length, 1)
-    void producer.send('t', { value: 'c' })
+    let isAwaited = true
+    const scenario = withProducer({ lingerMs: 0 }, async (producer, cluster) => {
+      cluster.inject('Produce', { error: 'INVALID_RECORD' })
+      await producer.partitionsFor('t')
+      producer.send('t', { value: 'a' }, (error) => void errors.push(error))
+      await settled(producer.send('t', { value: 'b' }))
+      await cluster.sleep(1000)
+
+      isAwaited = false
+      void producer.send('t', { value: 'c' })
+      await cluster.sleep(1000)
+    })
+
     // The simulation fails on an unhandled rejection.
-    await assert.rejects(cluster.fake.sim.complete(producer.flush()), /simulation failed.*INVALID_RECORD/s)
+    await assert.rejects(scenario, /simulation failed.*INVALID_RECORD/s)
+    assert.equal(errors.length, 1)
+    assert.equal(isAwaited, false)
   })
 })

@@ -1,4 +1,4 @@
-// A consumer of one partition in virtual time, and the group that it may join.
+// A consumer of one partition on a scripted broker, for responses that no broker of today gives.
 import { type ConsumerSettings, consumerConfigDefinitions } from '@odradek/config'
 import { ApiKey, encodeBatch, type FetchRequest } from '@odradek/protocol'
 import { Consumer } from '../../src/consumer/consumer.ts'
@@ -6,14 +6,10 @@ import { resolveOptions } from '../../src/options.ts'
 import { FakeCluster } from './fake-cluster.ts'
 
 const ID = 'AAAAAAAAQACAAAAAAAAAAQ'
-export const topicPartition = { topic: 'a', partition: 0 }
+const topicPartition = { topic: 'a', partition: 0 }
 
 /** A log of `end` records, and a group that keeps offsets. */
-export async function reading(
-  end: number,
-  options: object = {},
-  keyOf: (offset: number) => Buffer | null = () => null
-) {
+export async function reading(end: number) {
   const fake = await FakeCluster.start([1])
   fake.topics.set('a', { topicId: ID, partitions: [{ leader: 1, epoch: 1 }] })
   const committed: number[] = []
@@ -23,7 +19,6 @@ export async function reading(
     const [{ fetchOffset }] = topic.partitions
     if (fetchOffset >= end) return 'silence'
     const records = Array.from({ length: end - fetchOffset }, (_, at) => ({
-      key: keyOf(fetchOffset + at),
       value: Buffer.from(`${fetchOffset + at}`),
       timestamp: 1
     }))
@@ -45,24 +40,10 @@ export async function reading(
     committed.push(topics[0].partitions[0].committedOffset)
     return { topics: topics.map(({ topicId, name }) => ({ topicId, name, partitions: [{ partitionIndex: 0 }] })) }
   })
-  const given = { groupId: 'g', autoOffsetReset: 'earliest', ...options }
+  const given = { groupId: 'g', autoOffsetReset: 'earliest' }
   const resolved = resolveOptions<ConsumerSettings>('consumer', consumerConfigDefinitions, given)
   const consumer = new Consumer({ cluster: fake.connect(), ...resolved })
   consumer.assign([topicPartition])
   consumer.seek(topicPartition, 0)
   return { fake, consumer, committed }
-}
-
-/** A group of one member; `leave` is the response to its last heartbeat. */
-export function answerGroup(fake: FakeCluster, leave: 'silence' | object): void {
-  fake.handlers.set(ApiKey.CONSUMER_GROUP_HEARTBEAT, ({ body }) => {
-    const { memberId, memberEpoch } = body as { memberId: string; memberEpoch: number }
-    if (memberEpoch < 0) return leave
-    return {
-      memberId,
-      memberEpoch: 1,
-      heartbeatIntervalMs: 1000,
-      assignment: { topicPartitions: [{ topicId: ID, partitions: [0] }] }
-    }
-  })
 }

@@ -2,43 +2,36 @@
 import assert from 'node:assert/strict'
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { test } from 'node:test'
-import { backoff } from '../../../src/consumer/run/run.ts'
-import type { RunOptions } from '../../../src/consumer/run/run-options.ts'
-import { settled } from '../../support/fake-cluster.ts'
-import { reading } from '../../support/reading.ts'
+import { backoff, type ConsumerRecord } from '../../../src/index.ts'
+import { withReader } from '../../support/one-partition.ts'
 
-test('no record of a partition or key is handled after one that has failed permanently', async () => {
-  const ways: RunOptions['concurrency'][] = [undefined, { by: 'partition', max: 4 }, { by: 'key', max: 4 }]
-  for (const concurrency of ways) {
-    const { fake, consumer, committed } = await reading(5)
-    const logged: string[] = []
-    fake.client.world.logger.log = (_, __, message) => void logged.push(message)
-    const handled: number[] = []
-    const run = consumer.run(
-      undefined,
-      ({ offset }) => {
+for (const concurrency of [undefined, { by: 'partition', max: 4 }, { by: 'key', max: 4 }] as const) {
+  test(`no record is handled after one that has failed permanently, with concurrency by ${concurrency?.by}`, () =>
+    withReader({}, async ({ consumer, committed, machine }) => {
+      const handled: number[] = []
+      const handle = ({ offset }: ConsumerRecord) => {
         handled.push(offset)
         if (offset === 2) throw new Error('not now')
-      },
-      { concurrency }
-    )
-    assert.equal((await fake.sim.complete(settled(run))).message, 'not now')
-    assert.deepEqual(handled, [0, 1, 2])
-    assert.match(logged.join(), /The handler failed for a-0 at offset 2 \(try 1\): the run ends/)
-    await fake.sim.complete(consumer.close())
-    assert.equal(committed.at(-1), 2)
-  }
-})
+      }
 
-test('each failure that does not end the run is logged and passed to onFailure, with the fate of the record', async () => {
-  const { fake, consumer } = await reading(2)
-  const { sim, client } = fake
-  const logged: string[] = []
-  client.world.logger.log = (_, __, message) => void logged.push(message)
-  const told: unknown[] = []
-  const stop = new AbortController()
-  const run = settled(
-    consumer.run(
+      await assert.rejects(consumer.run(undefined, handle, { concurrency }), { message: 'not now' })
+      assert.deepEqual(handled, [0, 1, 2])
+      assert.match(
+        [...machine.warnings, ...machine.errors].join(),
+        /The handler failed for a-0 at offset 2 \(try 1\): the run ends/
+      )
+
+      await consumer.close()
+      assert.equal(await committed(), 2)
+    }))
+}
+
+test('each failure that does not end the run is logged and passed to onFailure, with the fate of the record', () =>
+  withReader({ count: 2 }, async ({ consumer, machine }) => {
+    const failures: object[] = []
+    const stop = new AbortController()
+
+    await consumer.run(
       undefined,
       ({ offset }, { attempt }) => {
         if (offset === 1) stop.abort()
@@ -47,42 +40,38 @@ test('each failure that does not end the run is logged and passed to onFailure, 
       {
         signal: stop.signal,
         retry: backoff(2),
-        onFailure: (error, { offset }, failure) => told.push([(error as Error).message, offset, failure])
+        onFailure: (error, { offset }, failure) => failures.push({ error: String(error), offset, ...failure })
       }
     )
-  )
-  assert.equal((await sim.complete(run)).error, undefined)
-  assert.deepEqual(
-    told,
-    [1, 2].map((attempt) => ['not now', 0, { attempt, next: 'retry' }])
-  )
-  assert.match(logged[0], /^The handler failed for a-0 at offset 0 \(try 1\): it is retried/)
-  await sim.complete(consumer.close())
-})
+    assert.deepEqual(
+      failures,
+      [1, 2].map((attempt) => ({ error: 'Error: not now', offset: 0, attempt, next: 'retry' }))
+    )
+    assert.match(machine.warnings[0], /^The handler failed for a-0 at offset 0 \(try 1\): it is retried/)
+  }))
 
-test('quick handlers get their records from few polls', async (t) => {
-  let pollCount = 0
-  const onRecords = (): void => void pollCount++
-  subscribe('odradek:consumer:records', onRecords)
-  t.after(() => unsubscribe('odradek:consumer:records', onRecords))
-  const { fake, consumer, committed } = await reading(1000, { maxPollRecords: 100 })
-  const stop = new AbortController()
-  await fake.sim.complete(
-    consumer.run(undefined, ({ offset }) => offset === 999 && stop.abort(), { signal: stop.signal })
-  )
-  await fake.sim.complete(consumer.close())
-  assert.equal(committed.at(-1), 1000)
-  assert.ok(pollCount >= 10 && pollCount <= 20, `${pollCount} polls`)
-})
+test('quick handlers get their records from few polls', (t) =>
+  withReader({ count: 1000, consumer: { maxPollRecords: 100 } }, async ({ consumer, committed }) => {
+    let pollCount = 0
+    const onRecords = (): void => void pollCount++
+    subscribe('odradek:consumer:records', onRecords)
+    t.after(() => unsubscribe('odradek:consumer:records', onRecords))
+    const stop = new AbortController()
 
-test('each try reports its own error, and the last one ends the run', async () => {
-  const { fake, consumer } = await reading(1)
-  const told: string[] = []
-  const run = consumer.run(undefined, (_, { attempt }) => Promise.reject(new Error(`try ${attempt}`)), {
-    retry: backoff(2),
-    onFailure: (error) => told.push((error as Error).message)
-  })
-  assert.equal((await fake.sim.complete(settled(run))).message, 'try 3')
-  assert.deepEqual(told, ['try 1', 'try 2'])
-  await fake.sim.complete(consumer.close())
-})
+    await consumer.run(undefined, ({ offset }) => offset === 999 && stop.abort(), { signal: stop.signal })
+    await consumer.close()
+    assert.equal(await committed(), 1000)
+    assert.ok(pollCount >= 10 && pollCount <= 20, `${pollCount} polls`)
+  }))
+
+test('each try reports its own error, and the last one ends the run', () =>
+  withReader({ count: 1 }, async ({ consumer }) => {
+    const reported: string[] = []
+    const run = consumer.run(undefined, (_, { attempt }) => Promise.reject(new Error(`try ${attempt}`)), {
+      retry: backoff(2),
+      onFailure: (error) => reported.push(String(error))
+    })
+
+    await assert.rejects(run, { message: 'try 3' })
+    assert.deepEqual(reported, ['Error: try 1', 'Error: try 2'])
+  }))
