@@ -173,8 +173,24 @@ export class Matching {
     if (this.#live === undefined || !(await this.#repeatsLive(file))) return false
     const isNewer = file.stat.mtimeMs > this.#live.stat.mtimeMs
     const isLong = (await file.head()).length === SAMPLE_BYTES
+    if (isNewer || this.#isKnownCopy(file) || isSameFile(file.stat, this.#live.stat)) return true
+
     const isLikely = this.hasSameLive && (isLong || this.#circumstances.isWatched)
-    return isNewer || isLikely || this.#isKnownCopy(file) || isSameFile(file.stat, this.#live.stat)
+    return isLikely && !(await this.#mayHideTruncation(file, this.#live))
+  }
+
+  /**
+   * Whether a live file that has changed since its copy may have been truncated, and have got the same text again. A
+   * long copy takes time, so its truncation may still be to come.
+   */
+  async #mayHideTruncation(copy: ListedFile, live: ListedFile): Promise<boolean> {
+    const head = await copy.head()
+    const isShort = head.length < SAMPLE_BYTES
+    const isTruncatedAtRotations = this.#cursors.some(({ isContinued }) => isContinued)
+    if (isTruncatedAtRotations) return isShort || live.stat.mtimeMs > copy.stat.mtimeMs + COPY_END_MS
+
+    // Many programs begin each file with the same line.
+    return isShort && head.subarray(head.findIndex(isLineEnd)).every(isLineEnd)
   }
 
   async #addCursors(): Promise<void> {

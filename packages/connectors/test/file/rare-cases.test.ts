@@ -18,7 +18,7 @@ async function createLogs(files: Record<string, string>, file = '/log', settings
   const write = (path: string, text: string | Buffer) => change(path, text, false)
   const append = (path: string, text: string) => change(path, text, true)
   for (const [path, text] of Object.entries(files)) await write(path, text)
-  return { disk, write, append, source: new Collector(disk, { file, ...settings }, time) }
+  return { disk, time, write, append, source: new Collector(disk, { file, ...settings }, time) }
 }
 
 const idle = Array.from({ length: 4 }, () => () => {})
@@ -142,11 +142,30 @@ test('a log that is renamed to another name of the pattern goes on at its positi
 })
 
 test('a copy that lacks lines which the source has read is not read again', async () => {
-  const { source, write, append } = await createLogs({ '/log': 'one\n' })
-  const copy = () => write('/log.1', 'one\n').then(() => append('/log', 'two\n'))
+  const { source, write, append } = await createLogs({ '/log': 'zero\none\n' })
+  const copy = () => write('/log.1', 'zero\none\n').then(() => append('/log', 'two\n'))
   await source.runThrough(copy, () => write('/log', 'three\n'))
-  assert.deepEqual(source.lines, ['one', 'two', 'three'])
+  assert.deepEqual(source.lines, ['zero', 'one', 'two', 'three'])
   assert.match(source.warnings.join(), /written to while it was copied to \/log\.1/)
+})
+
+test('a truncation is noticed although the new text begins with all of the old', async () => {
+  const { source, write, time } = await createLogs({ '/log': 'start\n' })
+  const banner = 'b'.repeat(2000)
+  const texts = ['start\n', 'start\nready\n', `start\nready\n${banner}\n`, `start\nready\n${banner}\nwork\n`]
+  const rotate = async (count: number, pauseMs = 0) => {
+    await write(`/log-2026010${count}`, texts[count - 1])
+    time.nowMs += pauseMs
+    await write('/log', texts[count])
+  }
+
+  await source.runThrough(
+    () => rotate(1),
+    () => rotate(2)
+  )
+  await rotate(3, 60_000)
+  await source.runThrough()
+  assert.deepEqual([source.lines, source.warnings], [texts.join('').trimEnd().split('\n'), []])
 })
 
 test('the hole that a truncation leaves under a program that does not append is no part of a line', async () => {
