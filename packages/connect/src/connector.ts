@@ -75,6 +75,11 @@ export interface SourceContext {
   readonly signal: AbortSignal
   /** The last position in a part of the source; undefined when it was never read. */
   offsetOf(partition: ConnectObject): Promise<ConnectObject | undefined>
+  /**
+   * The ids of those of the topics that exist and can be described. A topic that was created again has another id.
+   * Absent without a worker.
+   */
+  topicIds?(topics: readonly string[]): Promise<ReadonlyMap<string, string>>
   /** Called with each offset after it was stored: the source may drop older data. */
   onCommitted(listener: (partition: ConnectObject, offset: ConnectObject) => void): void
   /**

@@ -22,6 +22,14 @@ const COMPACTED = {
   'delete.retention.ms': '1',
   'min.cleanable.dirty.ratio': '0'
 }
+const STOCK_SOURCE = {
+  'table.include.list': 'shop.stock',
+  'skipped.operations': 'none',
+  transforms: 'route',
+  'transforms.route.type': 'org.apache.kafka.connect.transforms.RegexRouter',
+  'transforms.route.regex': '.*',
+  'transforms.route.replacement': TOPIC
+}
 const converter = new JsonConverter({})
 const world = createNodeWorld()
 const broker = await startKafka({
@@ -293,15 +301,7 @@ postgresTest('a copy stops if compaction may have removed a tombstone ahead of i
 postgresTest('a truncate takes its place among the records of several partitions', async (database, context) => {
   const copies = await setUp(database, context, { numPartitions: 3 })
   await database.sql(`CREATE SCHEMA shop; CREATE TABLE shop.stock (id int PRIMARY KEY, n int)`)
-  const source = {
-    ...database.source,
-    'table.include.list': 'shop.stock',
-    'skipped.operations': 'none',
-    transforms: 'route',
-    'transforms.route.type': 'org.apache.kafka.connect.transforms.RegexRouter',
-    'transforms.route.regex': '.*',
-    'transforms.route.replacement': TOPIC
-  }
+  const source = { ...database.source, ...STOCK_SOURCE }
   const fill = (n: number, count: number) => `INSERT INTO shop.stock SELECT generate_series(0, ${count - 1}), ${n}`
   const hasRecords = (count: number) => eventually(async () => assert.equal(await copies.countOffsets(), count))
 
@@ -394,6 +394,30 @@ postgresTest(
     await copies.refuse(/keys of items have got another partition or type/)
   }
 )
+
+postgresTest('a new copy stops at keys that another partitioner has moved', async (database, context) => {
+  const copies = await setUp(database, context, { numPartitions: 2, configs: COMPACTED })
+  const [deleted, kept, other] = ids(40).filter((id) => homeOf(id, 2) === 0)
+  await copies.send(...[deleted, kept].map((id) => ({ ...toRecord(id, 0), partition: 1 })))
+  await copies.send(toRecord(deleted, undefined), toRecord(kept, 1))
+  await copies.compactAway(deleted, { by: other })
+  await copies.refuse(/keys of items have got another partition or type/)
+})
+
+postgresTest('the source sends all rows to a topic that was created again', async (database, context) => {
+  const copies = await setUp(database, context)
+  await database.sql(`CREATE SCHEMA shop; CREATE TABLE shop.stock (id int PRIMARY KEY, n int);
+    INSERT INTO shop.stock SELECT generate_series(0, 4), 0`)
+  const source = { ...database.source, ...STOCK_SOURCE, 'unlogged.changes': 'snapshot', 'table.poll.interval.ms': '50' }
+  const hasRecords = (count: number) => eventually(async () => assert.equal(await copies.countOffsets(), count))
+  await copies.worker.request('PUT', '/connectors/source/config', source)
+  await hasRecords(5)
+
+  await copies.recreate()
+  await database.sql('INSERT INTO shop.stock VALUES (5, 0)')
+  await eventually(async () => assert.ok((await copies.countOffsets()) >= 6))
+  await copies.reach(ids(6).map((id) => ({ id, n: 0 })))
+})
 
 postgresTest('a copy stops at a topic that was created again, whether it runs or not', async (database, context) => {
   const copies = await setUp(database, context)

@@ -94,6 +94,20 @@ postgresTest('a table is copied again for changes within its types, and for thos
   assert.deepEqual([...renamedBack, ...(await copied('SELECT'))], ['r 1 - 1|z|(2,)|3'])
 })
 
+postgresTest('a generated column that takes the name of an ordinary one removes its values', async (database) => {
+  const after = await follow(database, COPIES)
+  const generated = (name: string) => `ADD ${name} int GENERATED ALWAYS AS (100 * id) STORED`
+  await after('CREATE TABLE t (id int PRIMARY KEY, v int, w int); INSERT INTO t VALUES (1, 2, 3)')
+  const added = await after(`ALTER TABLE t ${generated('next')}`)
+  assert.deepEqual(added.records, [])
+
+  const renamed = await after('ALTER TABLE t DROP v; ALTER TABLE t RENAME next TO v')
+  assert.deepEqual(renamed.records, ['r 1 - 1|3', 't - - -', 'r 1 - 1|3'])
+  await after('ALTER TABLE t DROP w')
+  assert.deepEqual((await after(`ALTER TABLE t ${generated('w')}`)).records, ['r 1 - 1', 't - - -', 'r 1 - 1'])
+  assert.match(added.warnings, /no values of the generated column public\.t\.next/)
+})
+
 postgresTest('by default no table is copied again, since a copy may only append', async (database) => {
   const after = await follow(database, { 'skipped.operations': 'none' })
   await after('CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1)')

@@ -14,7 +14,7 @@ import {
 } from '@odradek/client'
 import { type KeyedCopy, RetriableError } from '../connector.ts'
 import { list, type Settings } from '../settings.ts'
-import { CLIENTS, clientSettings, type TaskHost } from '../worker/task.ts'
+import { clientSettings, createAdminLike, type TaskHost } from '../worker/task.ts'
 import { type Checkpoint, type Loss, LossWatch, readTombstoneMs } from './loss-watch.ts'
 import { acceptsLoss, LOSS_SETTING, sharesTopics } from './settings.ts'
 import { TableNotes } from './table-notes.ts'
@@ -76,10 +76,7 @@ export class KeyedReading {
   constructor(options: Options) {
     const { host, connector, settings, consumer, asker, signal } = options
     this.#options = options
-
-    // A worker may have a login only for its consumers.
-    const login = Object.entries(clientSettings(host.worker, settings, 'consumer'))
-    this.#admin = host.kafka.admin(Object.fromEntries(login.filter(([name]) => CLIENTS.admin.has(name))))
+    this.#admin = createAdminLike(host, settings, 'consumer')
 
     this.#order = new TimeOrder(host.world.clock, {
       assignment: () => consumer.assignment(),

@@ -38,19 +38,21 @@ export type OrderedRecord = Pick<
   ConsumerRecord,
   'topic' | 'partition' | 'offset' | 'timestamp' | 'rawKey' | 'rawValue'
 > &
-  Partial<Pick<ConsumerRecord, 'producerId'>>
+  Partial<Pick<ConsumerRecord, 'producerId' | 'timestampType'>>
 
 const sizeOf = ({ rawKey, rawValue }: OrderedRecord): number =>
   RECORD_BYTES + (rawKey?.length ?? 0) + (rawValue?.length ?? 0)
 
 /**
- * Whether the displaced record may be the later one all the same, because its producer did not know of the new
- * partitions yet.
+ * Whether the displaced record may be the later one all the same: a broker has set its timestamp, or its producer has
+ * another partitioner, or did not know of the new partitions yet.
  */
-function mayBeOfStaleProducer(displaced: OrderedRecord, other: OrderedRecord): boolean {
+function mayBeLater(displaced: OrderedRecord, other: OrderedRecord, homes: KeyHomes): boolean {
   const leadMs = displaced.timestamp - other.timestamp
+  if (leadMs > 0 && displaced.timestampType === 'LogAppendTime') return true
+
   const isSameProducer = (displaced.producerId ?? -1) >= 0 && displaced.producerId === other.producerId
-  return !isSameProducer && leadMs >= 0 && leadMs <= STALE_PRODUCER_MS
+  return !isSameProducer && leadMs >= 0 && (leadMs <= STALE_PRODUCER_MS || homes.mayBeOfOtherPartitioner(displaced))
 }
 
 /** The waiting records of a partition. */
@@ -101,12 +103,12 @@ class Queue<Item extends OrderedRecord> {
   }
 
   /** Whether a waiting record was written before the topic grew, and the first one of `queue` afterwards. */
-  hasEarlierThan(queue: Queue<Item>): boolean {
+  hasEarlierThan(queue: Queue<Item>, homes: KeyHomes): boolean {
     const { first } = queue
     if (first === undefined) return false
 
     for (const [countMax, record] of this.#displaced) {
-      if (countMax < queue.#firstLeastCount && !mayBeOfStaleProducer(record, first)) return true
+      if (countMax < queue.#firstLeastCount && !mayBeLater(record, first, homes)) return true
     }
     return false
   }
@@ -236,7 +238,7 @@ export class TimeOrder<Item extends OrderedRecord = ConsumerRecord> {
     if (behind.length === 0 || this.#homes.isForeign(topic)) return open
 
     const mustWait = (queue: Queue<Item>): boolean =>
-      behind.some((other) => other !== queue && other.hasEarlierThan(queue))
+      behind.some((other) => other !== queue && other.hasEarlierThan(queue, this.#homes))
     const ready = open.filter((queue) => !mustWait(queue))
     return ready.length > 0 ? ready : open
   }

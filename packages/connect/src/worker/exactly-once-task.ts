@@ -18,6 +18,7 @@ import { Refusals } from './refusals.ts'
 import { committedObjects, noteOffsets, type SourceOffset, SourceRecords } from './source-records.ts'
 import type { RunningTask, TaskHost, TaskId } from './task.ts'
 import { clientSettings, Gate, SOURCE_BATCHING, taskName } from './task.ts'
+import { fetchTopicIds } from './topic-ids.ts'
 import { TopicMaker } from './topic-maker.ts'
 import { sleep } from './waiting.ts'
 
@@ -145,6 +146,7 @@ export class ExactlyOnceTask implements RunningTask {
         await offsets.refresh()
         return offsets.get(this.#id.connector, partition)
       },
+      topicIds: (topics) => fetchTopicIds(this.#host, context, topics),
       onCommitted: (listener) => this.#listeners.push(listener),
       onRefused: (listener) => {
         this.#refusals.listener = listener

@@ -17,6 +17,7 @@ import { Refusals } from './refusals.ts'
 import { committedObjects, noteOffsets, type SourceOffset, SourceRecords } from './source-records.ts'
 import type { RunningTask, TaskHost, TaskId } from './task.ts'
 import { clientSettings, Gate, SOURCE_BATCHING, taskName } from './task.ts'
+import { fetchTopicIds } from './topic-ids.ts'
 import { TopicMaker } from './topic-maker.ts'
 import { endsWithin } from './waiting.ts'
 
@@ -151,6 +152,7 @@ export class SourceTask implements RunningTask {
         await offsets.refresh()
         return offsets.get(this.#id.connector, partition)
       },
+      topicIds: (topics) => fetchTopicIds(this.#host, context, topics),
       onCommitted: (listener) => this.#listeners.push(listener),
       onRefused: (listener) => {
         this.#refusals.listener = listener

@@ -132,3 +132,9 @@ export function foreignClientSettings(settings: Settings): string[] {
 export function createAdmin({ kafka, worker }: Pick<TaskHost, 'kafka' | 'worker'>, connector: Settings): Admin {
   return kafka.admin(clientSettings(worker, connector, 'admin'))
 }
+
+/** An admin client with the login of a task's other client, since a worker may have none for its admin clients. */
+export function createAdminLike(host: TaskHost, connector: Settings, kind: 'producer' | 'consumer'): Admin {
+  const login = Object.entries(clientSettings(host.worker, connector, kind))
+  return host.kafka.admin(Object.fromEntries(login.filter(([name]) => CLIENTS.admin.has(name))))
+}

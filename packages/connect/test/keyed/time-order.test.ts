@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { crc32 } from 'node:zlib'
 import { createPrng, murmur2, topicPartitionKey } from '@odradek/base'
 import { testSeeds } from '@odradek/testkit'
 import { type OrderedRecord, TimeOrder } from '../../src/keyed/time-order.ts'
@@ -51,4 +52,38 @@ async function merge(seed: number): Promise<number[]> {
 test('the hashes of keys never overrule timestamps that are right', async () => {
   const inOrder = Array.from({ length: 180 }, (_, timestamp) => timestamp)
   for (const seed of testSeeds(40)) assert.deepEqual(await merge(seed), inOrder, `SEEDS=${seed}`)
+})
+
+const HOUR_MS = 3_600_000
+const javaPartition = (rawKey: Buffer): number => (murmur2(rawKey) & 0x7fffffff) % 2
+
+/** Each key gets a record in partition 1 from Java's partitioner, and one in partition 0 an hour later. */
+async function mergeMoved(isMoved: (rawKey: Buffer) => boolean, later: Partial<OrderedRecord> = {}): Promise<number[]> {
+  const all = Array.from({ length: 40 }, (_, id) => Buffer.from(`k${id}`))
+  const keys = all.filter((rawKey) => javaPartition(rawKey) === 1 && isMoved(rawKey)).slice(0, 2)
+  const records = keys.flatMap((rawKey, offset) => [
+    { topic, partition: 1, offset, rawKey, rawValue: null, timestamp: 0, producerId: 1 },
+    { topic, partition: 0, offset, rawKey, rawValue: null, timestamp: HOUR_MS, ...later }
+  ])
+
+  const order = new TimeOrder<OrderedRecord>(
+    { monotonicMs: () => 0 },
+    {
+      assignment: () => [0, 1].map((partition) => ({ topic, partition })),
+      position: () => keys.length,
+      endOffsets: async (partitions) => new Map(partitions.map((each) => [topicPartitionKey(each), keys.length])),
+      findGrown: async () => new Set()
+    }
+  )
+  return (await order.merge(records)).map(({ partition }) => partition)
+}
+
+test('a record that another partitioner has placed does not count as one from before the topic grew', async () => {
+  assert.deepEqual(await mergeMoved((rawKey) => crc32(rawKey) % 2 === 0), [1, 1, 0, 0])
+})
+
+test("the hashes of keys overrule a producer's timestamps, but not the broker's", async () => {
+  const isAnywhere = (rawKey: Buffer): boolean => crc32(rawKey) % 2 === 1
+  assert.deepEqual(await mergeMoved(isAnywhere, { producerId: 1 }), [0, 0, 1, 1])
+  assert.deepEqual(await mergeMoved(isAnywhere, { producerId: 1, timestampType: 'LogAppendTime' }), [1, 1, 0, 0])
 })

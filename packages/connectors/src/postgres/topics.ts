@@ -6,6 +6,10 @@ import type { Source } from './session.ts'
 
 const TOPICS_MAX = 100_000
 
+/** The topic of the table after the routers among the transforms. */
+export const findTopic = (settings: Source['settings'], table: Pick<Relation, 'schema' | 'name'>): string =>
+  settings.routedTopic(settings.tableTopic(table))
+
 /** Returns the topic of the table. */
 export function claimTopic({ settings, topicOwners }: Source, table: Pick<Relation, 'schema' | 'name'>): string {
   const topic = settings.tableTopic(table)

@@ -6,7 +6,7 @@ export type TopicRecord = Pick<
   ConsumerRecord,
   'topic' | 'topicId' | 'partition' | 'offset' | 'timestamp' | 'rawKey' | 'rawValue' | 'headers' | 'isTransactional'
 > &
-  Partial<Pick<ConsumerRecord, 'producerId'>>
+  Partial<Pick<ConsumerRecord, 'producerId' | 'timestampType'>>
 
 type Positioning = 'assign' | 'assignment' | 'pause' | 'resume' | 'seekToBeginning' | 'position'
 type Searching = 'beginningOffsets' | 'endOffsets' | 'offsetsForTimes' | 'consumedOffsets' | 'caughtUpAgoMs'

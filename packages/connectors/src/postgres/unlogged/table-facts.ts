@@ -2,6 +2,7 @@
 
 import type { PublishedTable } from '../catalog.ts'
 import type { Session } from '../session.ts'
+import { findTopic } from '../topics.ts'
 
 export interface ColumnFacts {
   readonly number: number
@@ -35,6 +36,10 @@ export interface TableFacts extends PublishedTable {
   readonly lastColumn: number
   /** Only the columns whose values records have. */
   readonly columns: readonly ColumnFacts[]
+  /** The generated columns that the settings include. The log has no values for them. */
+  readonly generatedNames: readonly string[]
+  /** The id of its topic, if that is known. */
+  readonly topicId?: string | undefined
   /** Only the partitions whose changes the log gives to this table. */
   readonly partitions: readonly PartitionFacts[]
 }
@@ -57,6 +62,8 @@ const FACTS = `
             'labels', ${LABELS})
           FROM pg_attribute a
           WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped AND attgenerated = '' ORDER BY attnum) AS columns,
+    ARRAY(SELECT attname FROM pg_attribute
+          WHERE attrelid = c.oid AND NOT attisdropped AND attgenerated <> '' ORDER BY attnum) AS "generatedNames",
     ARRAY(WITH RECURSIVE tree AS (
             SELECT inhrelid, xmin::text AS attacher FROM pg_inherits
               WHERE inhparent = c.oid AND c.relkind = 'p' AND (SELECT pubviaroot FROM pg_publication WHERE pubname = $2)
@@ -81,14 +88,16 @@ export async function readFacts(
   const newest = `{${tables.map(({ id }) => newestIds.get(id) ?? 'NULL').join()}}`
   const found = await database.objects<TableFacts>(FACTS, [ids, settings.publication, newest])
   const byId = new Map(found.map((facts) => [facts.id, facts]))
+  const topicIds = await session.context.topicIds?.(tables.map((table) => findTopic(settings, table)))
 
   return tables.flatMap((table) => {
     const facts = byId.get(table.id)
     if (facts === undefined) return []
 
     const isPublished = (name: string): boolean => table.columnNames?.includes(name) ?? true
-    const isInRecords = ({ name, isUnique }: ColumnFacts): boolean =>
-      isPublished(name) && (isUnique || settings.hasColumn(`${table.schema}.${table.name}.${name}`))
-    return [{ ...table, ...facts, columns: facts.columns.filter(isInRecords) }]
+    const isIncluded = (name: string): boolean => settings.hasColumn(`${table.schema}.${table.name}.${name}`)
+    const columns = facts.columns.filter(({ name, isUnique }) => isPublished(name) && (isUnique || isIncluded(name)))
+    const generatedNames = facts.generatedNames.filter(isIncluded)
+    return [{ ...table, ...facts, columns, generatedNames, topicId: topicIds?.get(findTopic(settings, table)) }]
   })
 }

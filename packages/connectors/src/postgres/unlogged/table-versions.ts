@@ -1,7 +1,7 @@
 // What the offset remembers of each table, so that a later look at the catalog shows whether rows have changed outside
 // of the log. It is in each offset, so it has only numbers and short hashes:
 //
-//   NAME:ID:ROWS:FILE:COLUMNS:KEY:KEY_NUMBERS:NAMES:LAST_COLUMN:NEWEST_ID:HAS_FORMER_NAMES:OWED,…
+//   NAME:ID:ROWS:FILE:COLUMNS:KEY:KEY_NUMBERS:NAMES:LAST_COLUMN:NEWEST_ID:HAS_FORMER_NAMES:OWED:GENERATED:TOPIC_ID,…
 
 import { hash } from 'node:crypto'
 import type { ColumnFacts, TableFacts } from './table-facts.ts'
@@ -32,6 +32,10 @@ export interface TableVersion {
   readonly hasFormerNames: boolean
   /** What no snapshot has made up for yet. */
   readonly owed: Drift
+  /** The names of the generated columns. Empty without any. */
+  readonly generated: string
+  /** Empty until the topic has been seen. */
+  readonly topicId: string
 }
 
 /** By the digest of the table's name and topic. */
@@ -43,9 +47,10 @@ export const digest = (parts: unknown, length = 5): string =>
 export function parseVersions(text: string | undefined): TableVersions {
   const versions: TableVersions = new Map()
   for (const entry of text ? text.split(',') : []) {
-    const [name, id, rows, file, columns, key, keyNumbers, names, lastColumn, newestId, former, owed] = entry.split(':')
+    const [name, id, rows, file, columns, key, keyNumbers, names, lastColumn, newestId, ...rest] = entry.split(':')
+    const [former, owed, generated = '', topicId = ''] = rest
     const numbers = { id: Number(id), file: Number(file), lastColumn: Number(lastColumn), newestId: Number(newestId) }
-    const digests = { rows, columns, key, keyNumbers, names }
+    const digests = { rows, columns, key, keyNumbers, names, generated, topicId }
     versions.set(name, { ...numbers, ...digests, hasFormerNames: former === '1', owed: Number(owed) as Drift })
   }
   return versions
@@ -66,7 +71,9 @@ export function formatVersions(versions: TableVersions): string {
       lastColumn,
       newestId,
       Number(hasFormerNames),
-      owed
+      owed,
+      version.generated,
+      version.topicId
     ].join(':')
   }).join()
 }
@@ -101,7 +108,9 @@ function toVersion(table: TableFacts, hasCustomKey: boolean, earlier?: TableVers
     lastColumn,
     newestId,
     hasFormerNames: false,
-    owed: Drift.NONE
+    owed: Drift.NONE,
+    generated: table.generatedNames.length === 0 ? '' : digest(table.generatedNames),
+    topicId: table.topicId === undefined ? '' : digest(table.topicId)
   }
 }
 
@@ -109,7 +118,8 @@ function toVersion(table: TableFacts, hasCustomKey: boolean, earlier?: TableVers
 export function nextVersion(table: TableFacts, hasCustomKey: boolean, earlier: TableVersion | undefined): TableVersion {
   const hasFormerNames =
     earlier !== undefined && (earlier.hasFormerNames || toVersion(table, hasCustomKey, earlier).names !== earlier.names)
-  return { ...toVersion(table, hasCustomKey), hasFormerNames }
+  const present = toVersion(table, hasCustomKey)
+  return { ...present, hasFormerNames, topicId: present.topicId || (earlier?.topicId ?? '') }
 }
 
 /** What has happened to the table since `earlier`. In doubt rows have changed: a snapshot too many only costs time. */
@@ -129,10 +139,16 @@ export function findDrift(
     return { drift: Drift.ROWS, cause }
   }
 
+  // No record overwrites the values that copies have under the name of a generated column.
+  const hasOtherGenerated = present.generated !== '' && present.generated !== earlier.generated
+  if (hasOtherGenerated && (earlier.hasFormerNames || present.names !== earlier.names))
+    return { drift: Drift.ROWS, cause: 'has a generated column, which may have a former name' }
+
   const isFilled = ({ name, hasFilledRows }: ColumnFacts): boolean =>
     hasFilledRows || table.partitions.some(({ filledColumns }) => filledColumns.includes(name))
   const newColumns = table.columns.filter(({ number }) => number > earlier.lastColumn)
   const isRewritten = present.file !== earlier.file && present.columns !== earlier.columns
+  const hasNewTopic = present.topicId !== '' && earlier.topicId !== '' && present.topicId !== earlier.topicId
   let cause: string
   if (isRewritten) cause = 'was rewritten by ALTER TABLE'
   else if (present.names !== earlier.names)
@@ -140,6 +156,7 @@ export function findDrift(
   else if (newColumns.some(isFilled)) cause = 'has a new column with a default'
   else if (newColumns.length > 0 && earlier.hasFormerNames) cause = 'has a new column, which may have a former name'
   else if (newPartitions.some(({ hasBroughtRows }) => hasBroughtRows)) cause = 'has an attached partition with rows'
+  else if (hasNewTopic) cause = 'has a topic that was deleted and created again'
   else return undefined
 
   // Without a key, the rows of a snapshot replace no earlier ones.

@@ -1,5 +1,7 @@
 // Keeps topics true when rows change outside of the log: by ALTER TABLE, with a partition, or because another table
-// takes a name. Such a table is copied again, after a truncate if its topic may have rows that are gone. Where the
+// takes a name. The same holds for a topic that was created again.
+//
+// Such a table is copied again, after a truncate if its topic may have rows that are gone. Where the
 // settings forbid that, the offset remembers what is owed, and the table is copied when they allow it.
 
 import type { PublishedTable } from '../catalog.ts'
@@ -7,6 +9,7 @@ import type { Relation } from '../pgoutput.ts'
 import { type Position, REQUESTED } from '../position.ts'
 import type { Session } from '../session.ts'
 import type { SourceSettings } from '../source-settings.ts'
+import { findTopic } from '../topics.ts'
 import { readFacts, type TableFacts } from './table-facts.ts'
 import { Drift, digest, findDrift, formatVersions, nextVersion, parseVersions } from './table-versions.ts'
 
@@ -32,8 +35,7 @@ export async function watchTables(
   const earlier = parseVersions(start.versions)
   const newestIds = new Map(earlier.values().map(({ id, newestId }) => [id, newestId]))
   const tables = await readFacts(session, captured.slice(0, VERSIONS_MAX), newestIds)
-  const findTopic = (table: Name): string => settings.routedTopic(settings.tableTopic(table))
-  const topics = Map.groupBy(captured, findTopic)
+  const topics = Map.groupBy(captured, (table) => findTopic(settings, table))
 
   // The topic of a table that is gone keeps its rows, until a table has its name again.
   const names = new Set(tables.map((table) => versionName(settings, table)))
@@ -43,6 +45,9 @@ export async function watchTables(
 
   let position = start
   for (const table of tables) {
+    for (const column of table.generatedNames)
+      warn(`the log has no values of the generated column ${table.schema}.${table.name}.${column}, so changes lack it`)
+
     const name = versionName(settings, table)
     const version = earlier.get(name)
     const hasCustomKey = hasCustomKeyIn(settings, table)
@@ -53,7 +58,7 @@ export async function watchTables(
     const waiting = findWaiting(position, table.id)
     const drift = Math.max(found?.drift ?? Drift.NONE, version?.owed ?? Drift.NONE, waiting) as Drift
 
-    const isTopicShared = topics.get(findTopic(table))?.length !== 1
+    const isTopicShared = topics.get(findTopic(settings, table))?.length !== 1
     const obstacle = drift === Drift.NONE ? undefined : findObstacle(settings, drift, isTopicShared)
     const event = `the table ${table.schema}.${table.name} ${found?.cause ?? 'has changes that its topic lacks'}`
     if (obstacle !== undefined && (found !== undefined || waiting !== Drift.NONE)) {
