@@ -17,6 +17,7 @@ const files = {
   connect: 'connect.ts',
   backup: 'backup.ts',
   iceberg: 'iceberg.ts',
+  table: 'table.ts',
   tiered: 'tiered.ts',
   zookeeper: 'zookeeper.ts'
 }

@@ -122,6 +122,33 @@ test('many kinds of events make one schema and one snapshot', async () => {
   )
 })
 
+// `ROWS=200000` takes some seconds more.
+test('ten changed rows of a large table cost ten rows at each run', async () => {
+  const rowCount = Number(process.env.ROWS ?? 2000)
+  const write = (ids: readonly number[], n: number) =>
+    producer.sendBatch(
+      'large',
+      ids.map((id) => ({ key: `{"id":${id}}`, value: `{"id":${id},"n":${n}}` }))
+    )
+  const countWrittenRows = async (): Promise<number> => {
+    const { snapshots } = (await load('large')).metadata
+    return snapshots.reduce((sum, { summary }) => sum + Number(summary?.['added-records'] ?? 0), 0)
+  }
+  const spread = Array.from({ length: 10 }, (_, index) => Math.floor((index * rowCount) / 10))
+
+  await write(
+    Array.from({ length: rowCount }, (_, id) => id),
+    0
+  )
+  await table('large --upsert')
+  const before = await countWrittenRows()
+  for (const run of [1, 2]) {
+    await write(spread, run)
+    await table('large --upsert')
+    assert.equal((await countWrittenRows()) - before, 10 * run)
+  }
+})
+
 test("free-form fields are JSON text, and Connect's envelope is read in any order and with NaN", async () => {
   const struct = 'syntax = "proto3"; import "google/protobuf/struct.proto"; message E { google.protobuf.Struct a = 1; }'
   const any = JSON.stringify({ properties: { b: { title: 'any' }, c: { type: 'array' } } })
@@ -157,7 +184,7 @@ test('the records of the old key come first, whichever partition has them', asyn
   for (const [n, partition] of [0, 1, 2, 0, 1].entries()) {
     const after = { id: 1, tenant: n < 4 ? 1 : 2, n }
     const key = JSON.stringify(n < 3 ? { id: 1 } : { tenant: after.tenant, id: 1 })
-    const value = JSON.stringify({ op: 'u', source: {}, after })
+    const value = JSON.stringify({ op: 'r', source: {}, after })
     await producer.send('rows', { partition, key, value, timestamp: now + n })
   }
 

@@ -9,15 +9,13 @@ import { test } from 'node:test'
 import { promisify } from 'node:util'
 import { Kafka, startKafka } from 'odradek'
 import { eventSamplesFolder, pythonWithClients, repositoryRoot, toolchain } from '../interop/support/toolchains.ts'
+import { githubEvents } from './support/github-events.ts'
 
 const run = promisify(execFile)
 const readJson = (path: string) => JSON.parse(readFileSync(path, 'utf8'))
 
 const SETS: Record<string, (modules: string) => unknown[]> = {
-  github: (modules) =>
-    readJson(join(modules, '@octokit/webhooks-examples/api.github.com/index.json')).flatMap(
-      ({ examples }: { examples: unknown[] }) => examples
-    ),
+  github: githubEvents,
   aws: (modules) => globSync(join(modules, '@serverless/event-mocks/dist/events/aws/*.json')).sort().map(readJson),
   earthquakes: (modules) => readJson(join(modules, 'vega-datasets/data/earthquakes.json')).features
 }
