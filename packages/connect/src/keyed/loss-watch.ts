@@ -87,6 +87,11 @@ export class LossWatch {
     this.#options = options
   }
 
+  /** Whether records were missing between those that were checked. */
+  get hasGaps(): boolean {
+    return this.#partitions.values().some(({ hasGaps }) => hasGaps)
+  }
+
   has(partition: TopicPartition): boolean {
     return this.#partitions.has(topicPartitionKey(partition))
   }

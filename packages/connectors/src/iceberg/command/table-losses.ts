@@ -3,6 +3,7 @@
 // A table of upserts stops at a loss. A table of appended rows goes on, since it would lose more while it waits, and
 // its run fails at the end.
 
+import { topicPartitionKey } from '@odradek/base'
 import type { Admin, Consumer, TopicPartitionOffset } from '@odradek/client'
 import {
   type CopyState,
@@ -18,6 +19,7 @@ import { type Lake, loadTable } from '../lake.ts'
 import { type Source, TableOffsets } from '../offsets.ts'
 import { countOrphanRows } from './orphan-rows.ts'
 import type { TopicConsumer, TopicRecord } from './topic-consumer.ts'
+import { findUnknownRow } from './unknown-rows.ts'
 
 /** A comparison of the table with its topic answers for the gaps that are met in this time. */
 const COMPARED_MS = 600_000
@@ -93,6 +95,15 @@ export class TableLosses {
 
   checkTopic({ topic }: TopicIdentity, { table, hasRows, hasEarlierTopic }: CopyState): void {
     if (hasRows && hasEarlierTopic) this.#onLoss(recreatedTopicLoss(topic, table))
+  }
+
+  /** Before a new table gets these records. After a gap, compaction may have removed the insert of a row. */
+  checkFirstRecords(records: readonly TableRecord[]): void {
+    const change = this.#lake.settings.upserts && !this.watch.hasGaps ? findUnknownRow(records) : undefined
+    if (change === undefined) return
+
+    const cause = `${topicPartitionKey(change)} changes a row at offset ${change.offset} that the topic has not inserted, and begins without a snapshot, so a new copy lacks the rows that have not changed since`
+    this.#onLoss({ kind: 'snapshot', cause })
   }
 
   /** Begins again if a record is of another topic with the same name. */

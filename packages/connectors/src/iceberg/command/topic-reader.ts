@@ -93,6 +93,7 @@ export class TopicReader {
       if (!wantsMore || (await this.isAtEnd())) break
     }
 
+    if (this.#isTableMissing) this.losses?.checkFirstRecords(records)
     if (records.length > 0) this.#isTableMissing = false
     return records
   }
