@@ -195,6 +195,12 @@ export interface CopyWatch {
   note(source: TopicIdentity, state: CopyState): Promise<void>
 }
 
+/** What a sink remembers of its destination. All its tasks share the notes, which outlast the connector's offsets. */
+export interface SinkNotes {
+  get(subject: string): Promise<ConnectObject | undefined>
+  put(subject: string, note: ConnectObject): Promise<void>
+}
+
 export interface SinkContext {
   readonly settings: Settings
   readonly signal: AbortSignal
@@ -211,6 +217,8 @@ export interface SinkContext {
    * later ones.
    */
   isInOrder?(record: SinkRecord): Promise<boolean>
+  /** Absent in `writeTo`. */
+  readonly notes?: SinkNotes
   /** Only for a keyed copy. */
   readonly copyWatch?: CopyWatch | undefined
   /** Resolves when the dead letters of all rejected records are stored. For a sink that keeps its offsets itself. */

@@ -16,13 +16,12 @@ import { type KeyedCopy, RetriableError } from '../connector.ts'
 import { list, type Settings } from '../settings.ts'
 import { clientSettings, createAdminLike, type TaskHost } from '../worker/task.ts'
 import { type Checkpoint, type Loss, LossWatch, readTombstoneMs } from './loss-watch.ts'
-import { acceptsLoss, LOSS_SETTING, sharesTopics } from './settings.ts'
+import { acceptsLoss, formatConsent, sharesTopics } from './settings.ts'
 import { TableNotes } from './table-notes.ts'
 import { TimeOrder } from './time-order.ts'
 import { hasOwnTimestamp } from './truncates.ts'
 import { wholeTopicsAssignor } from './whole-topics.ts'
 
-const DAY_MS = 86_400_000
 const NEW_PARTITIONS_MS = 30_000
 const REFRESH_MS = 2000
 const CHECKPOINTS_MAX = 1000
@@ -264,7 +263,7 @@ export class KeyedReading {
       return
     }
 
-    const consent = `${LOSS_SETTING}=${new Date(nowMs + DAY_MS).toISOString().slice(0, 16)}Z`
+    const consent = formatConsent(nowMs)
     const wayOn = {
       changes: `${copy.emptying}, set ${consent}, and have the source send all rows again`,
       tombstones: `stop the connector, ${copy.emptying}, and delete the connector's offsets`,

@@ -3,7 +3,8 @@
 import { setting } from '@odradek/config/define'
 import { flag, type Settings } from '../settings.ts'
 
-export const LOSS_SETTING = 'errors.lost.records.until'
+const DAY_MS = 86_400_000
+const LOSS_SETTING = 'errors.lost.records.until'
 const SHARE_SETTING = 'tasks.share.topics'
 
 export const keyedCopySettings = {
@@ -17,7 +18,7 @@ export const keyedCopySettings = {
       /^(?:\d{4}-(?:0[1-9]|1[0-2])-(?:0[1-9]|[12]\d|3[01])T(?:[01]\d|2[0-3])(?::[0-5]\d){1,2}Z)?$/,
       'a time such as 2030-01-31T12:00Z'
     ),
-    doc: 'With upserts or deletes, the sink goes on until this time although a topic has lost records that it needs.'
+    doc: 'The sink goes on until this time although its table may lack records, which a topic has lost or a restore has removed.'
   }
 }
 
@@ -25,3 +26,7 @@ export const sharesTopics = (settings: Settings): boolean => flag(settings, SHAR
 
 export const acceptsLoss = (settings: Settings, nowMs: number): boolean =>
   nowMs < Date.parse(settings[LOSS_SETTING]?.trim() ?? '')
+
+/** The setting that accepts losses for a day, for messages. */
+export const formatConsent = (nowMs: number): string =>
+  `${LOSS_SETTING}=${new Date(nowMs + DAY_MS).toISOString().slice(0, 16)}Z`

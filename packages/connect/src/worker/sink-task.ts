@@ -16,6 +16,7 @@ import { enter, runChain, type Step, transformChain } from './chain.ts'
 import { andThen, type ConverterSet, taskConverters } from './converters.ts'
 import { DeadLetters } from './dead-letters.ts'
 import { type Backoff, type FailedStage, Failures, type RawRecord } from './failures.ts'
+import { createSinkNotes } from './sink-notes.ts'
 import type { RunningTask, TaskHost, TaskId } from './task.ts'
 import { clientSettings, Gate, taskName } from './task.ts'
 import { createDeadLetterQueue } from './topic-maker.ts'
@@ -158,6 +159,7 @@ export class SinkTask implements RunningTask {
         },
         countPartitions: async (topic) => (await this.#consumer.partitionsFor(topic)).length,
         isInOrder: async (record) => (await this.#keyed?.isInOrder(Origin.of(record) ?? record)) === true,
+        notes: createSinkNotes(this.#host.offsets, this.#id.connector, (message) => this.#warn(message)),
         copyWatch: this.#keyed?.notes,
         flushRejected: () => this.#deadLetters.flush(),
         rewind: () => this.#rewind(),

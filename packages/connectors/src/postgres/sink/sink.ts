@@ -3,12 +3,21 @@
 // the task.
 
 import type { Sink, SinkConnector, SinkContext, SinkPartition, SinkRecord } from '@odradek/connect'
-import { DataError, equalTasks, isChangeEvent, list, RetriableError } from '@odradek/connect'
+import {
+  acceptsLoss,
+  DataError,
+  equalTasks,
+  formatConsent,
+  isChangeEvent,
+  list,
+  RetriableError
+} from '@odradek/connect'
 import type { World } from '@odradek/world'
 import { checkInstalled, PG } from '../../optional-package.ts'
 import { type Access, Database, loadDriver, quoteName, SqlError } from '../database.ts'
 import { WatchedCopies } from './sink-copies.ts'
 import { SINK_CLASSES } from './sink-dialect.ts'
+import { RestoreWatch } from './sink-restores.ts'
 import { toRow } from './sink-rows.ts'
 import { readSinkSettings, SINK_DEFINITIONS, type SinkSettings } from './sink-settings.ts'
 import { execute, groupIntoRuns } from './sink-statements.ts'
@@ -64,6 +73,7 @@ class TableSink implements Sink {
   readonly #access: Access
   readonly #abort = new AbortController()
   readonly #unfilled: UnfilledRows
+  readonly #restores: RestoreWatch | undefined
   #database: Database | undefined
   #stopTimer: { cancel(): void } | undefined
   #retries = 0
@@ -84,6 +94,14 @@ class TableSink implements Sink {
     this.#settings = readSinkSettings(context.settings, { isStored: true })
     this.#access = { ...access, address: this.#settings.address, signal: this.#abort.signal }
     this.#unfilled = new UnfilledRows(access.world.clock)
+    this.#restores =
+      context.notes &&
+      new RestoreWatch({
+        notes: context.notes,
+        onLoss: (cause) => this.#onRestore(cause),
+        onEmptied: (table) => this.#onEmptied(table),
+        warn: this.#warn
+      })
     context.signal.addEventListener('abort', this.#onStop)
     for (const name of this.#settings.unknown)
       this.#warn(`the setting ${name} is unknown or not supported, and has no effect`)
@@ -111,6 +129,7 @@ class TableSink implements Sink {
   /** Only a worker delivers held records again. */
   async flush({ isFinal = false } = {}): Promise<void> {
     if (isFinal && this.#context.rewind === undefined) await this.#rejectUnfilled()
+    await this.#restores?.flush()
   }
 
   heldFrom(partition: SinkPartition): number | undefined {
@@ -139,7 +158,27 @@ class TableSink implements Sink {
     const { searchPath } = this.#settings
     this.#database = await Database.open(this.#access)
     if (searchPath !== null) await this.#database.query("SELECT set_config('search_path', $1, false)", [searchPath])
+    await this.#restores?.checkServer(this.#database)
     return this.#database
+  }
+
+  /** The sinks of the other class names go on after a restore. */
+  #onRestore(event: string): void {
+    const nowMs = this.#access.world.clock.now()
+    const cause = `${event}, but the connector's offsets have stayed, so the copy may lack records`
+    const rewind = 'stop the connector, and set its offsets back to the time of the restored rows'
+    if (this.#settings.dialect !== 'odradek' || acceptsLoss(this.#context.settings, nowMs)) {
+      this.#warn(cause)
+      return
+    }
+
+    throw new Error(`${cause}. For a true copy, ${rewind}. Then, or if no row is missing, set ${formatConsent(nowMs)}`)
+  }
+
+  /** A table that only gets inserts may be a staging table. The worker watches that of a keyed copy. */
+  #onEmptied(table: string): void {
+    if (this.#context.copyWatch === undefined)
+      this.#warn(`the table ${table} was dropped or emptied, and gets only the records after the connector's offsets`)
   }
 
   /** A truncate is in one partition, and needs an order with the records of the others. */
@@ -196,6 +235,7 @@ class TableSink implements Sink {
     const isRouted = this.#settings.nameParts.some((part) => part.includes('{source.'))
     const copies = copyWatch && new WatchedCopies(database, copyWatch, { rows, isRouted, sharesTable })
     await copies?.beforeWrite()
+    for (const table of new Set(rows.map(({ table }) => table))) await this.#restores?.checkTable(database, table)
 
     const unfilled = new Set<FittedRow>()
     await this.#commit(database, records, { rows, faults, unfilled, copies })
@@ -205,6 +245,7 @@ class TableSink implements Sink {
       unfilled
     )
     await copies?.afterCommit()
+    await this.#restores?.afterCommit(database)
   }
 
   /** Adds to `faults` and `unfilled`. */
