@@ -131,7 +131,7 @@ test('ten changed rows of a large table cost ten rows at each run', async () => 
       ids.map((id) => ({ key: `{"id":${id}}`, value: `{"id":${id},"n":${n}}` }))
     )
   const countWrittenRows = async (): Promise<number> => {
-    const { snapshots } = (await load('large')).metadata
+    const { snapshots } = (await load('large'))?.metadata ?? assert.fail('there is no table')
     return snapshots.reduce((sum, { summary }) => sum + Number(summary?.['added-records'] ?? 0), 0)
   }
   const spread = Array.from({ length: 10 }, (_, index) => Math.floor((index * rowCount) / 10))
