@@ -5,9 +5,10 @@ import type { Configs, SavedSettings } from '../archive/manifest.ts'
 import { toConfigs } from '../inheritance.ts'
 import type { Job } from '../job.ts'
 import { hasCode } from '../steps.ts'
-import { MIN_ISR } from './brokers.ts'
+import { type Brokers, MIN_ISR } from './brokers.ts'
 import type { Planning } from './options.ts'
 import { isQueue, type Target } from './targets.ts'
+import { isLessSafe } from './topic-settings.ts'
 
 export type Additions = Pick<SavedSettings, 'configs' | 'acls' | 'quotas'>
 
@@ -27,6 +28,38 @@ export async function planAdditions(job: Planning, saved: SavedSettings, ofClust
   await addConfigs(job, additions, { validateOnly: true })
   await addQuotas(job, additions, { validateOnly: true })
   return additions
+}
+
+/**
+ * Leaves out the settings of all brokers that would endanger the records of a topic that is not restored, and names
+ * the ACLs that such a cluster gets: it is in use, and may have revoked them.
+ */
+export async function spareOtherTopics(
+  { admin, reporter }: Job,
+  additions: Additions,
+  { restored, brokers }: { readonly restored: ReadonlySet<string>; readonly brokers: Brokers }
+): Promise<Additions> {
+  const other = [...(await admin.listTopics()).keys()].find((name) => !restored.has(name))
+  if (other === undefined) return additions
+
+  const isHarmless = ([name, value]: [string, string]): boolean => {
+    if (!isLessSafe({ [name]: value }, brokers)) return true
+
+    reporter.warn(
+      `${name}=${value} of all brokers is not restored, because other topics, such as ${other}, could lose records by it.`
+    )
+    return false
+  }
+  const configs = additions.configs.map((resource) => {
+    if (resource.type !== 'BROKER') return resource
+    return { ...resource, configs: Object.fromEntries(Object.entries(resource.configs).filter(isHarmless)) }
+  })
+
+  const principals = [...new Set(additions.acls.map(({ principal }) => principal))]
+  if (principals.length > 0) {
+    reporter.warn(`ACLs of ${principals.join(', ')} return, also if they were revoked. --skip-acls leaves them out.`)
+  }
+  return { ...additions, configs }
 }
 
 /** The settings that the groups of restored queues lack. Without them a worker would begin after the jobs that wait. */

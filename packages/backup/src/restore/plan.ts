@@ -4,7 +4,7 @@ import { findTopic } from '../archive/manifest.ts'
 import type { Job } from '../job.ts'
 import { checkBrokersRestore } from '../leaders.ts'
 import { Brokers } from './brokers.ts'
-import { type Additions, planAdditions, planQueueGroups } from './cluster-settings.ts'
+import { type Additions, planAdditions, planQueueGroups, spareOtherTopics } from './cluster-settings.ts'
 import { checkDeletedRecords } from './deleted-records.ts'
 import { Gaps } from './gaps.ts'
 import { checkGroups } from './groups.ts'
@@ -54,7 +54,9 @@ export async function planRestore(job: Job, options: RestoreOptions): Promise<Pl
 
   const present = await Brokers.read(job)
   const replication = options.topics === undefined ? await planReplication(planning, base, present) : undefined
-  const additions = replication && (await planAdditions(planning, base.settings, replication.configs))
+  const lacking = replication && (await planAdditions(planning, base.settings, replication.configs))
+  const restored = new Set(free.map(({ topic }) => topic.name))
+  const additions = lacking && (await spareOtherTopics(job, lacking, { restored, brokers: present }))
   const brokers = present.with(additions?.configs.find(({ type }) => type === 'BROKER')?.configs ?? {})
 
   // A value for several topics is meant for those that inherit theirs.

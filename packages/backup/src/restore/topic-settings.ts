@@ -58,6 +58,17 @@ export function findValuesToKeep(topic: SavedTopic, manifest: Manifest, brokers:
   return findAtRisk(findKnownValues(topic, manifest), brokers)
 }
 
+/** Whether topics would keep their records less safely than they do, if all brokers got these dynamic settings. */
+export function isLessSafe(ofCluster: Configs, brokers: Brokers): boolean {
+  const changed = brokers.with(ofCluster).inherited
+
+  return brokers.inherited.some((present, broker) =>
+    Object.entries(DURABILITY).some(
+      ([name, isSafe]) => !isSafe({ original: present[name], offered: changed[broker][name] })
+    )
+  )
+}
+
 /** The limits of retention that the topic gets as unlimited in another cluster, because its backup lacks them. */
 export function findUnknownLimits(topic: SavedTopic, manifest: Manifest, brokers: Brokers): Configs {
   if (manifest.clusterId === brokers.clusterId) return {}
