@@ -94,7 +94,11 @@ export function inherit(
   const haveFoundersSpoken = founders.length > 0 && unknown.length === 0
   const kept = copies.map(({ settings }) => settings)
   const everyValue = previous === undefined ? [...reported, ...kept] : [...kept, ...reported]
-  const settings = safestSettings(haveFoundersSpoken ? reported : everyValue, kept.at(0))
+
+  // Neither deletion nor compaction is safer. A new node takes the one that the others all use, if they agree.
+  const isNew = previous === undefined && reported.length > 0
+  const usual = isNew ? safestSettings(reported, kept.at(0)) : kept.at(0)
+  const settings = safestSettings(haveFoundersSpoken ? reported : everyValue, usual)
 
   return { inheritance: { settings, founders, epochs }, unknown }
 }

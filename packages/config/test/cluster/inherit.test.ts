@@ -73,6 +73,15 @@ test("one node's other cleanup policy does not end all cleaning, on a node that 
   for (const previous of [orphaned({}), undefined]) assert.deepEqual(inherit(previous, peers).inheritance.settings, {})
 })
 
+test('a new node takes the cleanup policy that all others have for themselves, and keeps it', () => {
+  const compacting = { 'log.cleanup.policy': 'compact' }
+  const peers = [up(2, compacting, orphaned({})), up(3, compacting, orphaned({}))]
+
+  const { inheritance } = inherit(undefined, peers)
+  assert.deepEqual(inheritance.settings, compacting)
+  assert.deepEqual(inherit(inheritance, peers).inheritance.settings, compacting)
+})
+
 test('the longer retention of two founders outlasts its founder, and later restarts of the other', () => {
   const { inheritance } = inherit(undefined, [up(1, SHORT), up(2, LONG)])
   const removed = [up(1, SHORT)]
