@@ -69,7 +69,8 @@ scenario('another cluster deletes nothing by a retention that a backup of versio
   await site.restore({ topics: ['inheriting'], newName: 'copy' })
   assert.equal(await readRetention('copy'), '604800000', 'the same cluster has the old settings')
 
-  await site.replaceCluster()
+  // The image gives every cluster the same id.
+  await site.replaceCluster({ clusterId: site.nodes.clusterId })
   await site.restore({ topics: ['given'], configs: { 'retention.ms': '7000000' } })
   await site.restore({ skipsExisting: true })
   assert.equal(await readRetention('inheriting'), '-1')

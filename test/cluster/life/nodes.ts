@@ -36,6 +36,13 @@ const TIERED: Settings = {
   'rlmm.config.remote.log.metadata.topic.min.isr': '1'
 }
 
+interface Layout {
+  readonly brokers: number
+  readonly isTiered: boolean
+  readonly settings: Settings
+  readonly clusterId?: string
+}
+
 export class Nodes {
   readonly controller: SimServer
   /** The brokers that belong to the cluster. A step that removes one takes it out. */
@@ -48,7 +55,7 @@ export class Nodes {
   readonly #sim: Simulation
 
   /** Starts an empty cluster, with each broker in its own rack. */
-  static async start(operator: SimNode, options: { brokers: number; isTiered: boolean; settings: Settings }) {
+  static async start(operator: SimNode, options: Layout) {
     const nodes = new Nodes(operator, options)
     await nodes.#install(nodes.controller)
 
@@ -57,12 +64,12 @@ export class Nodes {
     return nodes
   }
 
-  private constructor(operator: SimNode, { isTiered, settings }: { isTiered: boolean; settings: Settings }) {
+  private constructor(operator: SimNode, { isTiered, settings, clusterId }: Layout) {
     this.#operator = operator
     this.#sim = operator.simulation
 
     const random = this.#sim.prng.fork(`cluster at ${this.#sim.nowMs}`)
-    this.clusterId = randomUuid((size) => random.bytes(size))
+    this.clusterId = clusterId ?? randomUuid((size) => random.bytes(size))
     this.store = isTiered ? new SimulatedStore(random) : undefined
     this.settings = { ...COMMON, ...(isTiered && TIERED), ...settings }
 

@@ -1,5 +1,6 @@
 // The settings of the running brokers that a restore writes to. A controller can have others, so each broker is asked.
 
+import type { Uuid } from '@odradek/base'
 import type { ConfigEntry } from '@odradek/client'
 import { CommandSetting } from '@odradek/protocol'
 import type { Configs } from '../archive/manifest.ts'
@@ -13,7 +14,8 @@ export const MIN_ISR = 'min.insync.replicas'
 type Entries = readonly Pick<ConfigEntry, 'name' | 'value' | 'source'>[]
 
 export class Brokers {
-  readonly clusterId: string
+  /** Of all topics that the user may see, also internal ones. */
+  readonly topicIds: ReadonlySet<Uuid>
   /** What a topic inherits on each broker. */
   readonly inherited: readonly Configs[]
   readonly #entries: readonly Entries[]
@@ -21,7 +23,7 @@ export class Brokers {
 
   /** For a user who may not read their settings, the brokers count as having Kafka's defaults. */
   static async read({ admin }: Job): Promise<Brokers> {
-    const { clusterId, nodes } = await admin.describeCluster()
+    const { nodes } = await admin.describeCluster()
     const resources = nodes.map(({ id }) => ({ type: 'BROKER' as const, name: String(id) }))
     const { values, errors } = await admin.describeConfigs(resources).outcomes()
 
@@ -30,16 +32,18 @@ export class Brokers {
       if (!hasCode(error, 'CLUSTER_AUTHORIZATION_FAILED')) throw error
       entries.push([])
     }
-    return new Brokers(clusterId, entries, {})
+
+    const topics = await admin.listTopics({ listInternal: true })
+    return new Brokers(new Set(topics.values().map(({ topicId }) => topicId)), entries, {})
   }
 
-  private constructor(clusterId: string, entries: readonly Entries[], ofCluster: Configs) {
+  private constructor(topicIds: ReadonlySet<Uuid>, entries: readonly Entries[], ofCluster: Configs) {
     const resolve = (own: Entries): Configs => {
       const ofBroker = own.filter(({ source }) => source === 'DYNAMIC_BROKER_CONFIG')
       return { ...toConfigs(own), ...ofCluster, ...toConfigs(ofBroker) }
     }
 
-    this.clusterId = clusterId
+    this.topicIds = topicIds
     this.#entries = entries
     this.#settings = entries.map(resolve)
     this.inherited = entries.map((own) => inheritFrom(resolve(own.filter(({ source }) => source !== 'DEFAULT_CONFIG'))))
@@ -51,7 +55,7 @@ export class Brokers {
 
   /** The brokers as they will be when the cluster has got these dynamic settings. */
   with(ofCluster: Configs): Brokers {
-    return new Brokers(this.clusterId, this.#entries, ofCluster)
+    return new Brokers(this.topicIds, this.#entries, ofCluster)
   }
 
   allHave(name: string, value: string): boolean {

@@ -71,7 +71,9 @@ export function isLessSafe(ofCluster: Configs, brokers: Brokers): boolean {
 
 /** The limits of retention that the topic gets as unlimited in another cluster, because its backup lacks them. */
 export function findUnknownLimits(topic: SavedTopic, manifest: Manifest, brokers: Brokers): Configs {
-  if (manifest.clusterId === brokers.clusterId) return {}
+  // A cluster id proves nothing: the image gives every cluster the same one.
+  const isSameCluster = manifest.topics.some(({ topicId }) => brokers.topicIds.has(topicId))
+  if (isSameCluster) return {}
 
   const known = findKnownValues(topic, manifest)
   const unknown = ['retention.ms', 'retention.bytes'].filter((name) => !(name in known))
