@@ -277,6 +277,9 @@ scenario(
     assert.deepEqual((await site.backUp(KEEP_ONE)).pruned, [1])
     assert.deepEqual((await site.backUp(KEEP_ONE)).pruned, [3])
     assert.match(site.warnings.join(), /Backup 2 stays, because nothing proves that orders was deleted/)
+
+    await site.restore({ skipsAcls: true })
+    assert.match(site.warnings.join(), /orders is not restored.*--backup 2 --topic NAME/)
   },
   {
     settings: {

@@ -55,14 +55,14 @@ export function checkKeep({ count, ageMs }: Keep): void {
     throw new OdradekError('USAGE', '--keep needs a number of backups or an age above 0, such as 7 or 30d.')
 }
 
-function findCoverage({ leftOut, topics, continuesSince }: Manifest): Coverage {
+export function findCoverage({ leftOut, topics, continuesSince }: Manifest): Coverage {
   const failed = topics.flatMap(savedLogs).filter(({ failure }) => failure !== undefined)
   const topicIds = new Set(topics.map(({ topicId }) => topicId))
   return { names: new Set(topics.map(({ name }) => name)), topicIds, continuesSince, leftOut, failed }
 }
 
 /** The topics of which `old` has the last copy, and which no later backup proves to be deleted. They may be lost. */
-function findVanished(old: Manifest, later: readonly Coverage[]): string[] {
+export function findVanished(old: Manifest, later: readonly Coverage[]): string[] {
   const isAccountedFor = (
     { name, topicId }: SavedTopic,
     { topicIds, leftOut, continuesSince = Infinity }: Coverage

@@ -1,12 +1,13 @@
 // Names the topics and records that the chosen backups lack, although the user may expect them.
 import type { ListedBackup } from '../archive/archive.ts'
 import type { Manifest } from '../archive/manifest.ts'
+import { findCoverage, findVanished } from '../backup/prune.ts'
 import { type Copy, describeBackup, type History, leftOutTopics } from './history.ts'
 import type { Planning } from './options.ts'
 
 type Chosen = Copy & { readonly earlier?: Manifest }
 
-const NAMESAKE_BACKUPS_MAX = 100
+const OLDER_BACKUPS_MAX = 100
 
 /** Adds the gap of a time whose backups are pruned: the next one lacks the topics that were deleted since that time. */
 export function reportPruned({ gaps, options }: Planning, history: History, backups: readonly ListedBackup[]): void {
@@ -71,7 +72,7 @@ export async function warnOfNamesakes(
   const unwarned = new Set(sources)
   const older = backups.filter(({ number }) => sources.some(({ manifest }) => number < manifest.number))
 
-  for (const listed of older.slice(-NAMESAKE_BACKUPS_MAX).reverse()) {
+  for (const listed of older.slice(-OLDER_BACKUPS_MAX).reverse()) {
     // The restore does not need these backups, so their damage does not stop it.
     const manifest = await archive.readManifest(listed).catch(() => undefined)
     const ids = new Map(manifest?.topics.map(({ name, topicId }) => [name, topicId]))
@@ -102,5 +103,33 @@ export async function warnOfHolds(
 
     const loss = `The cluster may have lost records of ${lacking.join(', ')}, which this restore then lacks too`
     reporter.warn(`${loss}. Get them with --backup ${held.number} --topic NAME --as NEW.`)
+  }
+}
+
+/** Names the topics that only older backups have, unless their deletion is proven or another message names them. */
+export async function warnOfVanished(
+  { archive, options, reporter }: Planning,
+  { sources, base }: { sources: readonly Chosen[]; base: Manifest },
+  backups: readonly ListedBackup[]
+): Promise<void> {
+  if (options.topics !== undefined) return
+
+  const known = [...sources.map(({ topic }) => topic), ...leftOutTopics(base)].map(({ name }) => name)
+  const named = new Set([...known, ...(options.skippedTopics ?? [])])
+  const later = [findCoverage(base)]
+
+  // What has vanished since `continuesSince` was deleted.
+  const doubtful = backups.filter(({ number }) => number < base.number && number <= (base.continuesSince ?? Infinity))
+  for (const listed of doubtful.slice(-OLDER_BACKUPS_MAX).reverse()) {
+    const manifest = await archive.readManifest(listed).catch(() => undefined)
+    if (manifest === undefined) continue
+
+    const held = listed.isHeld ? await archive.readLostTopics(listed) : []
+    const vanished = findVanished(manifest, later).filter((name) => !named.has(name) && !held.includes(name))
+    later.push(findCoverage(manifest))
+    if (vanished.length === 0) continue
+
+    const doubt = `${vanished.join(', ')} is not restored, and nothing proves that it was deleted`
+    reporter.warn(`${doubt}. Get it with --backup ${listed.number} --topic NAME.`)
   }
 }

@@ -5,7 +5,7 @@ import { decodeRecords } from '@odradek/protocol'
 import type { ListedBackup } from '../archive/archive.ts'
 import { type Manifest, type SavedLog, type SavedTopic, savedLogs } from '../archive/manifest.ts'
 import { type OffsetCommit, offsetCommits } from '../coordinator-logs.ts'
-import { reportLeftOut, reportPruned, warnOfHolds, warnOfNamesakes } from './absent-topics.ts'
+import { reportLeftOut, reportPruned, warnOfHolds, warnOfNamesakes, warnOfVanished } from './absent-topics.ts'
 import { type Copy, History, leftOutTopics } from './history.ts'
 import type { Planning } from './options.ts'
 import { unlessDamaged } from './pieces.ts'
@@ -45,6 +45,7 @@ export async function chooseSources(
   }
 
   await warnOfHolds(planning, { sources, base }, backups)
+  await warnOfVanished(planning, { sources, base }, backups)
   return { sources, base }
 }
 
