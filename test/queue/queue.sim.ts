@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { test } from 'node:test'
 import {
+  backoff,
   buffer,
   findQueues,
   type Job,
@@ -251,7 +252,7 @@ scenario(
     )
     await assert.rejects(
       queue.work(() => {}, { backoff: { initialMs: Number.NaN } }),
-      /initialMs of backoff must be/
+      /initialMs must be/
     )
     await assert.rejects(queue.counts(), /no queue mail yet/)
     await assert.rejects(queue.listFailed(), /no queue mail yet/)
@@ -537,6 +538,21 @@ scenario('add sets up the group of a topic that was created by hand, for workers
   await sleep(10_000)
 
   assert.deepEqual(taken, ['"first"'])
+})
+
+scenario('a backoff of null is the default one, and an empty text is refused', async ({ queue, sleep }) => {
+  const fromFile = (initialMs: string) => ({ backoff: JSON.parse(`{ "initialMs": ${initialMs}, "maxMs": null }`) })
+  let attempts = 0
+  const fail = () => Promise.reject(new Error(`attempt ${++attempts}`))
+  await queue.add('a')
+
+  void queue.work(fail, fromFile('null'))
+  while (attempts === 0) await sleep(10)
+  await sleep(500)
+
+  assert.equal(attempts, 1)
+  await assert.rejects(queue.work(fail, fromFile('""')), /initialMs must be a number of ms/)
+  assert.equal(backoff(3, fromFile('null').backoff).delayMs(2), backoff(3).delayMs(2))
 })
 
 scenario('a queue with the longest name can be counted', async ({ kafka }) => {

@@ -90,8 +90,8 @@ const timeouts = ['timeoutMs', 'idleTimeoutMs', 'endTimeoutMs']
  * Time limits often come from the environment: digits count as their number, and null as not set. A deadline that is
  * computed from text or NaN has passed at once, so that `close` would drop unsent records.
  */
-export function withTimeouts<O extends object>(what: string, options: O): O {
-  for (const name of timeouts) {
+export function withTimeouts<O extends object>(what: string, options: O, names = timeouts): O {
+  for (const name of names) {
     const value: unknown = Reflect.get(Object(options), name)
     if (value === undefined || (typeof value === 'number' && !Number.isNaN(value))) continue
     const isDigits = typeof value === 'string' && /^\s*\d+\s*$/.test(value)

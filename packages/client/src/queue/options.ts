@@ -117,9 +117,11 @@ export function checkQueueOptions<V, In>(options: QueueOptions<V, In>): void {
 export function checkWorkOptions(given: WorkOptions): WorkOptions {
   requireNames('work()', given, workNames, { retry: 'attempts', retries: 'attempts', timeout: 'timeoutMs' })
   const options = withTimeouts('work()', given)
-  const { concurrency, attempts, timeoutMs, backoff = {}, onFailure } = options
+  const { concurrency, attempts, timeoutMs, onFailure } = options
 
-  requireNames('The backoff of work()', backoff, { initialMs: true, maxMs: true }, { delay: 'initialMs' })
+  const givenBackoff = options.backoff ?? {}
+  requireNames('The backoff of work()', givenBackoff, { initialMs: true, maxMs: true }, { delay: 'initialMs' })
+  const backoff = withTimeouts('The backoff of work()', givenBackoff, ['initialMs', 'maxMs'])
   for (const [name, ms = 0] of Object.entries(backoff)) {
     if (!(ms >= 0)) throw invalidConfig(`${name} of backoff must be a number of ms from 0 on, not ${quoted(ms)}`)
   }
@@ -128,7 +130,7 @@ export function checkWorkOptions(given: WorkOptions): WorkOptions {
   if (attempts !== Infinity) requireCount('attempts', attempts)
   if (timeoutMs !== undefined && timeoutMs <= 0) throw invalidConfig(`timeoutMs must be above 0, not ${timeoutMs}`)
   if (onFailure !== undefined && typeof onFailure !== 'function') throw invalidConfig('onFailure must be a function')
-  return options
+  return { ...options, backoff }
 }
 
 export function checkCallOptions(what: string, options: CallOptions): CallOptions {

@@ -30,8 +30,10 @@ export function backoff(retries: number, options: { initialMs?: number; maxMs?: 
   warnOfNames('backoff()', options, ['initialMs', 'maxMs'])
   if (typeof options !== 'object') warnProcess(`backoff() takes { initialMs, maxMs }, and ignores ${options}`)
 
-  const { initialMs = 100, maxMs = Math.max(10_000, initialMs) } = options
-  if (!(initialMs >= 0 && maxMs >= 0)) {
+  // Values from a file or the environment: null is not set, and an empty text would count as 0.
+  const initialMs = options.initialMs ?? 100
+  const maxMs = options.maxMs ?? Math.max(10_000, initialMs)
+  if (![initialMs, maxMs].every((ms) => Number.parseFloat(String(ms)) >= 0 && ms >= 0)) {
     warnProcess(`backoff() takes numbers of ms from 0 on, and ignores initialMs ${initialMs} and maxMs ${maxMs}`)
     return backoff(retries)
   }
