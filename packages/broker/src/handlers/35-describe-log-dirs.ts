@@ -49,6 +49,7 @@ async function describe(broker: BrokerContext, info: DirectoryInfo, { logs, futu
     name,
     partitions: partitions.map((log) => describeLog(broker, log, futures.has(log)))
   }))
+  const hasCordons = broker.image.metadataVersion.cordonedLogDirs
   try {
     const { freeBytes, totalBytes } = await broker.logs.space(logDir)
     return {
@@ -57,7 +58,7 @@ async function describe(broker: BrokerContext, info: DirectoryInfo, { logs, futu
       topics,
       totalBytes,
       usableBytes: freeBytes,
-      isCordoned: info.isReadOnly || isCordoned(broker.config, logDir)
+      isCordoned: info.isReadOnly || (hasCordons && isCordoned(broker.config, logDir))
     }
   } catch (error) {
     broker.world.logger.log('ERROR', 'kafka.server.ReplicaManager', `The space of ${logDir} could not be read`, error)

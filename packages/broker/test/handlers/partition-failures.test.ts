@@ -37,6 +37,7 @@ import {
   type Placement,
   TOPIC_ID,
   VirtualNode,
+  versionRecord,
   watch
 } from '../support/virtual-node.ts'
 
@@ -241,6 +242,16 @@ test('a directory that is full, hangs or has failed takes no log, and is describ
       topics: null
     })
     assertFields(results[1], described)
+  }
+})
+
+test('a cordon is described from the metadata.version on in which the controller follows it', async () => {
+  const node = await VirtualNode.open({ 'log.dirs': '/data,/second', 'cordoned.log.dirs': '/second' })
+  const firstWithCordons = 30
+  for (const level of [firstWithCordons - 1, firstWithCordons]) {
+    node.publish(versionRecord(level))
+    const { results } = await callHandler<DescribeLogDirsResponse>(describeLogDirsHandler, node, { topics: null })
+    assertFields(results, [{ isCordoned: false }, { isCordoned: level === firstWithCordons }])
   }
 })
 
