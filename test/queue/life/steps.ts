@@ -53,6 +53,11 @@ export const STEPS: Record<string, Step> = {
   'retry failed jobs': { weight: 3, applies: isQueue, run: retryFailed },
   'remove a failed job': { weight: 1, applies: isQueue, run: removeFailed },
   trim: { weight: 1, applies: isQueue, run: async (life) => life.queue?.trim() },
+  "take stock without the group's settings": {
+    weight: 1,
+    applies: (life) => isQueue(life) && !life.hasFaults,
+    run: (life) => removeGroupSettings(life).then(() => takeStock(life))
+  },
   'take stock': { weight: 2, applies: (life) => isQueue(life) && !life.hasFaults, run: takeStock }
 }
 
@@ -268,6 +273,13 @@ async function removeFailed({ queue, model, random }: Life): Promise<void> {
   job.fate = 'inDoubt'
   const count = await queue.removeFailed([id])
   job.fate = count === 1 ? 'removed' : 'added'
+}
+
+/** An operator resets the group's settings. The next worker sets them again. */
+async function removeGroupSettings(life: Life): Promise<void> {
+  await life.stopWorkers()
+  const ops = ['share.auto.offset.reset', 'share.isolation.level'].map((name) => ({ name, op: 'DELETE' }) as const)
+  await life.admin.incrementalAlterConfigs([{ type: 'GROUP', name: JOBS.name, ops }])
 }
 
 /** Without workers, each unfinished job is in exactly one list. */
