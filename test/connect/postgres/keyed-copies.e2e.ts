@@ -432,10 +432,16 @@ postgresTest('the source sends all rows to a topic that was created again', asyn
   await copies.worker.request('PUT', '/connectors/source/config', source)
   await hasRecords(5)
 
+  // The topic comes from a backup, and has a row that the table has lost since.
+  await copies.worker.request('PUT', '/connectors/source/stop')
   await copies.recreate()
-  await database.sql('INSERT INTO shop.stock VALUES (5, 0)')
-  await eventually(async () => assert.ok((await copies.countOffsets()) >= 6))
-  await copies.reach(ids(6).map((id) => ({ id, n: 0 })))
+  await copies.send(toRecord(9, 0, { isChange: true }))
+  await copies.worker.request('PUT', '/connectors/source/resume')
+  await hasRecords(8)
+  await copies.reach(
+    ids(5).map((id) => ({ id, n: 0 })),
+    { more: { 'truncate.enabled': 'true' } }
+  )
 })
 
 postgresTest('a copy stops at a topic that was created again, whether it runs or not', async (database, context) => {

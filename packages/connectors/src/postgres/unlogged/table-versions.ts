@@ -12,6 +12,8 @@ import type { ColumnFacts, TableFacts } from './table-facts.ts'
 export const Drift = { NONE: 0, VALUES: 1, ROWS: 2 } as const
 export type Drift = (typeof Drift)[keyof typeof Drift]
 
+const NEW_TOPIC = 'has a topic that was deleted and created again'
+
 export interface TableVersion {
   readonly id: number
   /**
@@ -125,7 +127,7 @@ export function nextVersion(table: TableFacts, hasCustomKey: boolean, earlier: T
 /** What has happened to the table since `earlier`. In doubt rows have changed: a snapshot too many only costs time. */
 export function findDrift(
   table: TableFacts,
-  hasCustomKey: boolean,
+  { hasCustomKey, canTruncate }: { hasCustomKey: boolean; canTruncate: boolean },
   earlier: TableVersion
 ): { drift: Drift; cause: string } | undefined {
   const present = toVersion(table, hasCustomKey, earlier)
@@ -144,11 +146,14 @@ export function findDrift(
   if (hasOtherGenerated && (earlier.hasFormerNames || present.names !== earlier.names))
     return { drift: Drift.ROWS, cause: 'has a generated column, which may have a former name' }
 
+  // A topic from a backup may have rows that are gone. An empty one needs only the snapshot.
+  const hasNewTopic = present.topicId !== '' && earlier.topicId !== '' && present.topicId !== earlier.topicId
+  if (hasNewTopic && canTruncate) return { drift: Drift.ROWS, cause: NEW_TOPIC }
+
   const isFilled = ({ name, hasFilledRows }: ColumnFacts): boolean =>
     hasFilledRows || table.partitions.some(({ filledColumns }) => filledColumns.includes(name))
   const newColumns = table.columns.filter(({ number }) => number > earlier.lastColumn)
   const isRewritten = present.file !== earlier.file && present.columns !== earlier.columns
-  const hasNewTopic = present.topicId !== '' && earlier.topicId !== '' && present.topicId !== earlier.topicId
   let cause: string
   if (isRewritten) cause = 'was rewritten by ALTER TABLE'
   else if (present.names !== earlier.names)
@@ -156,7 +161,7 @@ export function findDrift(
   else if (newColumns.some(isFilled)) cause = 'has a new column with a default'
   else if (newColumns.length > 0 && earlier.hasFormerNames) cause = 'has a new column, which may have a former name'
   else if (newPartitions.some(({ hasBroughtRows }) => hasBroughtRows)) cause = 'has an attached partition with rows'
-  else if (hasNewTopic) cause = 'has a topic that was deleted and created again'
+  else if (hasNewTopic) cause = NEW_TOPIC
   else return undefined
 
   // Without a key, the rows of a snapshot replace no earlier ones.

@@ -51,14 +51,15 @@ export async function watchTables(
     const name = versionName(settings, table)
     const version = earlier.get(name)
     const hasCustomKey = hasCustomKeyIn(settings, table)
+    const isTopicShared = topics.get(findTopic(settings, table))?.length !== 1
+    const canTruncate = !isTopicShared && !settings.skipped.has('t')
     const isMoved = version === undefined && newestIds.has(table.id)
     const found = isMoved
       ? { drift: Drift.ROWS, cause: 'has another name or topic' }
-      : version && findDrift(table, hasCustomKey, version)
+      : version && findDrift(table, { hasCustomKey, canTruncate }, version)
     const waiting = findWaiting(position, table.id)
     const drift = Math.max(found?.drift ?? Drift.NONE, version?.owed ?? Drift.NONE, waiting) as Drift
 
-    const isTopicShared = topics.get(findTopic(settings, table))?.length !== 1
     const obstacle = drift === Drift.NONE ? undefined : findObstacle(settings, drift, isTopicShared)
     const event = `the table ${table.schema}.${table.name} ${found?.cause ?? 'has changes that its topic lacks'}`
     if (obstacle !== undefined && (found !== undefined || waiting !== Drift.NONE)) {
