@@ -23,7 +23,7 @@ processes of Odradek as brokers and controllers. Of the ${applicable} that have 
 
 ${table.map((row) => `| ${row.join(' | ')} |`).join('\n')}
 
-Each method counts once, with its newest result; most have run only their first parameter and layout. An intended difference is [documented](docs/reference/differences.md), and a fault is open.
+Each method counts once, with its newest result, which may be of an earlier commit; most have run only their first parameter and layout. An intended difference is [documented](docs/reference/differences.md), and a fault is open.
 A test does not apply if it needs a Java plug-in or the inside of the broker's JVM, which can hide a fault. Some of those that differ in wording end at that message.
 Of the tests under wording, intended and not applicable, ${withoutControl} have not run on Apache's brokers in the same harness, and so are not excused.
 \`test/conformance/known.tsv\` names each test that does not pass; its reasons are model-labelled.
