@@ -70,7 +70,10 @@ export class Pipe {
     const { windowBytes } = this.#network.conditions
     while (this.#queuedBytes > 0) {
       const room = windowBytes - this.#inFlightBytes - this.to.unreadBytes
-      if (room <= 0) break
+      // Filling every small gap would split a long stream into ever smaller segments (TCP's silly window syndrome).
+      const awaitsMoreRoom = this.#inFlightBytes > 0 && room < Math.min(this.#queuedBytes, windowBytes / 4)
+      if (room <= 0 || awaitsMoreRoom) break
+
       const regionReads: (() => void)[] = []
       this.#send(this.#take(Math.min(room, Math.max(1, this.#network.drawSegmentBytes())), regionReads), regionReads)
     }

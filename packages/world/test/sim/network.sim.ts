@@ -78,6 +78,13 @@ describe('simulated connections', () => {
     assert.deepEqual([...sizes].sort(), ['1e0', '1e1', '1e2', '1e3', '1e4'])
   })
 
+  test('do not shrink their segments in a long stream', async () => {
+    const { sim, client, server } = await scene()
+    client.socket.write([Buffer.alloc(3_000_000)])
+    await sim.run({ until: () => server.received === 3_000_000 })
+    assert.ok(server.chunks.length < 1500, `${server.chunks.length} segments`)
+  })
+
   test('have the addresses of both ends', async () => {
     const { client, server } = await scene()
     assert.equal(client.socket.remoteAddress, '10.0.0.2')
