@@ -9,7 +9,7 @@ import { TestWorker } from '../worker.ts'
 import { PASSWORD, postgresTest, soon, type TestDatabase } from './server.ts'
 
 const CONSENT = { 'errors.lost.records.until': '2100-01-01T00:00Z' }
-const UPSERTS = { 'insert.mode': 'upsert', 'pk.mode': 'record_value', 'pk.fields': 'id' }
+const UPSERTS = { 'insert.mode': 'upsert', 'pk.mode': 'record_key', 'pk.fields': 'id', 'delete.enabled': 'true' }
 const REPLACED = /items\S* was replaced or filled again.*errors.lost.records.until/
 
 const broker = await startKafka({
@@ -38,6 +38,8 @@ async function setUp(database: TestDatabase, context: TestContext, settings: Rec
     'table.name.format': 'items',
     'value.converter': 'org.apache.kafka.connect.json.JsonConverter',
     'value.converter.schemas.enable': 'false',
+    'key.converter': 'org.apache.kafka.connect.json.JsonConverter',
+    'key.converter.schemas.enable': 'false',
     'retry.backoff.ms': '100',
     'max.retries': '1000',
     ...settings
@@ -46,7 +48,7 @@ async function setUp(database: TestDatabase, context: TestContext, settings: Rec
   let count = 0
 
   const sink = {
-    send: () => producer.send({ topic: name, value: JSON.stringify({ id: count++ }) }),
+    send: () => producer.send({ topic: name, key: String(count), value: JSON.stringify({ id: count++ }) }),
     failsWith: (cause: RegExp) => soon(async () => assert.match(await get('status'), cause)),
 
     async start(more: Record<string, string> = {}) {
@@ -114,12 +116,7 @@ postgresTest(
 postgresTest('upkeep of a table stops no sink, but older rows in its place do', async (database, context) => {
   const sink = await setUp(database, context, UPSERTS)
   const restore = sink.dump('--data-only')
-  for (const upkeep of [
-    'VACUUM (FULL, FREEZE) items',
-    'ALTER TABLE items ALTER id TYPE bigint',
-    'TRUNCATE items',
-    'ALTER TABLE items RENAME TO old; CREATE TABLE items (LIKE old INCLUDING ALL)'
-  ]) {
+  for (const upkeep of ['VACUUM (FULL, FREEZE) items', 'ALTER TABLE items ALTER id TYPE bigint']) {
     await database.sql(upkeep)
     await database.sql('ALTER TABLE items ALTER n SET DEFAULT 0')
     await sink.advance()
@@ -127,6 +124,7 @@ postgresTest('upkeep of a table stops no sink, but older rows in its place do', 
 
   await database.sql('TRUNCATE items')
   restore()
+  await database.sql('GRANT SELECT ON items TO PUBLIC')
   await sink.start()
   await sink.send()
   await sink.failsWith(REPLACED)
@@ -134,6 +132,18 @@ postgresTest('upkeep of a table stops no sink, but older rows in its place do', 
   // Confluent's sink goes on.
   await sink.start({ 'connector.class': 'io.confluent.connect.jdbc.JdbcSinkConnector' })
   await sink.advance()
+})
+
+postgresTest('an appending sink goes on in a staging table that has another writer', async (database, context) => {
+  const sink = await setUp(database, context)
+  await database.sql('TRUNCATE items; INSERT INTO items VALUES (-1)')
+  await sink.advance()
+  await database.sql('ALTER TABLE items RENAME TO old; CREATE TABLE items (LIKE old)')
+  await sink.advance()
+  assert.deepEqual(
+    [await database.sql('SELECT id FROM old ORDER BY id'), await database.sql(IDS)],
+    [['-1', '1'], ['2']]
+  )
 })
 
 postgresTest('a sink outlasts a crash of its server, but stops at older files', async (database, context) => {

@@ -186,11 +186,18 @@ export class Matching {
   async #mayHideTruncation(copy: ListedFile, live: ListedFile): Promise<boolean> {
     const head = await copy.head()
     const isShort = head.length < SAMPLE_BYTES
-    const isTruncatedAtRotations = this.#cursors.some(({ isContinued }) => isContinued)
-    if (isTruncatedAtRotations) return isShort || live.stat.mtimeMs > copy.stat.mtimeMs + COPY_END_MS
+    if (await this.#wasTruncatedBefore(live)) return isShort || live.stat.mtimeMs > copy.stat.mtimeMs + COPY_END_MS
 
     // Many programs begin each file with the same line.
     return isShort && head.subarray(head.findIndex(isLineEnd)).every(isLineEnd)
+  }
+
+  /** A rotated file whose text the live one still has proves no truncation. */
+  async #wasTruncatedBefore(live: ListedFile): Promise<boolean> {
+    for (const cursor of this.#cursors) {
+      if (cursor.isContinued && !(await hasSamples(live, cursor))) return true
+    }
+    return false
   }
 
   async #addCursors(): Promise<void> {

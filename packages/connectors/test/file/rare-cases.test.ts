@@ -152,7 +152,7 @@ test('a copy that lacks lines which the source has read is not read again', asyn
 test('a truncation is noticed although the new text begins with all of the old', async () => {
   const { source, write, time } = await createLogs({ '/log': 'start\n' })
   const banner = 'b'.repeat(2000)
-  const texts = ['start\n', 'start\nready\n', `start\nready\n${banner}\n`, `start\nready\n${banner}\nwork\n`]
+  const texts = ['start\n', 'start\nwork\n', 'a\nb\n', `a\nb\n${banner}\n`, `a\nb\n${banner}\nwork\n`]
   const rotate = async (count: number, pauseMs = 0) => {
     await write(`/log-2026010${count}`, texts[count - 1])
     time.nowMs += pauseMs
@@ -161,11 +161,21 @@ test('a truncation is noticed although the new text begins with all of the old',
 
   await source.runThrough(
     () => rotate(1),
-    () => rotate(2)
+    () => rotate(2),
+    () => rotate(3)
   )
-  await rotate(3, 60_000)
+  await rotate(4, 60_000)
   await source.runThrough()
   assert.deepEqual([source.lines, source.warnings], [texts.join('').trimEnd().split('\n'), []])
+})
+
+test('a copy of one line that has counted as a truncation is no sign that later copies are', async () => {
+  const { source, write, append } = await createLogs({ '/log': 'a\n' })
+  await source.runThrough(
+    () => write('/log-20260101', 'a\n').then(() => append('/log', 'b\n')),
+    () => write('/log-20260102', 'a\nb\n').then(() => append('/log', 'c\n'))
+  )
+  assert.deepEqual(source.lines, ['a', 'a', 'b', 'c'])
 })
 
 test('the hole that a truncation leaves under a program that does not append is no part of a line', async () => {

@@ -98,6 +98,7 @@ class TableSink implements Sink {
       context.notes &&
       new RestoreWatch({
         notes: context.notes,
+        mayBeStaging: !this.#settings.canDelete,
         onLoss: (cause) => this.#onRestore(cause),
         onEmptied: (table) => this.#onEmptied(table),
         warn: this.#warn
@@ -165,7 +166,7 @@ class TableSink implements Sink {
   /** The sinks of the other class names go on after a restore. */
   #onRestore(event: string): void {
     const nowMs = this.#access.world.clock.now()
-    const cause = `${event}, but the connector's offsets have stayed, so the copy may lack records`
+    const cause = `${event}, so the copy may lack records that the connector had written`
     const rewind = 'stop the connector, and set its offsets back to the time of the restored rows'
     if (this.#settings.dialect !== 'odradek' || acceptsLoss(this.#context.settings, nowMs)) {
       this.#warn(cause)
@@ -235,7 +236,8 @@ class TableSink implements Sink {
     const isRouted = this.#settings.nameParts.some((part) => part.includes('{source.'))
     const copies = copyWatch && new WatchedCopies(database, copyWatch, { rows, isRouted, sharesTable })
     await copies?.beforeWrite()
-    for (const table of new Set(rows.map(({ table }) => table))) await this.#restores?.checkTable(database, table)
+    const written = new Set(rows.map(({ table }) => table))
+    for (const table of written) await this.#restores?.checkTable(database, table)
 
     const unfilled = new Set<FittedRow>()
     await this.#commit(database, records, { rows, faults, unfilled, copies })
@@ -245,7 +247,7 @@ class TableSink implements Sink {
       unfilled
     )
     await copies?.afterCommit()
-    await this.#restores?.afterCommit(database)
+    await this.#restores?.afterCommit(database, written)
   }
 
   /** Adds to `faults` and `unfilled`. */
