@@ -96,6 +96,7 @@ scenario('a restore gives no shorter retention to the topics that it does not re
   })
   assertFields((await site.observe('orders')).effective, { 'cleanup.policy': 'compact' })
   assert.match(site.story.join(), /log.retention.ms=5000000 of all brokers is not restored.*ledger/)
+  assert.match(site.story.join(), /All brokers get message.max.bytes=2000000, also for other topics/)
 
   await site.replaceCluster()
   await site.restore()

@@ -32,7 +32,7 @@ export async function planAdditions(job: Planning, saved: SavedSettings, ofClust
 
 /**
  * Leaves out the settings of all brokers that would endanger the records of a topic that is not restored, and names
- * the ACLs that such a cluster gets: it is in use, and may have revoked them.
+ * the other settings and the ACLs that such a cluster gets: it is in use, and may have removed them on purpose.
  */
 export async function spareOtherTopics(
   { admin, reporter }: Job,
@@ -54,6 +54,11 @@ export async function spareOtherTopics(
     if (resource.type !== 'BROKER') return resource
     return { ...resource, configs: Object.fromEntries(Object.entries(resource.configs).filter(isHarmless)) }
   })
+
+  for (const [name, value] of Object.entries(configs.find(({ type }) => type === 'BROKER')?.configs ?? {})) {
+    const advice = 'odradek config changes that, and a restore with --topic leaves it alone'
+    reporter.warn(`All brokers get ${name}=${value}, also for other topics, such as ${other}: ${advice}.`)
+  }
 
   const principals = [...new Set(additions.acls.map(({ principal }) => principal))]
   if (principals.length > 0) {
