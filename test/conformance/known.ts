@@ -12,7 +12,7 @@ const EXPLAINED = {
   wording: ['words'],
   'wording-stops': ['FAIL'],
   intended: ['FAIL', 'words'],
-  harness: ['FAIL'],
+  harness: ['n/a', 'FAIL'],
   fault: ['FAIL', 'words'],
   'other-host': []
 } as const satisfies Record<string, readonly Outcome[]>
