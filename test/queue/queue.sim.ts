@@ -555,6 +555,26 @@ scenario('a backoff of null is the default one, and an empty text is refused', a
   assert.equal(backoff(3, fromFile('null').backoff).delayMs(2), backoff(3).delayMs(2))
 })
 
+scenario('options in the wrong place are refused', async ({ queue }) => {
+  const call = (method: 'add' | 'addMany' | 'work' | 'counts', ...args: unknown[]) =>
+    Reflect.apply(queue[method], queue, args)
+  const { signal } = new AbortController()
+
+  await assert.rejects(call('add', 'a', new Date(1e13)), /takes an object of options, not an instance of Date/)
+  await assert.rejects(call('add', 'a', new Map([['delayMs', 1000]])), /not an instance of Map/)
+  await assert.rejects(call('add', 'name', {}, { delayMs: 1000 }), /no third argument/)
+  await assert.rejects(call('addMany', [{ value: 'a' }], {}, { signal }), /no third argument/)
+  await assert.rejects(call('counts', signal), /not an instance of AbortSignal/)
+  await assert.rejects(
+    call('work', () => {}, signal),
+    /not an instance of AbortSignal/
+  )
+  await assert.rejects(
+    call('work', () => {}, {}, { signal }),
+    /no third argument/
+  )
+})
+
 scenario('a queue with the longest name can be counted', async ({ kafka }) => {
   const queue = kafka.queue('q'.repeat(234))
   await queue.add('a')

@@ -95,7 +95,7 @@ export async function describeBacklog(
   const [description] = (await describeTopics(cluster, [topic], call)).values()
   const partitions = description.partitions.map(({ partition }) => ({ topic, partition }))
   const query = { groupId: groupId ?? '', limit, isQueue }
-  const reports = await askLeaders(cluster, partitions, query, call)
+  const reports = new Map(await askLeaders(cluster, partitions, query, call))
 
   // The partitions of a request share its room evenly, so those that have filled theirs get more by themselves.
   const isCut = (report: PartitionReport) => Math.min(report.delayedLimit, report.unfinishedLimit) < limit

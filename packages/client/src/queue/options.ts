@@ -44,7 +44,7 @@ export interface AddOptions extends JobOptions, AddManyOptions {}
 export interface JobContext {
   /** Aborts at the time limit, and when the worker stops. A handler that gives up must throw. */
   readonly signal: AbortSignal
-  /** Starts at 1 in each worker, so that a restart costs no attempt. */
+  /** Starts at 1 with each delivery, so that a restart of the worker or of the broker costs no attempt. */
   readonly attempt: number
 }
 
@@ -108,19 +108,35 @@ export const jobHints = {
   backoff: 'backoff of work()'
 }
 
+/** These have no keys of their own, and would pass for empty options. */
+const NO_OPTIONS = [Date, Map, Promise, AbortSignal, AbortController]
+
+export const requireOptions: typeof requireNames = (what, given, known, hints) => {
+  const kind = NO_OPTIONS.find((each) => given instanceof each)
+  if (kind !== undefined) throw invalidConfig(`${what} takes an object of options, not an instance of ${kind.name}`)
+  requireNames(what, given, known, hints)
+}
+
+/** BullMQ has its options in the third argument. */
+export function requireNoThird(what: string, further: readonly unknown[]): void {
+  if (further.some((each) => each !== undefined)) {
+    throw invalidConfig(`${what} takes no third argument: all options belong in the second`)
+  }
+}
+
 export function checkQueueOptions<V, In>(options: QueueOptions<V, In>): void {
-  requireNames('queue()', options, queueNames, { numPartitions: 'partitions' })
+  requireOptions('queue()', options, queueNames, { numPartitions: 'partitions' })
   requireCount('partitions', options.partitions)
   requireCount('replicationFactor', options.replicationFactor)
 }
 
 export function checkWorkOptions(given: WorkOptions): WorkOptions {
-  requireNames('work()', given, workNames, { retry: 'attempts', retries: 'attempts', timeout: 'timeoutMs' })
+  requireOptions('work()', given, workNames, { retry: 'attempts', retries: 'attempts', timeout: 'timeoutMs' })
   const options = withTimeouts('work()', given)
   const { concurrency, attempts, timeoutMs, onFailure } = options
 
   const givenBackoff = options.backoff ?? {}
-  requireNames('The backoff of work()', givenBackoff, { initialMs: true, maxMs: true }, { delay: 'initialMs' })
+  requireOptions('The backoff of work()', givenBackoff, { initialMs: true, maxMs: true }, { delay: 'initialMs' })
   const backoff = withTimeouts('The backoff of work()', givenBackoff, ['initialMs', 'maxMs'])
   for (const [name, ms = 0] of Object.entries(backoff)) {
     if (!(ms >= 0)) throw invalidConfig(`${name} of backoff must be a number of ms from 0 on, not ${quoted(ms)}`)
@@ -134,12 +150,12 @@ export function checkWorkOptions(given: WorkOptions): WorkOptions {
 }
 
 export function checkCallOptions(what: string, options: CallOptions): CallOptions {
-  requireNames(what, options, callNames)
+  requireOptions(what, options, callNames)
   return withTimeouts(what, options)
 }
 
 export function checkListOptions(what: string, options: ListJobsOptions): CallOptions & { readonly limit: number } {
-  requireNames(what, options, { ...callNames, limit: true })
+  requireOptions(what, options, { ...callNames, limit: true })
   const { limit = 100 } = options
   requireCount('limit', limit)
   if (limit > BACKLOG_LIMIT_MAX) throw invalidConfig(`limit must be at most ${BACKLOG_LIMIT_MAX}, not ${limit}`)

@@ -3,7 +3,6 @@
 import { errorText } from '@odradek/base'
 import { ErrorCode } from '@odradek/protocol'
 import type { Backlog } from '../admin/backlog.ts'
-import { requireNames } from '../call-checks.ts'
 import { closedError, KafkaError, toKafkaError } from '../errors.ts'
 import { END_TIMEOUT_MS } from '../network/ending.ts'
 import { endsWithin, linked, unlessAborted } from '../network/retry.ts'
@@ -46,6 +45,8 @@ import {
   type NewJob,
   newJobNames,
   type QueueOptions,
+  requireNoThird,
+  requireOptions,
   type WorkOptions
 } from './options.ts'
 import { readBacklog, readProgress, trimFinishedJobs } from './progress.ts'
@@ -81,9 +82,10 @@ export class Queue<V = unknown, In = V> implements AsyncDisposable {
   }
 
   /** Adds a job, and resolves when the brokers have it. */
-  add(value: In, options: AddOptions = {}): Promise<void> {
+  add(value: In, options: AddOptions = {}, ...further: never[]): Promise<void> {
     return this.#add(options, () => {
-      requireNames('add()', options, addNames, jobHints)
+      requireNoThird('add()', further)
+      requireOptions('add()', options, addNames, jobHints)
       return [{ ...options, value }]
     })
   }
@@ -91,17 +93,19 @@ export class Queue<V = unknown, In = V> implements AsyncDisposable {
   /**
    * Adds jobs: `[{ value, key, delayMs }]`. If the brokers refuse some, others may be added, except in a transaction.
    */
-  addMany(jobs: readonly NewJob<In>[], options: AddManyOptions = {}): Promise<void> {
+  addMany(jobs: readonly NewJob<In>[], options: AddManyOptions = {}, ...further: never[]): Promise<void> {
     return this.#add(options, () => {
+      requireNoThird('addMany()', further)
       if (!Array.isArray(jobs)) throw invalidConfig(`addMany() takes a list of { value }, not ${aKind(jobs)}`)
-      requireNames('addMany()', options, addManyNames)
-      for (const job of jobs) requireNames('A job of addMany()', job, newJobNames, jobHints)
+      requireOptions('addMany()', options, addManyNames)
+      for (const job of jobs) requireOptions('A job of addMany()', job, newJobNames, jobHints)
       return jobs
     })
   }
 
   /** Runs `handler` for each job, at least once. Resolves when the signal aborts or the queue is closed. */
-  async work(handler: JobHandler<V>, options: WorkOptions = {}): Promise<void> {
+  async work(handler: JobHandler<V>, options: WorkOptions = {}, ...further: never[]): Promise<void> {
+    requireNoThird('work()', further)
     if (typeof handler !== 'function') throw invalidConfig(`work() takes a function, not ${aKind(handler)}`)
     const context = this.#context
     const { groupId, failedTopic } = context.layout
