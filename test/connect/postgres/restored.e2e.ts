@@ -115,14 +115,17 @@ postgresTest(
 
 postgresTest('upkeep of a table stops no sink, but older rows in its place do', async (database, context) => {
   const sink = await setUp(database, context, UPSERTS)
-  const restore = sink.dump('--data-only')
-  for (const upkeep of ['VACUUM (FULL, FREEZE) items', 'ALTER TABLE items ALTER id TYPE bigint']) {
+  const restore = sink.dump('--clean')
+  for (const upkeep of [
+    'VACUUM (FULL, FREEZE) items',
+    'ALTER TABLE items ALTER id TYPE bigint',
+    'ALTER TABLE items SET UNLOGGED'
+  ]) {
     await database.sql(upkeep)
     await database.sql('ALTER TABLE items ALTER n SET DEFAULT 0')
     await sink.advance()
   }
 
-  await database.sql('TRUNCATE items')
   restore()
   await database.sql('GRANT SELECT ON items TO PUBLIC')
   await sink.start()

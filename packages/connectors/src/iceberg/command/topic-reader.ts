@@ -93,7 +93,8 @@ export class TopicReader {
       if (!wantsMore || (await this.isAtEnd())) break
     }
 
-    if (this.#isTableMissing) this.losses?.checkFirstRecords(records)
+    // A topic with further records may yet have a snapshot.
+    if (this.#isTableMissing && (await this.isAtEnd())) this.losses?.checkFirstRecords(records)
     if (records.length > 0) this.#isTableMissing = false
     return records
   }

@@ -51,8 +51,6 @@ type LogPosition = {
 
 interface Options {
   readonly notes: SinkNotes
-  /** Whether others may empty a table in ordinary use, and write to it too. */
-  readonly mayBeStaging: boolean
   /** Throws, unless the loss is accepted. */
   onLoss(cause: string): void
   onEmptied(table: string): void
@@ -85,7 +83,7 @@ export class RestoreWatch {
 
   /** Before rows are written to the table. */
   async checkTable(database: Database, table: string): Promise<void> {
-    const { notes, mayBeStaging, onLoss, onEmptied, warn } = this.#options
+    const { notes, onLoss, onEmptied, warn } = this.#options
     const [facts] = await this.#ask<TableFacts>(database, TABLE_FACTS, [table])
     const isAsIn = (note: TableNote | undefined): boolean => note?.id === facts.id && note.file === facts.file
     if (facts === undefined || isAsIn(this.#tables.get(table))) return
@@ -96,8 +94,10 @@ export class RestoreWatch {
     const earlier = isAsIn(note) ? note : (this.#tables.get(table) ?? note)
     const rows = earlier === undefined || isAsIn(earlier) ? 'kept' : await traceRows(database, table, facts, earlier)
     const isRefilled = rows === 'new' && !isAsIn((await notes.get(table)) as TableNote | undefined)
-    if (isRefilled && mayBeStaging && id === earlier?.id)
-      warn(`the table ${table} was emptied and has other rows, and gets only the records after the connector's offsets`)
+
+    // New rows in the same table prove no loss: staging, SET LOGGED and pg_repack leave them too.
+    if (isRefilled && id === earlier?.id)
+      warn(`the table ${table} has only rows that others have written. If they are from a backup, it lacks records`)
     else if (isRefilled) onLoss(`the table ${table} was replaced or filled again, as by the restore of a dump`)
     if (rows === 'none') onEmptied(table)
 

@@ -98,7 +98,6 @@ class TableSink implements Sink {
       context.notes &&
       new RestoreWatch({
         notes: context.notes,
-        mayBeStaging: !this.#settings.canDelete,
         onLoss: (cause) => this.#onRestore(cause),
         onEmptied: (table) => this.#onEmptied(table),
         warn: this.#warn
