@@ -16,6 +16,16 @@ const overrides = {
   'share.coordinator.state.topic.num.partitions': '1'
 }
 
+/** A refused job aborts its transaction, and leaves the producer usable. */
+async function outlivesRefusedDelay(kafka: Kafka): Promise<void> {
+  await using queue = kafka.queue<string>('reminders')
+  await using producer = kafka.producer({ transactionalId: 'shop' })
+
+  const delaying = producer.transaction((transaction) => queue.add('later', { transaction, delayMs: 60_000 }))
+  await assert.rejects(delaying, /need brokers of Odradek/)
+  await producer.transaction((transaction) => queue.add('now', { transaction }))
+}
+
 test('a queue works on Apache Kafka, where Java adds and takes jobs', { timeout: 400_000 }, async (t) => {
   if (toolchain(t, 'Java with Maven', kafkaClassPath) === undefined) return
   await using broker = await startBroker({ kind: 'apache', overrides })
@@ -28,6 +38,7 @@ test('a queue works on Apache Kafka, where Java adds and takes jobs', { timeout:
   await queue.add('from Node', { key: 'fails' })
   await javaTool('consoleProducer', target, { stdin: '"from Java"\n', timeoutMs: WAIT_MS })
   await assert.rejects(queue.add('later', { delayMs: 60_000 }), /delayMs and at need brokers of Odradek/)
+  await outlivesRefusedDelay(kafka)
   await assert.rejects(queue.listWaiting(), /listWaiting\(\) needs current brokers of Odradek/)
 
   // A trim before the first worker deletes nothing.

@@ -465,7 +465,7 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
     if (!transactions?.reportsFailures) return working
 
     const settled = working
-      .catch((error) => hasEnded() || transactions.batchFailed(toKafkaError(error)))
+      .catch((error) => hasEnded() || transactions.workFailed(toKafkaError(error)))
       .finally(() => joined.delete(settled))
     joined.add(settled)
     return working

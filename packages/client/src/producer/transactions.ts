@@ -176,6 +176,11 @@ export class TransactionManager implements SenderTransactions {
     else if (this.#isRunning) this.#becomeAbortable(error)
   }
 
+  /** Called for work that has joined the transaction. Its batches report their own errors, which may be fatal. */
+  workFailed(error: KafkaError): void {
+    if (this.#isRunning) this.#becomeAbortable(error)
+  }
+
   /** No records are accepted from now on, because records after the flush would not be in the transaction. */
   beginCommit(): void {
     this.#throwIfFailed()
