@@ -187,6 +187,32 @@ simulated('a job that kills its workers spares neighbours that wait for their re
   await place.untilDone(numbered(3))
 })
 
+simulated('a job that waits for a retry in its last run outlives a crash by a new job', async (place) => {
+  await place.create(1)
+  await place.add(['unlucky'])
+
+  // The first job loses three deliveries, and fails in its fourth. The second kills that worker.
+  let crashes = 0
+  const supervise = (): void => {
+    const worker = place.work(
+      (value) => {
+        if (crashes < 3 || (crashes === 3 && value === 'new')) {
+          crashes++
+          worker.kill()
+          supervise()
+        } else if (crashes === 3) {
+          void place.add(['new'])
+          throw new Error('not yet')
+        }
+      },
+      { retry: backoff(3, { initialMs: 70_000 }), deadLetter: place.deadLetter }
+    )
+  }
+  supervise()
+
+  await place.untilDone(['new', 'unlucky'])
+})
+
 simulated('a handler of a plain run that changes its bytes changes no retry and no dead letter', async (place) => {
   await place.create(1)
   await place.kafka.producer().send(place.name, { key: 'k', value: 'v', headers: { trace: 't' } })

@@ -43,8 +43,10 @@ export class Suspects {
     if (isDoubtful && !this.#isExcused(job)) this.#doubtful = { job, untilMs: nowMs + ALONE_MS }
   }
 
-  /** Returns once each job that waits for a retry in its last run. A crash by the next suspect would end that run. */
-  takeEndangered(): Job[] {
+  /** Returns once each job that waits for a retry in its last run. A crash by the next job would end that run. */
+  takeEndangered(): readonly Job[] {
+    if (this.#inLastRun.length === 0) return this.#inLastRun
+
     const isRetried = ({ state, error }: Job) => error !== undefined && (state === 'waiting' || state === 'ready')
     const endangered = this.#inLastRun.filter(isRetried)
     this.#inLastRun = this.#inLastRun.filter((job) => job.state !== 'finished' && !isRetried(job))

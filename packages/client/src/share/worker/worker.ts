@@ -409,16 +409,17 @@ export class ShareWorker {
 
   #takeNext(nowMs: number): Job | undefined {
     const { fetcher, runner, aside } = this.#options
+
+    // Any next job may kill the worker, also one that is no suspect yet.
+    for (const job of this.#suspects.takeEndangered()) {
+      if (!this.#context.rules.hasBrokerDeadLetters) this.#mover.guard(job, job.deliveryCount - 1)
+    }
     if (this.#mover.isGuarding || this.#suspects.isOneRunningAlone(nowMs)) return undefined
 
     // A suspect begins when the brokers know of all finished jobs, and no further job is on its way here.
     if (this.#suspects.hasWaiting) {
       for (const job of this.#suspects.behindNext()) {
         if (this.#isGivenBackForFree(job)) this.#giveBack(job)
-      }
-
-      for (const job of this.#suspects.takeEndangered()) {
-        if (!this.#context.rules.hasBrokerDeadLetters) this.#mover.guard(job, job.deliveryCount - 1)
       }
 
       const isBusy = fetcher.isExchanging || aside?.isExchanging || this.#mover.isGuarding
