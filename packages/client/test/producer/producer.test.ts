@@ -87,7 +87,7 @@ describe('a record', () => {
   test("goes through the serializers of the producer when its topic is a name, as objects or names of Kafka's classes", () => {
     const keySerializer = 'org.apache.kafka.common.serialization.IntegerSerializer'
 
-    return withProducer({ keySerializer, valueSerializer: json() as never }, async (producer, cluster) => {
+    return withProducer({ keySerializer, valueSerializer: json() }, async (producer, cluster) => {
       await producer.send('t', { key: 258, value: { a: 1 } })
       const [{ rawKey, rawValue }] = await cluster.read('t')
       assert.equal(rawKey?.toString('hex'), '00000102')
