@@ -19,6 +19,8 @@ public final class Attempt {
 
     volatile Phase phase = Phase.SET_UP;
     volatile String otherWording;
+    /** An assertion that was left out, so that the later ones are heard. The test is then "n/a" at best. */
+    volatile String leftOut;
     volatile long firstMissingPartMs = Long.MAX_VALUE;
 
     Attempt(String test, String variant) {
@@ -32,6 +34,10 @@ public final class Attempt {
         attempt.insides.add(name);
         attempt.firstMissingPartMs = Math.min(attempt.firstMissingPartMs, System.currentTimeMillis());
         return new Error("not applicable: " + name);
+    }
+
+    public static void leaveOut(String assertion) {
+        current.leftOut = assertion;
     }
 
     /** The extension of JUnit that keeps {@link #phase}. */

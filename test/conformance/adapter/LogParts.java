@@ -3,7 +3,7 @@ package conformance;
 import java.io.*;
 import java.net.Socket;
 import java.nio.ByteBuffer;
-import java.nio.file.Files;
+import java.nio.file.*;
 import java.util.*;
 import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.config.ConfigResource;
@@ -12,7 +12,9 @@ import org.apache.kafka.common.requests.ListOffsetsRequest;
 import org.apache.kafka.common.security.auth.SecurityProtocol;
 import org.apache.kafka.image.TopicImage;
 import org.apache.kafka.metadata.PartitionRegistration;
-import org.apache.kafka.storage.internals.log.LogConfig;
+import org.apache.kafka.storage.internals.checkpoint.LeaderEpochCheckpointFile;
+import org.apache.kafka.storage.internals.epoch.LeaderEpochFileCache;
+import org.apache.kafka.storage.internals.log.*;
 
 /** The logs and partitions of a broker, as its files and ListOffsets show them. Nothing can be changed through them. */
 final class LogParts {
@@ -79,6 +81,8 @@ final class LogParts {
             .on("config", args -> logConfig(topicPartition.topic()))
             .on("logEndOffset", args -> logEndOffset(folder))
             .on("logStartOffset", args -> logStartOffset(topicPartition))
+            .on("localLogStartOffset", args -> baseOffset(segments(folder).get(0)))
+            .on("leaderEpochCache", args -> leaderEpochCache(topicPartition, folder))
             .on("highWatermark", args -> highWatermark(topicPartition));
     }
 
@@ -87,12 +91,26 @@ final class LogParts {
         return LogConfig.fromProps(node.config.extractLogConfigMap(), settings);
     }
 
+    private static LeaderEpochFileCache leaderEpochCache(TopicPartition partition, File folder) throws IOException {
+        // Kafka's class creates the file if it is missing, so it gets a copy.
+        File checkpoint = new File(folder, "leader-epoch-checkpoint");
+        Path copy = Files.createTempFile("epochs-", "");
+        if (checkpoint.exists()) Files.write(copy, Files.readAllBytes(checkpoint.toPath()));
+
+        var file = new LeaderEpochCheckpointFile(copy.toFile(), new LogDirFailureChannel(1));
+        return new LeaderEpochFileCache(partition, file, null);
+    }
+
+    private static long baseOffset(File segment) {
+        return Long.parseLong(segment.getName().replace(".log", ""));
+    }
+
     private static long logEndOffset(File folder) throws IOException {
         List<File> segments = segments(folder);
         if (segments.isEmpty()) return 0;
 
         File active = segments.get(segments.size() - 1);
-        long endOffset = Long.parseLong(active.getName().replace(".log", ""));
+        long endOffset = baseOffset(active);
         for (var batch : Release.records(ByteBuffer.wrap(Files.readAllBytes(active.toPath()))).batches()) {
             endOffset = batch.nextOffset();
         }

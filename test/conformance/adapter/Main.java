@@ -31,6 +31,7 @@ public final class Main {
         // Kafka's tests count new threads as leaks, so ours exist before the first test.
         Watchdog.start(results);
         LoginRelay.startThreads();
+        Release.startThreads();
 
         // Apache's own filters would leave out the tests that it has marked as flaky.
         var config = LauncherConfig.builder().enablePostDiscoveryFilterAutoRegistration(false).build();

@@ -46,7 +46,7 @@ final class Parts {
             case "transactionCoordinator" -> transactionCoordinator();
             case "tokenCache" -> tokenCache();
             case "credentialProvider" -> scramCredentials();
-            case "remoteLogManagerOpt" -> throw Attempt.missingPart("RemoteLogManager");
+            case "remoteLogManagerOpt" -> Release.remoteLogManager(node);
             default -> new StandIn();
         };
     }

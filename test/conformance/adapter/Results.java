@@ -87,7 +87,10 @@ final class Results implements TestExecutionListener {
 
         String outcome = "FAIL";
         String detail = String.valueOf(thrown);
-        if (thrown == null && attempt.otherWording == null) {
+        if (thrown == null && attempt.leftOut != null) {
+            outcome = "n/a";
+            detail = "all holds but " + attempt.leftOut;
+        } else if (thrown == null && attempt.otherWording == null) {
             outcome = "pass";
             detail = "";
         } else if (!attempt.insides.isEmpty()) {

@@ -85,6 +85,10 @@
       <version>${kafka}</version><classifier>test-fixtures</classifier>
     </dependency>
     <dependency>
+      <groupId>org.apache.kafka</groupId><artifactId>kafka-streams</artifactId>
+      <version>${kafka}</version><classifier>test-fixtures</classifier>
+    </dependency>
+    <dependency>
       <groupId>org.apache.directory.server</groupId><artifactId>apacheds-core-api</artifactId>
       <version>2.0.0-M24</version>
       <exclusions><exclusion><groupId>*</groupId><artifactId>bcprov-jdk15on</artifactId></exclusion></exclusions>

@@ -34,6 +34,12 @@ final class Release {
         config.dynamicConfig().initialize(scala.Option.empty());
     }
 
+    static Object remoteLogManager(Node node) {
+        throw Attempt.missingPart("RemoteLogManager");
+    }
+
+    static void startThreads() { }
+
     static Object authorizerPlugin(Authorizer authorizer) {
         return authorizer;
     }

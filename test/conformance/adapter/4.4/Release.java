@@ -35,6 +35,14 @@ final class Release {
         config.dynamicConfig().initialize(scala.Option.empty());
     }
 
+    static Object remoteLogManager(Node node) throws Exception {
+        return TierParts.remoteLogManager(node);
+    }
+
+    static void startThreads() {
+        TierParts.startThread();
+    }
+
     static Object authorizerPlugin(Authorizer authorizer) {
         return authorizer == null ? null : Plugin.wrapInstance(authorizer, null, "authorizer.class.name");
     }
