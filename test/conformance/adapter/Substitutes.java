@@ -55,7 +55,7 @@ final class Substitutes {
         }
 
         // These tests run Kafka's metadata manager as a client. It gives its topic a retention, which Odradek refuses.
-        if (Attempt.current.test.contains(".remote.metadata.storage.")) {
+        if (Attempt.current.test.matches(".*(\\.remote\\.metadata\\.storage\\.|\\.RemoteLogMetadataManagerTest#).*")) {
             settings.put("odradek.internal.topics.unsafe.enable", "true");
         }
     }
