@@ -2,6 +2,7 @@ package conformance;
 
 import java.util.*;
 import javassist.*;
+import javassist.expr.*;
 
 /**
  * Writes changed versions of a few classes, which precede the jars in the class path. No test class is changed.
@@ -13,7 +14,7 @@ public final class Patch {
         Set.of("startup", "shutdown", "awaitShutdown", "isShutdown", "brokerState",
             "authorizer", "authorizerPlugin", "remoteLogManagerOpt");
 
-    private static final String FETCH_COUNT = "org.apache.kafka.tiered.storage.specs.FetchCountAndOp";
+    private static final String CONSUME_ACTION = "org.apache.kafka.tiered.storage.actions.ConsumeAction";
 
     private static final ClassPool pool = ClassPool.getDefault();
 
@@ -27,7 +28,7 @@ public final class Patch {
         watchMetricsRegistry().writeFile(folders[0]);
         hideUnreleasedVersions().writeFile(folders[0]);
         goOnAfterOtherWording().writeFile(folders[0]);
-        if (pool.getOrNull(FETCH_COUNT) != null) leaveOutFetchCounts().writeFile(folders[0]);
+        if (pool.getOrNull(CONSUME_ACTION) != null) leaveOutFetchCounts().writeFile(folders[0]);
 
         chooseLayouts().writeFile(folders[1]);
     }
@@ -88,10 +89,15 @@ public final class Patch {
 
     /** Tests count how often a broker has called the tier's Java class for a read. -1 stands for any number. */
     private static CtClass leaveOutFetchCounts() throws Exception {
-        CtClass expected = pool.get(FETCH_COUNT);
-        expected.getDeclaredMethod("count").insertAfter(
-            "if ($_ != -1) conformance.Attempt.leaveOut(\"the number of calls of the tier's Java class\"); $_ = -1;");
-        return expected;
+        String leaveOut = "conformance.Attempt.leaveOut(\"the number of calls of the tier's Java class\");";
+        CtClass action = pool.get(CONSUME_ACTION);
+        action.getDeclaredMethod("doExecute").instrument(new ExprEditor() {
+            @Override
+            public void edit(MethodCall call) throws CannotCompileException {
+                if (call.getMethodName().equals("count")) call.replace("if ($proceed() != -1) " + leaveOut + " $_ = -1;");
+            }
+        });
+        return action;
     }
 
     private static CtClass chooseLayouts() throws Exception {
