@@ -6,16 +6,15 @@ import { assert, topicPartitionKey } from '@odradek/base'
 import type { Consumer, ConsumerRecord, TopicPartition } from '@odradek/client'
 import type { Sink, SinkConnector, SinkRecord } from '../connector.ts'
 import { RetriableError } from '../connector.ts'
-import type { SchemaAndValue } from '../data/schema.ts'
 import { KeyedReading, withWholeTopics } from '../keyed/keyed-reading.ts'
 import type { Settings } from '../settings.ts'
 import { ConfigError, list, wholePattern } from '../settings.ts'
 import { workerNumber } from '../worker-settings.ts'
-import type { Stage } from './chain.ts'
-import { enter, runChain, type Step, transformChain } from './chain.ts'
-import { andThen, type ConverterSet, taskConverters } from './converters.ts'
+import { type Step, transformChain } from './chain.ts'
+import { type ConverterSet, taskConverters } from './converters.ts'
 import { DeadLetters } from './dead-letters.ts'
 import { type Backoff, type FailedStage, Failures, type RawRecord } from './failures.ts'
+import { rawRecordOf, SinkConversion } from './sink-conversion.ts'
 import { createSinkNotes } from './sink-notes.ts'
 import type { RunningTask, TaskHost, TaskId } from './task.ts'
 import { clientSettings, Gate, taskName } from './task.ts'
@@ -27,28 +26,9 @@ const LOGGER = 'org.apache.kafka.connect.runtime.WorkerSinkTask'
 
 type PartitionOffset = TopicPartition & { offset: number; topicId?: string | undefined }
 
-class Given {
-  constructor(record: SinkRecord) {
-    // biome-ignore lint/correctness/noConstructorReturn: the subclass adds its field to the record
-    return record
-  }
-}
-
-/**
- * Keeps the bytes of a record in a field that sinks cannot see. A WeakMap would cost more than the rest of the record's
- * way.
- */
-class Origin extends Given {
-  readonly #raw: RawRecord
-
-  constructor(record: SinkRecord, raw: RawRecord) {
-    super(record)
-    this.#raw = raw
-  }
-
-  static of(record: SinkRecord): RawRecord | undefined {
-    return #raw in record ? record.#raw : undefined
-  }
+/** Whether two positions name different topics of one name. Old brokers report no ids. */
+function isRecreated(earlier: Pick<PartitionOffset, 'topicId'>, later: Pick<PartitionOffset, 'topicId'>): boolean {
+  return Boolean(earlier.topicId && later.topicId) && earlier.topicId !== later.topicId
 }
 
 export class SinkTask implements RunningTask {
@@ -57,7 +37,7 @@ export class SinkTask implements RunningTask {
   readonly #connector: SinkConnector
   readonly #settings: Settings
   readonly #converters: ConverterSet
-  readonly #stages: readonly Stage[]
+  readonly #conversion: SinkConversion
   readonly #failures: Failures
   readonly #consumer: Consumer
   /** Only for a sink that keeps one row for each key. */
@@ -68,7 +48,7 @@ export class SinkTask implements RunningTask {
   /** The first offsets that are not committed: the sink gets the records from there again when its flush has failed. */
   readonly #starts = new Map<string, PartitionOffset>()
   /** The positions after a rewind. A seek does not notice that its topic was created again. */
-  readonly #sought = new Map<string, PartitionOffset>()
+  readonly #rewound = new Map<string, PartitionOffset>()
   /** The offsets after delivered records that are not committed yet. */
   readonly #delivered = new Map<string, PartitionOffset>()
   /**
@@ -90,8 +70,11 @@ export class SinkTask implements RunningTask {
     this.#id = id
     this.#connector = connector
     this.#settings = settings
+
     this.#converters = taskConverters(host, settings, { keepsValues: connector.keepsValues })
-    this.#stages = transformChain(host, settings)
+    this.#conversion = new SinkConversion(this.#converters, transformChain(host, settings), (topic, key, value) =>
+      this.#keyed?.losses.see(topic, key, value)
+    )
     this.#deadLetters = new DeadLetters(host, id, settings)
     this.#failures = new Failures(host.world, taskName(id), settings, this.#deadLetters)
     this.#flushBackoff = this.#failures.connectorBackoff()
@@ -119,6 +102,7 @@ export class SinkTask implements RunningTask {
         signal: this.#abort.signal,
         warn: (message) => this.#warn(message)
       })
+
     this.ended = this.#run()
   }
 
@@ -145,37 +129,22 @@ export class SinkTask implements RunningTask {
       const { aborted, reason } = this.#abort.signal
       if (!aborted || error !== reason) failure ??= error as Error
     }
+
     try {
       await createDeadLetterQueue(this.#host, this.#settings)
       this.#subscribe()
-      this.#sink = await this.#connector.open({
-        settings: this.#settings,
-        signal: this.#abort.signal,
-        reject: async (record, error) => this.#failures.report(PUT, error, this.#findRaw(record, error)),
-        valueConverter: this.#converters.value.type,
-        endOffset: async ({ topic, partition }) => {
-          const ends = await this.#consumer.endOffsets([{ topic, partition }], { signal: this.#abort.signal })
-          return ends.get(`${topic}-${partition}`) ?? Number.POSITIVE_INFINITY
-        },
-        countPartitions: async (topic) => (await this.#consumer.partitionsFor(topic)).length,
-        isInOrder: async (record) => (await this.#keyed?.isInOrder(Origin.of(record) ?? record)) === true,
-        notes: createSinkNotes(this.#host.offsets, this.#id.connector, (message) => this.#warn(message)),
-        copyWatch: this.#keyed?.notes,
-        flushRejected: () => this.#deadLetters.flush(),
-        rewind: () => this.#rewind(),
-        createConsumer: (settings) => this.#createConsumer(settings),
-        log: (message, level = 'INFO') =>
-          this.#host.world.logger.log(level, LOGGER, `${taskName(this.#id)}: ${message}`)
-      })
+      this.#sink = await this.#openSink()
       this.#nextFlushMs = this.#host.world.clock.monotonicMs() + this.#flushMs
       while (!this.#abort.signal.aborted) await this.#iterate()
     } catch (error) {
       noteFailure(error)
     }
+
     this.#abort.abort()
     await this.#flush({ isFinal: true }).catch(noteFailure)
-    // The consumer flushes when it leaves its group, and a closed sink may report records as flushed that it has
-    // dropped.
+
+    // Nothing is committed from here on: leaving the group starts another flush, and a closed sink may report records
+    // as flushed that it has dropped.
     this.#delivered.clear()
     for (const part of [this.#sink, this.#consumer, this.#keyed, this.#deadLetters]) {
       try {
@@ -185,6 +154,28 @@ export class SinkTask implements RunningTask {
       }
     }
     return failure
+  }
+
+  #openSink(): Sink | Promise<Sink> {
+    const { signal } = this.#abort
+    return this.#connector.open({
+      settings: this.#settings,
+      signal,
+      reject: async (record, error) => this.#failures.report(PUT, error, this.#findRaw(record, error)),
+      valueConverter: this.#converters.value.type,
+      endOffset: async ({ topic, partition }) => {
+        const ends = await this.#consumer.endOffsets([{ topic, partition }], { signal })
+        return ends.get(`${topic}-${partition}`) ?? Number.POSITIVE_INFINITY
+      },
+      countPartitions: async (topic) => (await this.#consumer.partitionsFor(topic)).length,
+      isInOrder: async (record) => (await this.#keyed?.isInOrder(rawRecordOf(record) ?? record)) === true,
+      notes: createSinkNotes(this.#host.offsets, this.#id.connector, (message) => this.#warn(message)),
+      copyWatch: this.#keyed?.notes,
+      flushRejected: () => this.#deadLetters.flush(),
+      rewind: () => this.#rewind(),
+      createConsumer: (settings) => this.#createConsumer(settings),
+      log: (message, level = 'INFO') => this.#host.world.logger.log(level, LOGGER, `${taskName(this.#id)}: ${message}`)
+    })
   }
 
   #createConsumer(given: Settings): Consumer {
@@ -200,7 +191,7 @@ export class SinkTask implements RunningTask {
   #subscribe(): void {
     const { topics, 'topics.regex': pattern } = this.#settings
     const listener = {
-      // a poll that only keeps the membership must return no records
+      // New partitions of a task that waits are paused too, so that its polls return no records.
       onAssigned: (partitions: readonly TopicPartition[]) => {
         if (this.#isRetrying || !this.#gate.isOpen) this.#consumer.pause(partitions)
       },
@@ -208,6 +199,7 @@ export class SinkTask implements RunningTask {
         this.#flush({ isFinal: true }).finally(() => this.#revoke(partitions)),
       onLost: (partitions: readonly TopicPartition[]) => this.#revoke(partitions)
     }
+
     const names = list(topics)
     if (names.length > 0) this.#consumer.subscribe(names, listener)
     else if (pattern !== undefined) this.#consumer.subscribe(wholePattern(this.#settings, 'topics.regex'), listener)
@@ -221,7 +213,7 @@ export class SinkTask implements RunningTask {
     else this.#consumer.pause(assigned)
     this.#keyed?.pauseFull()
 
-    const polled = this.#checkSought(await this.#poll())
+    const polled = this.#restartRecreatedTopics(await this.#poll())
     if (this.#keyed !== undefined) await this.#deliverInOrder(this.#keyed, polled)
     else if (polled.length > 0) await this.#deliver(polled)
 
@@ -241,16 +233,23 @@ export class SinkTask implements RunningTask {
     for (const position of keyed.settledPositions()) this.#delivered.set(topicPartitionKey(position), position)
   }
 
-  #checkSought(records: readonly ConsumerRecord[]): readonly ConsumerRecord[] {
+  /**
+   * Checks the first records after a rewind. If their topic was created again, the offset of the rewind belongs to the
+   * old one: the partition is read from its beginning, and its records are left out of the result.
+   */
+  #restartRecreatedTopics(records: readonly ConsumerRecord[]): readonly ConsumerRecord[] {
     let kept = records
-    for (const [key, sought] of this.#sought) {
-      const isOwn = ({ topic, partition }: TopicPartition) => partition === sought.partition && topic === sought.topic
-      const first = kept.find(isOwn)
+    for (const [key, rewound] of this.#rewound) {
+      const isOfPartition = ({ topic, partition }: TopicPartition) =>
+        partition === rewound.partition && topic === rewound.topic
+      const first = kept.find(isOfPartition)
       if (first === undefined) continue
-      this.#sought.delete(key)
-      if (!first.topicId || !sought.topicId || first.topicId === sought.topicId) continue
-      this.#consumer.seekToBeginning([sought])
-      kept = kept.filter((record) => !isOwn(record))
+
+      this.#rewound.delete(key)
+      if (!isRecreated(rewound, first)) continue
+
+      this.#consumer.seekToBeginning([rewound])
+      kept = kept.filter((record) => !isOfPartition(record))
     }
     return kept
   }
@@ -268,53 +267,69 @@ export class SinkTask implements RunningTask {
   async #deliver(records: readonly ConsumerRecord[]): Promise<void> {
     assert(!this.#isRetrying, 'records are delivered only after the earlier ones')
     this.#released.clear()
-    const converted: SinkRecord[] = []
-    const ends: PartitionOffset[] = []
-    const step: Step = { name: 'KEY_CONVERTER', type: '' }
-    for (const record of records) {
-      const { topic, topicId, partition, offset, timestamp } = record
-      const end = ends.at(-1)
-      if (end?.partition === partition && end.topic === topic) end.offset = offset + 1
-      else {
-        ends.push({ topic, partition, offset: offset + 1 })
-        const start = this.#starts.get(topicPartitionKey(record))
-        if (start === undefined || (start.topicId && topicId && start.topicId !== topicId))
-          this.#starts.set(topicPartitionKey(record), { topic, topicId, partition, offset })
-      }
-      const raw: RawRecord = {
-        topic,
-        topicId,
-        partition,
-        offset,
-        timestamp,
-        key: record.rawKey,
-        value: record.rawValue,
-        headers: record.headers
-      }
-      let found: SinkRecord | undefined
-      try {
-        const result = this.#convert(raw, step)
-        found = result instanceof Promise ? await result : result
-      } catch (error) {
-        const convert = () => this.#convert(raw, step)
-        found = await this.#failures.recover(error, { convert, step, record: raw, signal: this.#abort.signal })
-      }
-      if (found !== undefined) converted.push(found)
-    }
+
+    const ends = this.#noteRanges(records)
+    const converted = await this.#convertAll(records)
     this.#keyed?.losses.checkDecoded()
 
     // A sink that holds records may finish a file in the middle of these records, so the offset before them is no
     // longer a safe start.
-    if (this.#sink?.heldFrom !== undefined) for (const end of ends) this.#delivered.delete(topicPartitionKey(end))
-    if (!(await this.#retried(() => this.#write(converted)))) return
+    if (this.#sink?.heldFrom !== undefined) {
+      for (const end of ends) this.#delivered.delete(topicPartitionKey(end))
+    }
+
+    const isWritten = await this.#retried(() => this.#write(converted))
+    if (!isWritten) return
+
     for (const end of ends) {
       if (!this.#released.has(topicPartitionKey(end))) this.#delivered.set(topicPartitionKey(end), end)
       this.#host.onTopic(this.#id, end.topic)
     }
   }
 
+  /** Notes where each partition's uncommitted records begin, and returns the offsets after these records. */
+  #noteRanges(records: readonly ConsumerRecord[]): PartitionOffset[] {
+    const ends: PartitionOffset[] = []
+    for (const record of records) {
+      const { topic, topicId, partition, offset } = record
+      const end = ends.at(-1)
+      if (end?.partition === partition && end.topic === topic) {
+        end.offset = offset + 1
+        continue
+      }
+
+      ends.push({ topic, partition, offset: offset + 1 })
+      const key = topicPartitionKey(record)
+      const start = this.#starts.get(key)
+      if (start === undefined || isRecreated(start, record))
+        this.#starts.set(key, { topic, topicId, partition, offset })
+    }
+    return ends
+  }
+
+  /** Leaves out the records that a transform drops, and those whose failure the settings tolerate. */
+  async #convertAll(records: readonly ConsumerRecord[]): Promise<SinkRecord[]> {
+    const converted: SinkRecord[] = []
+    const step: Step = { name: 'KEY_CONVERTER', type: '' }
+    for (const { topic, topicId, partition, offset, timestamp, rawKey, rawValue, headers } of records) {
+      const raw: RawRecord = { topic, topicId, partition, offset, timestamp, key: rawKey, value: rawValue, headers }
+
+      let record: SinkRecord | undefined
+      try {
+        const result = this.#conversion.convert(raw, step)
+        record = result instanceof Promise ? await result : result
+      } catch (error) {
+        const convert = () => this.#conversion.convert(raw, step)
+        record = await this.#failures.recover(error, { convert, step, record: raw, signal: this.#abort.signal })
+      }
+      if (record !== undefined) converted.push(record)
+    }
+    return converted
+  }
+
   async #write(records: readonly SinkRecord[]): Promise<void> {
-    const isOwned = (record: SinkRecord): boolean => !this.#released.has(topicPartitionKey(Origin.of(record) ?? record))
+    const isOwned = (record: SinkRecord): boolean =>
+      !this.#released.has(topicPartitionKey(rawRecordOf(record) ?? record))
     const owned = this.#released.size === 0 ? records : records.filter(isOwned)
     this.#written = owned
     if (owned.length > 0) await this.#sink?.write(owned)
@@ -327,11 +342,12 @@ export class SinkTask implements RunningTask {
       given.offset === offset &&
       given.partition === partition &&
       (given.originalTopic ?? given.topic) === (originalTopic ?? topic)
-    const raw = Origin.of(record) ?? Origin.of(this.#written.find(isOriginal) ?? record)
-    if (raw === undefined && this.#deadLetters.isEnabled)
-      throw new Error(`${topic}-${partition}@${offset} can get no dead letter: reject the record that write has got`, {
-        cause
-      })
+
+    const raw = rawRecordOf(record) ?? rawRecordOf(this.#written.find(isOriginal) ?? record)
+    if (raw === undefined && this.#deadLetters.isEnabled) {
+      const message = `${topic}-${partition}@${offset} can get no dead letter: reject the record that write has got`
+      throw new Error(message, { cause })
+    }
     return raw
   }
 
@@ -350,26 +366,35 @@ export class SinkTask implements RunningTask {
       } catch (error) {
         if (error === signal.reason && signal.aborted) break
         if (!(error instanceof RetriableError)) throw error
+
         backoff ??= this.#failures.connectorBackoff()
         const delayMs = error.retryAfterMs ?? backoff.nextDelayMs(error)
         this.#warn(`the sink does not accept records yet; they are offered again in ${delayMs} ms: ${error.message}`)
         this.#isRetrying = true
-        this.#consumer.pause(this.#consumer.assignment())
-        const { clock } = this.#host.world
-        const endMs = clock.monotonicMs() + delayMs
-        while (!signal.aborted && clock.monotonicMs() < endMs) {
-          const records = await this.#poll(Math.min(POLL_MS, Math.ceil(endMs - clock.monotonicMs())))
-          assert(records.length === 0, 'a paused consumer returns no records')
-        }
+        await this.#waitInGroup(delayMs)
       }
     }
     return false
   }
 
+  /** Polls with all partitions paused, so that the task remains a member of its group. */
+  async #waitInGroup(delayMs: number): Promise<void> {
+    this.#consumer.pause(this.#consumer.assignment())
+
+    const { clock } = this.#host.world
+    const endMs = clock.monotonicMs() + delayMs
+    while (!this.#abort.signal.aborted && clock.monotonicMs() < endMs) {
+      const records = await this.#poll(Math.min(POLL_MS, Math.ceil(endMs - clock.monotonicMs())))
+      assert(records.length === 0, 'a paused consumer returns no records')
+    }
+  }
+
+  /** Has the sink store the delivered records, and then commits their offsets. */
   async #flush({ isFinal = false } = {}): Promise<void> {
     this.#nextFlushMs = this.#host.world.clock.monotonicMs() + this.#flushMs
     const delivered = [...this.#delivered.values()]
     if (delivered.length === 0) return
+
     try {
       await this.#sink?.flush?.({ isFinal })
       await this.#deadLetters.flush()
@@ -381,15 +406,26 @@ export class SinkTask implements RunningTask {
       if (error instanceof RetriableError) return this.#retryFlush(error)
       throw error
     }
+
+    await this.#commit(this.#findCommittable(delivered))
+  }
+
+  /** The flushed offsets of partitions that the task still has, set back to the first record that the sink holds. */
+  #findCommittable(flushed: readonly PartitionOffset[]): PartitionOffset[] {
     // A position goes back when its topic is created again, and an offset of the old topic would skip records of the
     // new one.
     const positions = new Map(this.#consumer.consumedOffsets().map((each) => [topicPartitionKey(each), each.offset]))
-    const offsets = delivered
-      .filter((next) => next.offset <= (positions.get(topicPartitionKey(next)) ?? -1))
-      .filter((next) => this.#delivered.has(topicPartitionKey(next)))
+    const isConsumed = (next: PartitionOffset) => next.offset <= (positions.get(topicPartitionKey(next)) ?? -1)
+
+    const offsets = flushed
+      .filter((next) => isConsumed(next) && this.#delivered.has(topicPartitionKey(next)))
       .map((next) => ({ ...next, offset: this.#sink?.heldFrom?.(next) ?? next.offset }))
       .map((next) => this.#keyed?.withMetadata(next) ?? next)
     for (const { offset } of offsets) assert(Number.isSafeInteger(offset) && offset >= 0, 'heldFrom returns an offset')
+    return offsets
+  }
+
+  async #commit(offsets: readonly PartitionOffset[]): Promise<void> {
     try {
       await this.#consumer.commitSync(offsets)
     } catch (error) {
@@ -397,6 +433,7 @@ export class SinkTask implements RunningTask {
       // the records.
       return this.#warn('the offsets are not committed', error as Error)
     }
+
     for (const next of offsets) {
       const key = topicPartitionKey(next)
       this.#keyed?.onCommitted(next)
@@ -412,14 +449,16 @@ export class SinkTask implements RunningTask {
     this.#rewind()
   }
 
+  /** Goes back to the committed offsets, so that the sink gets the records after them again. */
   #rewind(): void {
     const starts = [...this.#starts.values()]
     this.#release(starts)
     this.#keyed?.rewind(starts)
+
     const assigned = new Set(this.#consumer.assignment().map(topicPartitionKey))
     for (const start of starts.filter((each) => assigned.has(topicPartitionKey(each)))) {
       this.#consumer.seek(start, start.offset)
-      this.#sought.set(topicPartitionKey(start), start)
+      this.#rewound.set(topicPartitionKey(start), start)
     }
   }
 
@@ -432,7 +471,7 @@ export class SinkTask implements RunningTask {
     for (const key of partitions.map(topicPartitionKey)) {
       this.#delivered.delete(key)
       this.#starts.delete(key)
-      this.#sought.delete(key)
+      this.#rewound.delete(key)
       this.#released.add(key)
     }
     this.#sink?.release?.(partitions)
@@ -440,51 +479,5 @@ export class SinkTask implements RunningTask {
 
   #warn(message: string, error?: Error): void {
     this.#host.world.logger.log('WARN', LOGGER, `${taskName(this.#id)}: ${message}`, error)
-  }
-
-  /** Undefined when a transform dropped the record. `step` contains the failed step. */
-  #convert(raw: RawRecord, step: Step): SinkRecord | undefined | Promise<SinkRecord | undefined> {
-    const { key: keys, value: values } = this.#converters
-    enter(step, 'KEY_CONVERTER', keys)
-    return andThen(keys.converter.toConnect(raw.key, raw.topic, raw.headers), (key) => {
-      enter(step, 'VALUE_CONVERTER', values)
-      return andThen(values.converter.toConnect(raw.value, raw.topic, raw.headers), (value) =>
-        this.#transform(raw, key, value, step)
-      )
-    })
-  }
-
-  #transform(
-    raw: RawRecord,
-    key: SchemaAndValue,
-    { schema: valueSchema, value }: SchemaAndValue,
-    step: Step
-  ): SinkRecord | undefined {
-    const { topic, topicId, partition, offset, timestamp } = raw
-    const { header } = this.#converters
-    this.#keyed?.losses.see(topic, key, { schema: valueSchema, value })
-    enter(step, 'HEADER_CONVERTER', header)
-    const headers = raw.headers.map((item) => ({ name: item.key, ...header.converter.toConnect(item.value) }))
-    const record = {
-      topic,
-      topicId,
-      partition,
-      offset,
-      timestamp,
-      keySchema: key.schema,
-      key: key.value,
-      valueSchema,
-      value,
-      headers
-    }
-    const transformed = runChain(this.#stages, record, step)
-    if (transformed === undefined) return undefined
-    // Transforms only change the sink's view; the original topic, partition and offset remain known.
-    const found: SinkRecord =
-      transformed === record
-        ? record
-        : { ...transformed, topicId, partition, offset, ...(transformed.topic !== topic && { originalTopic: topic }) }
-    new Origin(found, raw)
-    return found
   }
 }
