@@ -276,19 +276,21 @@ postgresTest("a new copy of a database's changes stops if their beginning has ex
   await copies.reach(rows)
 })
 
-postgresTest('a new table is refused if its topic changes a row that it has never had', async (database, context) => {
+postgresTest('a new table warns if its topic changes a row that it has never had', async (database, context) => {
   const copies = await setUp(database, context)
   const change = (op: string, id: number) => ({
     ...toRecord(id, 0),
     value: converter.fromConnect(null, { op, source: {}, after: { id, n: 0 } })
   })
   await copies.send(change('c', 5), change('u', 5))
-  assert.equal((await copies.table('--name', 'whole', '--upsert')).code, 0)
+  const whole = await copies.table('--name', 'whole', '--upsert')
+  assert.equal(whole.code, 0)
+  assert.doesNotMatch(whole.errors, /no snapshot/)
 
   await copies.send(change('u', 1))
   const { code, errors } = await copies.command()
-  assert.match(errors, /items-0 changes a row at offset 2 that the topic has not inserted.*--accept-loss/)
-  assert.equal(code, 1)
+  assert.match(errors, /items-0 has no snapshot, and changes a row at offset 2 that it has not inserted/)
+  assert.equal(code, 0)
 
   await copies.send(change('r', 0), change('r', 1), change('r', 5))
   assert.equal((await copies.command()).code, 0)

@@ -10,7 +10,7 @@ import { PASSWORD, postgresTest, soon, type TestDatabase } from './server.ts'
 
 const CONSENT = { 'errors.lost.records.until': '2100-01-01T00:00Z' }
 const UPSERTS = { 'insert.mode': 'upsert', 'pk.mode': 'record_key', 'pk.fields': 'id', 'delete.enabled': 'true' }
-const REPLACED = /items\S* was replaced or filled again.*errors.lost.records.until/
+const REPLACED = /items\S* was replaced by one that lacks the sink's last change.*errors.lost.records.until/
 
 const broker = await startKafka({
   config: {
@@ -29,7 +29,7 @@ async function setUp(database: TestDatabase, context: TestContext, settings: Rec
   })
   context.after(() => worker[Symbol.asyncDispose]())
   await worker.kafka.admin().createTopics([{ name }])
-  await database.sql('CREATE TABLE items (id int PRIMARY KEY, n int)')
+  await database.sql('CREATE TABLE items (id int PRIMARY KEY, n numeric(5, 2), at timestamptz)')
 
   const producer = worker.kafka.producer()
   const config = {
@@ -48,7 +48,12 @@ async function setUp(database: TestDatabase, context: TestContext, settings: Rec
   let count = 0
 
   const sink = {
-    send: () => producer.send({ topic: name, key: String(count), value: JSON.stringify({ id: count++ }) }),
+    /** Inserts a row, or deletes one. */
+    async send(deletedId?: number) {
+      const value = deletedId === undefined ? JSON.stringify({ id: count, n: 1, at: '2024-01-02 03:04' }) : null
+      await producer.send({ topic: name, key: String(deletedId ?? count), value })
+      count++
+    },
     failsWith: (cause: RegExp) => soon(async () => assert.match(await get('status'), cause)),
 
     async start(more: Record<string, string> = {}) {
@@ -58,8 +63,8 @@ async function setUp(database: TestDatabase, context: TestContext, settings: Rec
     },
 
     /** Sends a record, and waits for the commit of its offset. */
-    async advance() {
-      await sink.send()
+    async advance(deletedId?: number) {
+      await sink.send(deletedId)
       await soon(async () => assert.ok((await get('offsets')).includes(`:${count}}`), await get('status')))
     },
 
@@ -90,10 +95,7 @@ const IDS = 'SELECT id FROM items ORDER BY id'
 postgresTest(
   'an appending sink stops at a table from an older dump, and can make up for it',
   async (database, context) => {
-    await database.sql(
-      "CREATE ROLE appender LOGIN PASSWORD 'x'; ALTER DEFAULT PRIVILEGES GRANT INSERT ON TABLES TO appender"
-    )
-    const sink = await setUp(database, context, { 'connection.user': 'appender', 'connection.password': 'x' })
+    const sink = await setUp(database, context)
     const restore = sink.dump('--clean')
     await sink.advance()
     await database.sql('VACUUM FULL items')
@@ -135,6 +137,39 @@ postgresTest('upkeep of a table stops no sink, but older rows in its place do', 
   // Confluent's sink goes on.
   await sink.start({ 'connector.class': 'io.confluent.connect.jdbc.JdbcSinkConnector' })
   await sink.advance()
+})
+
+postgresTest(
+  'a sink goes on in a table from a whole dump, and stops if a delete is missing',
+  async (database, context) => {
+    const sink = await setUp(database, context, UPSERTS)
+    sink.dump('--clean')()
+    await database.sql(`ALTER DATABASE ${database.name} SET DateStyle = 'German'`)
+    await sink.start()
+    await sink.advance()
+
+    await sink.advance(0)
+    sink.dump('--clean')()
+    await sink.advance()
+
+    const restore = sink.dump('--clean')
+    await sink.advance(1)
+    restore()
+    await sink.send()
+    await sink.failsWith(REPLACED)
+  }
+)
+
+postgresTest('a sink goes on in a moved table whose trigger changes its rows', async (database, context) => {
+  const sink = await setUp(database, context)
+  await database.sql(`
+    CREATE FUNCTION stamp() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN NEW.at = now(); RETURN NEW; END';
+    CREATE TRIGGER stamp BEFORE INSERT ON items FOR EACH ROW EXECUTE FUNCTION stamp()`)
+  await sink.advance()
+
+  sink.dump('--clean')()
+  await sink.advance()
+  assert.deepEqual(await database.sql(IDS), ['0', '1', '2'])
 })
 
 postgresTest('an appending sink goes on in a staging table that has another writer', async (database, context) => {

@@ -97,13 +97,17 @@ export class TableLosses {
     if (hasRows && hasEarlierTopic) this.#onLoss(recreatedTopicLoss(topic, table))
   }
 
-  /** Before a new table gets these records. After a gap, compaction may have removed the insert of a row. */
+  /**
+   * Warns before a new table gets these records. No loss is proven, since every row may have changed. After a gap,
+   * compaction may have removed the insert of a row.
+   */
   checkFirstRecords(records: readonly TableRecord[]): void {
     const change = this.#lake.settings.upserts && !this.watch.hasGaps ? findUnknownRow(records) : undefined
     if (change === undefined) return
 
-    const cause = `${topicPartitionKey(change)} changes a row at offset ${change.offset} that the topic has not inserted, and begins without a snapshot, so a new copy lacks the rows that have not changed since`
-    this.#onLoss({ kind: 'snapshot', cause })
+    this.#warnOnce(
+      `${topicPartitionKey(change)} has no snapshot, and changes a row at offset ${change.offset} that it has not inserted. The table lacks any rows that have not changed since the topic began; to get them, have the source send all rows`
+    )
   }
 
   /** Begins again if a record is of another topic with the same name. */

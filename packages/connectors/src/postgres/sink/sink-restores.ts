@@ -1,50 +1,41 @@
 // Notices a table or a server that was put back to an earlier state, while the connector's offsets go on. It writes
 // nothing to the database. The evidence is this:
 //
-//   a table   It has another id or file than in its note, and all its rows are new, as after a restore.
-//             The rows that VACUUM FULL and pg_upgrade have moved are older.
+//   a table   It has another id or file than in its note, and lacks the sink's last change.
 //   a server  Its log ends, or its last recovery has ended, before the sink's last transaction.
 
 import type { SinkNotes } from '@odradek/connect'
 import { type Database, SqlError } from '../database.ts'
+import { type Change, type ChangeDigest, digestChange, lacksChange } from './sink-last-change.ts'
 
 const CACHED_MAX = 10_000
 const SERVER = 'server'
 const SYSTEM = '(SELECT system_identifier FROM pg_control_system())'
 
 const TABLE_FACTS = `
-  SELECT ${SYSTEM} || ':' || c.oid AS id, relfilenode::text AS file,
-    (SELECT xmin::text FROM pg_attribute WHERE attrelid = c.oid AND attname = 'ctid') AS "createdBy", c.xmin::text AS "changedBy",
-    has_table_privilege(c.oid, 'SELECT') AS "isReadable"
+  SELECT ${SYSTEM} || ':' || c.oid AS id, relfilenode::text AS file, has_table_privilege(c.oid, 'SELECT') AS "isReadable",
+    relhasrules OR relrowsecurity OR EXISTS (SELECT FROM pg_trigger WHERE tgrelid = c.oid AND NOT tgisinternal) AS "altersRows"
   FROM pg_class c WHERE oid = to_regclass($1) AND relkind IN ('r', 'p')`
+
+const HAS_PAGES = 'SELECT sum(pg_relation_size(relid)) > 0 OR pg_relation_size($1) > 0 FROM pg_partition_tree($1)'
 
 const LOG_POSITION = `
   SELECT ${SYSTEM}::text AS system, (pg_current_wal_flush_lsn() - '0/0')::text AS lsn,
-    (pg_last_wal_replay_lsn() - '0/0')::text AS "recoveredLsn", extract(epoch FROM pg_postmaster_start_time())::text AS "startedAt",
-    (txid_snapshot_xmax(txid_current_snapshot()) % 4294967296)::text AS "nextXid"`
+    (pg_last_wal_replay_lsn() - '0/0')::text AS "recoveredLsn", extract(epoch FROM pg_postmaster_start_time())::text AS "startedAt"`
 
-/** ALTER TYPE writes all rows anew. */
-const HAS_ALTERED_COLUMN =
-  'SELECT EXISTS (SELECT FROM pg_attribute WHERE attrelid = to_regclass($1) AND attnum > 0 AND age(xmin) <= age($2::xid))'
+type TableIdentity = { readonly id: string; readonly file: string }
+type TableNote = TableIdentity & { readonly lastChange?: ChangeDigest }
 
-interface TableFacts {
-  readonly id: string
-  readonly file: string
-  /** The transactions that have created the table, and have last changed its entry in the catalog. */
-  readonly createdBy: string
-  readonly changedBy: string
+interface TableFacts extends TableIdentity {
   readonly isReadable: boolean
+  /** Whether a trigger, a rule or a policy may change or hide what the sink writes. */
+  readonly altersRows: boolean
 }
 
-type TableNote = Pick<TableFacts, 'id' | 'file'> & {
-  /** The rows that the sink has written are from transactions before this one. */
-  readonly nextXid?: string
-}
 type LogPosition = {
   readonly system: string
   readonly startedAt: string
   readonly lsn: string
-  readonly nextXid: string
   /** Null if the server has started without a recovery. */
   readonly recoveredLsn: string | null
 }
@@ -57,14 +48,16 @@ interface Options {
   warn(message: string): void
 }
 
+const isSame = (a: TableIdentity | undefined, b: TableIdentity): boolean => a?.id === b.id && a.file === b.file
+
 export class RestoreWatch {
   readonly #options: Options
-  /** By table: the note as this task has last seen it. */
-  readonly #tables = new Map<string, TableNote>()
+  /** The tables as this task has last seen them. */
+  readonly #tables = new Map<string, TableIdentity>()
+  /** By table: the last change of this task, until it is in the table's note. */
+  readonly #lastChanges = new Map<string, Change>()
   /** The server's log after the last transaction of this task. */
   #position: LogPosition | undefined
-  /** The tables that have been written to since the last flush. */
-  readonly #written = new Set<string>()
 
   constructor(options: Options) {
     this.#options = options
@@ -83,54 +76,88 @@ export class RestoreWatch {
 
   /** Before rows are written to the table. */
   async checkTable(database: Database, table: string): Promise<void> {
-    const { notes, onLoss, onEmptied, warn } = this.#options
     const [facts] = await this.#ask<TableFacts>(database, TABLE_FACTS, [table])
-    const isAsIn = (note: TableNote | undefined): boolean => note?.id === facts.id && note.file === facts.file
-    if (facts === undefined || isAsIn(this.#tables.get(table))) return
+    if (facts === undefined || isSame(this.#tables.get(table), facts)) return
 
-    // Another task may have found the table empty, and have written to it since. It stores its note first.
-    const { id, file } = facts
-    const note = (await notes.get(table)) as TableNote | undefined
-    const earlier = isAsIn(note) ? note : (this.#tables.get(table) ?? note)
-    const rows = earlier === undefined || isAsIn(earlier) ? 'kept' : await traceRows(database, table, facts, earlier)
-    const isRefilled = rows === 'new' && !isAsIn((await notes.get(table)) as TableNote | undefined)
+    const identity = { id: facts.id, file: facts.file }
+    const note = await this.#readNote(table)
+    const earlier = note ?? this.#tables.get(table)
+    if (earlier !== undefined && !isSame(earlier, facts)) await this.#checkRows(database, table, facts, earlier)
 
-    // New rows in the same table prove no loss: staging, SET LOGGED and pg_repack leave them too.
-    if (isRefilled && id === earlier?.id)
-      warn(`the table ${table} has only rows that others have written. If they are from a backup, it lacks records`)
-    else if (isRefilled) onLoss(`the table ${table} was replaced or filled again, as by the restore of a dump`)
-    if (rows === 'none') onEmptied(table)
-
-    if (!isAsIn(note)) await notes.put(table, { id, file })
+    if (!isSame(note, facts)) await this.#options.notes.put(table, identity)
     if (this.#tables.size === CACHED_MAX) this.#tables.clear()
-    this.#tables.set(table, { ...(isAsIn(note) && note), id, file })
+    this.#tables.set(table, identity)
+    this.#lastChanges.delete(table)
   }
 
   /** Never throws, since a delivery that has failed is written again. */
-  async afterCommit(database: Database, tables: Iterable<string>): Promise<void> {
-    const [position] = await this.#ask<LogPosition>(database, LOG_POSITION).catch(() => [])
-    if (position === undefined) return
-    this.#position = position
+  async afterCommit(database: Database, lastChanges: readonly Change[]): Promise<void> {
+    for (const change of lastChanges) this.#lastChanges.set(change.row.table, change)
 
-    for (const table of tables) {
-      const note = this.#tables.get(table)
-      if (note !== undefined) this.#tables.set(table, { ...note, nextXid: position.nextXid })
-      this.#written.add(table)
+    const [position] = await this.#ask<LogPosition>(database, LOG_POSITION).catch(() => [])
+    this.#position = position ?? this.#position
+  }
+
+  /** Before the commit of offsets. If the server is away, a note loses its change, and this task keeps the newer one. */
+  async flush(database: Database | undefined): Promise<void> {
+    const { notes } = this.#options
+    if (this.#position !== undefined && this.#lastChanges.size > 0) await notes.put(SERVER, this.#position)
+
+    for (const [table, change] of this.#lastChanges) {
+      const identity = this.#tables.get(table)
+      let lastChange: ChangeDigest | undefined
+      if (database !== undefined) {
+        try {
+          lastChange = await digestChange(database, change)
+          this.#lastChanges.delete(table)
+        } catch (error) {
+          if (error instanceof SqlError) this.#lastChanges.delete(table)
+        }
+      }
+
+      // A note that another task has written for a later table stays.
+      if (identity !== undefined && isSame(await this.#readNote(table), identity))
+        await notes.put(table, { ...identity, ...(lastChange && { lastChange }) })
     }
   }
 
-  /** Before the commit of offsets. */
-  async flush(): Promise<void> {
-    if (this.#position === undefined || this.#written.size === 0) return
-    const { notes } = this.#options
-    await notes.put(SERVER, this.#position)
+  /** For a table with another id or file than `earlier`. */
+  async #checkRows(database: Database, table: string, facts: TableFacts, earlier: TableNote): Promise<void> {
+    const { onLoss, onEmptied, warn } = this.#options
+    const [[hasRows]] = facts.isReadable
+      ? await database.query(`SELECT EXISTS (SELECT FROM ${table})`)
+      : await database.query(HAS_PAGES, [table])
+    if (hasRows !== 't') return onEmptied(table)
 
-    // A note that another task has written for a later table stays.
-    for (const table of this.#written) {
-      const [own, stored] = [this.#tables.get(table), await notes.get(table)]
-      if (own !== undefined && own.id === stored?.id && own.file === stored.file) await notes.put(table, own)
+    const isComparable = facts.isReadable && !facts.altersRows
+    const isBehind = isComparable && (await this.#lacksLastChange(database, table, earlier))
+
+    // Another task may have found the table empty, and have written to it since. It stores its note first.
+    if (isSame(await this.#readNote(table), facts)) return
+
+    // A staging table keeps its id, and loses its rows in ordinary use.
+    const isReplaced = facts.id !== earlier.id
+    if (isReplaced && isBehind) onLoss(`the table ${table} was replaced by one that lacks the sink's last change`)
+    else if (isReplaced) warn(`the table ${table} was replaced. If it is from an older backup, it lacks records`)
+    else if (isBehind)
+      warn(`the table ${table} was rewritten, and lacks the sink's last change. It may lack others too`)
+  }
+
+  /** False if the table has other columns, or is too large to search. */
+  async #lacksLastChange(database: Database, table: string, note: TableNote): Promise<boolean> {
+    const own = this.#lastChanges.get(table)
+    try {
+      const change = own === undefined ? note.lastChange : await digestChange(database, own)
+      return change !== undefined && (await lacksChange(database, table, change))
+    } catch {
+      // A lost connection fails here, so that the next delivery searches again.
+      await database.query('SELECT')
+      return false
     }
-    this.#written.clear()
+  }
+
+  async #readNote(table: string): Promise<TableNote | undefined> {
+    return (await this.#options.notes.get(table)) as TableNote | undefined
   }
 
   /** A managed server may refuse these functions. */
@@ -143,29 +170,4 @@ export class RestoreWatch {
       return []
     }
   }
-}
-
-/** Whether a table with another id or file than `earlier` has kept rows, has only new ones, or has none. */
-async function traceRows(
-  database: Database,
-  table: string,
-  { id, createdBy, changedBy, isReadable }: TableFacts,
-  earlier: TableNote
-): Promise<'kept' | 'new' | 'none'> {
-  const isSameTable = id === earlier.id
-  const hasPages = 'SELECT sum(pg_relation_size(relid)) > 0 OR pg_relation_size($1) > 0 FROM pg_partition_tree($1)'
-  const [[hasRows]] = isReadable
-    ? await database.query(`SELECT EXISTS (SELECT FROM ${table})`)
-    : await database.query(hasPages, [table])
-  if (hasRows !== 't') return 'none'
-  if (!isReadable) return isSameTable ? 'kept' : 'new'
-
-  const since = isSameTable ? (earlier.nextXid ?? changedBy) : createdBy
-  const [[hasAlteredColumn]] = await database.query(HAS_ALTERED_COLUMN, [table, since])
-  if (isSameTable && hasAlteredColumn === 't') return 'kept'
-
-  const [[hasOlderRow]] = await database.query(`SELECT EXISTS (SELECT FROM ${table} WHERE age(xmin) > age($1::xid))`, [
-    since
-  ])
-  return hasOlderRow === 't' ? 'kept' : 'new'
 }

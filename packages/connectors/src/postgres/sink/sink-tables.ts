@@ -118,6 +118,11 @@ export class SinkTables {
     }
   }
 
+  /** The types of the columns of a row's values. */
+  declaredTypes({ table, key, others }: FittedRow): string[] {
+    return [...key, ...others].map((name) => this.#known.get(table)?.get(name)?.declared ?? 'text')
+  }
+
   /** In a table that its user has made, the column's type is a wish, so a value that it changes gets only a warning. */
   #toText(cell: Cell, row: Row, { table, column }: { table: string; column: TargetColumn }): Text {
     const { choosesTypes, zone } = this.#settings

@@ -129,7 +129,7 @@ class TableSink implements Sink {
   /** Only a worker delivers held records again. */
   async flush({ isFinal = false } = {}): Promise<void> {
     if (isFinal && this.#context.rewind === undefined) await this.#rejectUnfilled()
-    await this.#restores?.flush()
+    await this.#restores?.flush(this.#database)
   }
 
   heldFrom(partition: SinkPartition): number | undefined {
@@ -235,18 +235,17 @@ class TableSink implements Sink {
     const isRouted = this.#settings.nameParts.some((part) => part.includes('{source.'))
     const copies = copyWatch && new WatchedCopies(database, copyWatch, { rows, isRouted, sharesTable })
     await copies?.beforeWrite()
-    const written = new Set(rows.map(({ table }) => table))
-    for (const table of written) await this.#restores?.checkTable(database, table)
+    for (const table of new Set(rows.map(({ table }) => table))) await this.#restores?.checkTable(database, table)
 
     const unfilled = new Set<FittedRow>()
     await this.#commit(database, records, { rows, faults, unfilled, copies })
-    this.#unfilled.onWritten(
-      records,
-      faults.size === 0 ? rows : rows.filter(({ record }) => !faults.has(record)),
-      unfilled
-    )
+    const accepted = faults.size === 0 ? rows : rows.filter(({ record }) => !faults.has(record))
+    this.#unfilled.onWritten(records, accepted, unfilled)
     await copies?.afterCommit()
-    await this.#restores?.afterCommit(database, written)
+
+    const lastRows = new Map(accepted.filter((row) => !unfilled.has(row)).map((row) => [row.table, row]))
+    const lastChanges = Array.from(lastRows.values(), (row) => ({ row, types: tables.declaredTypes(row) }))
+    await this.#restores?.afterCommit(database, lastChanges)
   }
 
   /** Adds to `faults` and `unfilled`. */

@@ -1,0 +1,53 @@
+// Finds out whether a table still shows the sink's last change. A table that was moved or copied whole does, and one
+// from an earlier backup does not. Only a digest of the change is kept, because the worker's offsets are no place for
+// the values of rows.
+
+import { type Database, quoteName, type Text } from '../database.ts'
+import { type FittedRow, inTransaction } from './sink-tables.ts'
+
+/** The text of a value is the same on each server then. The search reads the whole table, so it has a limit. */
+const SETTINGS = `
+  SET LOCAL DateStyle = 'ISO'; SET LOCAL IntervalStyle = 'iso_8601'; SET LOCAL bytea_output = 'hex';
+  SET LOCAL extra_float_digits = 3; SET LOCAL statement_timeout = '30s'`
+
+export interface Change {
+  readonly row: FittedRow
+  /** As SQL spells them, for each value of the row. */
+  readonly types: readonly string[]
+}
+
+export type ChangeDigest = {
+  readonly columns: string[]
+  readonly types: string[]
+  readonly digest: string
+  readonly isDelete: boolean
+}
+
+/** Undefined for a truncate, which names no row, and for an update, which may have found none. */
+export async function digestChange(database: Database, { row, types }: Change): Promise<ChangeDigest | undefined> {
+  if (row.action === 'truncate' || row.action === 'update') return undefined
+
+  const values = types.map((type, i) => `$${i + 1}::${type}`)
+  const digest = await selectValue(database, `SELECT ${digestSql(values)}`, row.values)
+  const columns = [...row.key, ...row.others]
+  return { columns, types: [...types], digest: String(digest), isDelete: row.action === 'delete' }
+}
+
+/** Whether the written row is missing, or the deleted one is back. */
+export async function lacksChange(database: Database, table: string, change: ChangeDigest): Promise<boolean> {
+  const values = change.columns.map((name, i) => `${quoteName(name)}::${change.types[i]}`)
+  const search = `SELECT EXISTS (SELECT FROM ${table} WHERE ${digestSql(values)} = $1)`
+  const hasRow = (await selectValue(database, search, [change.digest])) === 't'
+  return hasRow === change.isDelete
+}
+
+const digestSql = (values: readonly string[]): string =>
+  `encode(sha256(convert_to(ROW(${values.join()})::text, 'UTF8')), 'base64')`
+
+function selectValue(database: Database, query: string, values: readonly Text[]): Promise<Text> {
+  return inTransaction(database, async () => {
+    await database.query(SETTINGS)
+    const [[value]] = await database.query(query, values)
+    return value
+  })
+}
