@@ -78,6 +78,10 @@ public final class MetricsMirror {
             return new MetricName(name, "socket-server-metrics", "", sample.labels());
         }
 
+        if (sample.name().equals("kafka_server_request_exempt_request_time")) {
+            return new MetricName("exempt-request-time", "Request", "", Map.of());
+        }
+
         Matcher quota = QUOTA_METRIC.matcher(sample.name());
         if (!quota.matches() || !sample.labels().containsKey("user")) return null;
 

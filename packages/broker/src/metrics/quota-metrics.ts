@@ -18,6 +18,8 @@ export function* quotaFamilies(quotas: ClientQuotas, nowMs: number): Generator<F
     yield { name: `kafka_server_${type}_throttle_time`, type: 'gauge', samples: samples('throttleTimeMs') }
     yield gauge(`kafka_server_${type}_queue_size`, clients.filter(({ isPaused }) => isPaused).length)
   }
+  yield gauge('kafka_server_request_exempt_request_time', quotas.exemptPercentage(nowMs))
+
   const samples = quotas.mutationTokens().map(({ tokens, ...labels }) => ({ labels, value: tokens }))
   yield { name: 'kafka_server_controllermutation_tokens', type: 'gauge', samples }
 }

@@ -42,6 +42,7 @@ export class ClientQuotas {
   #addresses = new Map<string, number>()
   readonly #rates = new FairCache<string, Rate>(() => RATES_BYTES_MAX)
   readonly #mutations = new FairCache<string, MutationTokens>(() => RATES_BYTES_MAX)
+  #exemptTime: Rate | undefined
 
   constructor(config: BrokerConfig) {
     this.#config = config
@@ -92,6 +93,17 @@ export class ClientQuotas {
     const ms = kind === 'request_percentage' ? Math.min(delayMs, this.#windows('quota').windowMs) : delayMs
     if (ms > 0) rate.pause = { ms, endMs: nowMs + ms }
     return ms
+  }
+
+  /** Counts the time of a request to which no quota applies, such as a follower's fetch. Only a metric shows it. */
+  recordExempt({ amount, nowMs }: Used): void {
+    this.#exemptTime ??= new Rate(this.#windows('quota'), nowMs)
+    this.#exemptTime.record(amount, nowMs)
+  }
+
+  /** The percentage of a thread that those requests take. */
+  exemptPercentage(nowMs: number): number {
+    return this.#exemptTime?.perSecond(nowMs) ?? 0
   }
 
   /** The largest response that a consumer can get without exceeding its quota. */

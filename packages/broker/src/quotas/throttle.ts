@@ -34,15 +34,18 @@ export function countProduced(
 export function throttleMs(quotas: ClientQuotas, served: Served): number {
   const { handler, response, context, handledMs, nowMs } = served
   const { identity, clientId } = context
-  if (isExempt(served)) return 0
-  const amount = (handledMs + (context.laterWorkMs ?? 0)) * PERCENT_PER_MS
-  const requestMs = quotas.record('request_percentage', identity, clientId, { amount, nowMs })
-  if (handler.api.key === ApiKey.FETCH || handler.api.key === ApiKey.SHARE_FETCH)
-    return Math.max(
-      requestMs,
-      quotas.record('consumer_byte_rate', identity, clientId, { amount: fetchedBytes(response), nowMs })
-    )
-  return requestMs
+  const threadTime = { amount: (handledMs + (context.laterWorkMs ?? 0)) * PERCENT_PER_MS, nowMs }
+  if (isExempt(served)) {
+    quotas.recordExempt(threadTime)
+    return 0
+  }
+
+  const requestMs = quotas.record('request_percentage', identity, clientId, threadTime)
+  const isFetch = handler.api.key === ApiKey.FETCH || handler.api.key === ApiKey.SHARE_FETCH
+  if (!isFetch) return requestMs
+
+  const fetchMs = quotas.record('consumer_byte_rate', identity, clientId, { amount: fetchedBytes(response), nowMs })
+  return Math.max(requestMs, fetchMs)
 }
 
 /** Clients that log in have no principal yet, and would all share the quota of the anonymous one. */

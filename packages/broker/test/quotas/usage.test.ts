@@ -170,6 +170,7 @@ test('a fetch pauses for the longer of its two quotas, unless a follower with th
     const context = { identity: ann, clientId: '', refusals: 0, ...fields }
     const served = { handler: { api: apiKeys.get(ApiKey.FETCH) }, request, response, context, handledMs: 100, nowMs: 0 }
     assert.equal(throttleMs(quotas, served as never), expected)
+    assert.equal(quotas.exemptPercentage(0) > 0, expected === 0, 'only the time of exempt requests is in their metric')
   }
 })
 
