@@ -25,17 +25,20 @@ export interface FetchWait {
   readonly missingBytes: number
   readonly end: ReadableEnd
   readonly atMs: number
+  /** It is a ShareFetch. */
   readonly isShared?: boolean
   readonly onDone: () => void
 }
 
 /**
- * It is its own deadline and has no timer, because each object of a wait adds to the full collections (see parking.ts).
+ * The fetch is itself the entry in the queue of deadlines, and has no timer: each object that lasts through a wait
+ * makes V8's full garbage collections more frequent (see parking.ts).
  */
 export class DelayedFetch implements Deadline {
   readonly isShared: boolean
   readonly end: ReadableEnd
   readonly atMs: number
+  /** Its index in the queue of deadlines. */
   position = NOT_QUEUED
   readonly #all: WaitingFetches
   #missingBytes: number
@@ -71,7 +74,8 @@ export class DelayedFetch implements Deadline {
   }
 
   onExpired(): void {
-    this.#all.expired[this.isShared ? 'share' : this.end === 'logEnd' ? 'follower' : 'consumer']++
+    const reader = this.end === 'logEnd' ? 'follower' : 'consumer'
+    this.#all.expired[this.isShared ? 'share' : reader]++
     this.finish()
   }
 

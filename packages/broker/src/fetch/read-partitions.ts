@@ -59,13 +59,13 @@ export interface ReadLimits {
   readonly maxBytes: number
   readonly end: ReadableEnd
   readonly usesTopicIds: boolean
-  /** True when followers may respond too (KIP-392). */
-  readonly mayBeFollower: boolean
+  /** This replica may respond although it does not lead (KIP-392). */
+  readonly mayReadFromFollower: boolean
   /** The follower that fetches; undefined for a consumer, and when the follower's position is already recorded. */
   readonly follower: Follower | undefined
   /** Topics that the reader may not read; undefined when it may read all. */
   readonly refuses: ((topic: string) => boolean) | undefined
-  /** The broker that copies the partition. */
+  /** The id of the follower that fetches. Unlike `follower`, it is also set for the read after a wait. */
   readonly replicaId?: number
   /** A consumer that may read from a closer replica. */
   readonly reader?: Omit<Reader, 'fetchOffset'>
@@ -107,6 +107,7 @@ interface Progress {
   hasData: boolean
 }
 
+/** Reads the entries that have no result yet. After a read from a file or a pause, it calls itself for the rest. */
 function continueReads(broker: ReadSources, progress: Progress): PartitionRead[] | Promise<PartitionRead[]> {
   const { entries, limits, reads } = progress
   while (reads.length < entries.length) {
@@ -183,6 +184,7 @@ function readPartition(
   const partition = topic?.partitions[entry.partition]
   if (partition === undefined) return missing(entry, missingCode(broker, entry, usesTopicIds))
   entry.topic = partition.topic
+
   const errorCode = checkReader(partition, entry, options.limits)
   if (errorCode !== ErrorCode.NONE) return failed(entry, errorCode, partition)
 
@@ -231,9 +233,9 @@ function readPartition(
 function checkReader(
   partition: Partition,
   { currentLeaderEpoch }: FetchPartition,
-  { mayBeFollower, follower }: ReadLimits
+  { mayReadFromFollower, follower }: ReadLimits
 ): number {
-  if (mayBeFollower) return partition.checkLeaderEpoch(currentLeaderEpoch)
+  if (mayReadFromFollower) return partition.checkLeaderEpoch(currentLeaderEpoch)
   const errorCode = partition.checkLeader(currentLeaderEpoch)
   if (errorCode !== ErrorCode.NONE || follower === undefined) return errorCode
   return partition.checkFollower(follower.replicaId, follower.brokerEpoch)
@@ -346,7 +348,9 @@ function readLog(
       return readLog(partition, entry, { ...options, endOffset: Math.min(options.endOffset, log.lastStableOffset) })
     },
     (error: unknown) => {
-      if (!log.isClosed && !log.damage.explains(error) && partition.readFailure !== String(error)) {
+      // `explains` also starts the inspection of the segment. Any other failure is logged, once in a row.
+      const isUnexplained = !log.isClosed && !log.damage.explains(error)
+      if (isUnexplained && partition.readFailure !== String(error)) {
         partition.readFailure = String(error)
         const message = `${log.path} cannot be read at offset ${entry.fetchOffset}. Check the disk; if another replica is in sync, ${COPY_AGAIN}`
         log.node.world.logger.log('ERROR', 'kafka.server.ReplicaManager', message, error)
@@ -359,13 +363,12 @@ function readLog(
 /** The result of a failed read. If the partition was deleted or moved meanwhile, that is the error. */
 function failedInLog(partition: Partition, entry: FetchPartition, errorCode: number): PartitionRead {
   // Clients retry KAFKA_STORAGE_ERROR with new metadata, and pass CORRUPT_MESSAGE on to the application.
-  const mayPass =
+  const mayBeRepaired =
     errorCode === ErrorCode.CORRUPT_MESSAGE && partition.replicas.length > 1 && !partition.log.damage.hasNoCopy
-  return failed(
-    entry,
-    partition.checkLeaderEpoch(-1) || (mayPass ? ErrorCode.KAFKA_STORAGE_ERROR : errorCode),
-    partition
-  )
+  const codeOfRead = mayBeRepaired ? ErrorCode.KAFKA_STORAGE_ERROR : errorCode
+
+  const codeOfPartition = partition.checkLeaderEpoch(-1)
+  return failed(entry, codeOfPartition === ErrorCode.NONE ? codeOfRead : codeOfPartition, partition)
 }
 
 /** Adds the aborted transactions, which a read_committed reader must skip. */

@@ -74,6 +74,7 @@ function handleFetch(
   }
   if (context.isResumed === true) return new Fetch(broker, request, context, scope).finish()
 
+  // A session skips its resting partitions, so it first wakes those that metadata or retention have changed.
   scope.session?.partitions.review({
     metadata: broker.image,
     end: readableEnd(request, follower),
@@ -124,7 +125,8 @@ function readableEnd(request: FetchRequest, follower: Follower | undefined): Rea
   return request.isolationLevel === READ_COMMITTED ? 'lastStableOffset' : 'highWatermark'
 }
 
-const named: Named<FetchRequestFetchTopic, FetchRequestFetchTopic['partitions'][number]> = {
+/** How `lastOfEachInOrder` finds the partitions of a Fetch request, to drop those that are repeated. */
+const FETCH_PARTITIONS: Named<FetchRequestFetchTopic, FetchRequestFetchTopic['partitions'][number]> = {
   topicName: ({ topic, topicId }) => topic || topicId,
   topicPartitions: ({ partitions }) => partitions,
   partitionIndex: ({ partition }) => partition,
@@ -135,10 +137,10 @@ const named: Named<FetchRequestFetchTopic, FetchRequestFetchTopic['partitions'][
 function beginSession(broker: BrokerContext, request: FetchRequest, context: RequestContext): FetchScope {
   const usesTopicIds = context.apiVersion >= TOPIC_IDS_VERSION
   const partitions: FetchPartition[] = []
-  for (const { topic, topicId, partitions: wanted } of lastOfEachInOrder(request.topics, named)) {
+  for (const { topic, topicId, partitions: entries } of lastOfEachInOrder(request.topics, FETCH_PARTITIONS)) {
     // A topic that was deleted during the wait gets another error than an id that was never known.
     const name = usesTopicIds ? (context.parking?.imageBefore?.topicById(topicId)?.name ?? '') : topic
-    for (const entry of wanted) {
+    for (const entry of entries) {
       partitions.push({
         topic: name,
         topicId: usesTopicIds ? topicId : ZERO_UUID,
@@ -194,8 +196,10 @@ class Fetch {
     const quotaBytes =
       follower === undefined ? broker.quotas.fetchBytesMax(context.identity, context.clientId) : request.maxBytes
     const maxBytes = Math.max(0, Math.min(request.maxBytes, quotaBytes, broker.fetchBytesMax(context.identity)))
-    const mayBeFollower = follower === undefined && context.apiVersion >= FETCH_FROM_FOLLOWERS_VERSION
-    const mayUseCloserReplica = mayBeFollower && request.rackId !== '' && isRackAware(broker.config)
+
+    const mayReadFromFollower = follower === undefined && context.apiVersion >= FETCH_FROM_FOLLOWERS_VERSION
+    const mayUseCloserReplica = mayReadFromFollower && request.rackId !== '' && isRackAware(broker.config)
+
     // A repair may read past the high watermark: after a crash of all replicas, none knows where it was.
     const readsAll =
       request.replicaState.replicaEpoch >= ExtensionValue.UNCOMMITTED_TOO && isRepair(broker, request, context)
@@ -204,7 +208,7 @@ class Fetch {
       maxBytes,
       end: readsAll ? 'logEnd' : readableEnd(request, follower),
       usesTopicIds: context.apiVersion >= TOPIC_IDS_VERSION,
-      mayBeFollower,
+      mayReadFromFollower,
       follower,
       replicaId: follower?.replicaId,
       refuses: findRefusedTopics(broker, request, context),
@@ -221,9 +225,9 @@ class Fetch {
    * because producers wait for it.
    */
   start(): Outcome | Promise<Outcome> {
-    if (!this.#broker.responseMemory.isInDemand || this.#limits.follower !== undefined) return this.run()
+    if (!this.#broker.responseMemory.isInDemand || this.#limits.follower !== undefined) return this.#readAndDecide()
     const responseMemory = this.#broker.responseMemory.seenBy(this.#context.identity.owner)
-    if (!responseMemory.isNearlyFull) return this.run()
+    if (!responseMemory.isNearlyFull) return this.#readAndDecide()
 
     return new Promise((resolve, reject) => {
       const holder = {
@@ -233,11 +237,12 @@ class Fetch {
         }
       }
       this.#context.whenAbandoned(() => responseMemory.leave(holder))
+      // There is no room, so this enlists the holder, whose `onBudget` is called when there is some.
       responseMemory.hasRoomFor(holder)
     })
   }
 
-  run(): Outcome | Promise<Outcome> {
+  #readAndDecide(): Outcome | Promise<Outcome> {
     const wakes = this.#scope.session?.partitions.wakes
     const reads = this.#read()
     return reads instanceof Promise
@@ -245,13 +250,15 @@ class Fetch {
       : this.#respondOrWait(reads, wakes)
   }
 
+  /** Responds, reads again, or parks. `wakesBefore` is the session's count of woken partitions before the read. */
   #respondOrWait(reads: readonly PartitionRead[], wakesBefore: number | undefined): Outcome | Promise<Outcome> {
-    const stored = this.#scope.session?.partitions
+    const sessionPartitions = this.#scope.session?.partitions
     // A session skips partitions without news ("resting"). One of them may have got records during the read.
-    const wasWoken = stored?.wakes !== wakesBefore
+    const wasWoken = sessionPartitions?.wakes !== wakesBefore
     if (reads.some(isLoadingRemote)) this.#allowRemoteWait()
 
-    const hasNothingToWaitFor = stored?.isAnyResting !== true && !wasWoken && reads.every(isUnknownPartition)
+    const hasUnreadPartitions = sessionPartitions?.isAnyResting === true || wasWoken
+    const hasNothingToWaitFor = !hasUnreadPartitions && reads.every(isUnknownPartition)
     if (this.#deadlineMs === 0 || hasNothingToWaitFor || reads.some(cannotWait)) return this.#respond(reads)
 
     const bytes = availableBytes(reads)
@@ -270,7 +277,7 @@ class Fetch {
     releaseBuffers(reads)
     if (!hasGrown) return this.#park(reads, this.#minBytes - bytes)
     this.#hasReadAgain = true
-    return this.run()
+    return this.#readAndDecide()
   }
 
   /** As in Apache Kafka, records from tiered storage are awaited whatever wait the request names. */
@@ -341,6 +348,7 @@ class Fetch {
   }
 
   #respondWith(reads: readonly PartitionRead[]): Response {
+    // The buffers of the records belong to the logs, and go back when the socket has sent them.
     const lent = reads.filter(({ release }) => release !== undefined)
     if (lent.length > 0) this.#context.whenSent(() => releaseBuffers(lent))
     this.#countBytes(reads)
@@ -393,12 +401,12 @@ class Fetch {
       for (const read of reads) noteOutcome(read.entry, read)
       const entries = reads.map((read) => read.entry)
       const { usesTopicIds, follower, refuses } = this.#limits
-      const isFollower = follower !== undefined && refuses === undefined
+      const isAuthorizedFollower = follower !== undefined && refuses === undefined
       sessionId = this.#broker.fetchSessions.create(
         entries,
         usesTopicIds,
         this.#broker.world.clock.monotonicMs(),
-        isFollower,
+        isAuthorizedFollower,
         this.#context.identity.owner
       )
     }

@@ -29,6 +29,7 @@ export const SCRUB_LOGGER = 'kafka.log.LogScrubber'
 const TORN_RETRY_MS = 500
 const RETRY_MS_MIN = 250
 const RETRY_MS_MAX = 30_000
+/** A message names at most this many ranges. */
 const NAMED_MAX = 10
 
 export interface DamagedRecords extends OffsetSpan {
@@ -37,6 +38,7 @@ export interface DamagedRecords extends OffsetSpan {
   readonly hasNoCopy: boolean
 }
 
+/** The replicas that have not said whether they have the records, by id, with the reason. */
 type Silent = ReplicaCopies['silent']
 
 export class Repairs {
@@ -158,6 +160,7 @@ export class Repairs {
     this.#onChanged()
   }
 
+  /** Inspects the suspect segments, mends what copies allow, and then drops a torn tail or logs the outcome. */
   async #repair(partition: Partition): Promise<void> {
     const { log } = partition
     const { damage } = log
@@ -178,7 +181,8 @@ export class Repairs {
     try {
       await repairLog(log, { copies: copies.list(), givenUp, onHoleInCopy })
     } catch (error) {
-      // A torn follower outside the ISR can do without room for a repair, because it fetches its end again.
+      // The repair has failed, for example on a full disk. A torn follower outside the ISR goes on to drop its tail,
+      // because it fetches those records from the leader again.
       const isCatchingUp = partition.leaderId >= 0 && !partition.isr.includes(this.#cluster.nodeId)
       if (damage.health !== 'torn' || !isCatchingUp) throw error
     }
@@ -216,6 +220,7 @@ export class Repairs {
     return isRequired || (silent.size > 0 && !isOverdue)
   }
 
+  /** The tiered partitions with offsets that the owner has given up. */
   #withRemoteLosses(): Partition[] {
     if (this.#cluster.config.get(CommandSetting.GIVE_UP).length === 0) return []
     return [...this.#replicas.partitions()].filter(
@@ -244,6 +249,7 @@ export class Repairs {
     this.#cluster.world.logger.log('WARN', SCRUB_LOGGER, `${what}, and is repaired. Check the disk`)
   }
 
+  /** Records the failed search, and logs what is missing, who may have it, and what the owner can do. */
   #onUnrepaired(
     { log, isr, replicas }: Partition,
     silent: Silent,
@@ -257,8 +263,10 @@ export class Repairs {
     const spans = damagedSpans(log)
     const what = `${log.path} is damaged at offsets ${spansText(spans)}, which cannot be read here`
     let reasons = Array.from(silent, ([id, reason]) => ` Broker ${id} may have them, but ${reason}.`).join('')
-    if (hasRefusedCopy)
+    if (hasRefusedCopy) {
       reasons += ' The copy of another replica is not used, because it lacks records that are intact here.'
+    }
+
     if (!log.damage.hasNoCopy) {
       this.#logErrorOnce(log, `${what} until they are repaired.${reasons}`)
       return

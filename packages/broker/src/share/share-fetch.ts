@@ -260,7 +260,7 @@ export class ShareFetch {
       maxBytes,
       end: this.#end,
       usesTopicIds: true,
-      mayBeFollower: false,
+      mayReadFromFollower: false,
       follower: undefined,
       refuses: undefined,
       owner: this.#context.identity.owner

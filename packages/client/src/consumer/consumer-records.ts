@@ -6,6 +6,7 @@ import type { PartitionState } from './fetch/partition-state.ts'
 import type { ConsumerRecord } from './record.ts'
 import type { SkippedOffsets } from './types.ts'
 
+/** A range of one partition's records in the array of a poll: the indexes from `from` up to, but without, `to`. */
 export interface Taken {
   readonly state: PartitionState
   readonly from: number

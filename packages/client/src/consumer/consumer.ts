@@ -59,7 +59,8 @@ import type {
 } from './types.ts'
 
 const POLL_TIMEOUT_MS = 1000
-const LEFT_ALONE = 'The coordinator could not be notified that this member left, and may not have its last offsets'
+const LEAVE_UNCONFIRMED =
+  'The coordinator could not be notified that this member left, and may not have its last offsets'
 
 export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements AsyncDisposable {
   readonly #cluster: Cluster
@@ -88,8 +89,8 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
   #closed: Promise<void> | undefined
   readonly #pollTimer: PollTimer
   readonly #closing: Closing
-  /** The turn of the event loop in which a loop received a record. */
-  readonly #gave: Turn
+  /** The turn of the event loop in which a `for await` got a record. A close in that turn may come from its body. */
+  readonly #deliveryTurn: Turn
   #unsubscribing: Promise<void> | undefined
   /** While the consumer leaves its group: commits of listeners have the same deadline. */
   #ending: Ending | undefined
@@ -102,7 +103,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
     this.#wait = new PollWait(cluster.world)
     this.#pollTimer = new PollTimer(cluster.world, settings['max.poll.interval.ms'], () => this.#onPollTimeout())
     this.#closing = new Closing(cluster, settings['max.poll.interval.ms'])
-    this.#gave = new Turn(cluster.world)
+    this.#deliveryTurn = new Turn(cluster.world)
     this.#settings = settings
     this.#deserializers = new TopicDeserializers(settings)
     this.#deadLetters = init.deadLetters
@@ -218,7 +219,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
    */
   async unsubscribe({ timeoutMs = END_TIMEOUT_MS, signal }: CallOptions = {}): Promise<void> {
     const ending = new Ending(this.#cluster, 'Leaving the group', timeoutMs)
-    await this.#unsubscribe(ending, signal).finally(() => ending.done(LEFT_ALONE))
+    await this.#unsubscribe(ending, signal).finally(() => ending.done(LEAVE_UNCONFIRMED))
   }
 
   async #unsubscribe(ending: Ending, signal?: AbortSignal): Promise<void> {
@@ -250,7 +251,8 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
       const records: ConsumerRecord<K, V>[] = []
       const taken = await this.#take(records, { timeoutMs, signal, max: this.#settings['max.poll.records'] })
 
-      // Each range is unfinished until it is iterated over: a partition may have several, and a loop may break between.
+      // Commits stop at the first record of each range until the iteration has passed it. A partition may have several
+      // ranges, and the program may leave its loop between them.
       for (const { state, from } of taken) state.unfinished.add(records[from].offset)
       return new ConsumerRecords(records, taken, this.#assignment.takeSkipped())
     } finally {
@@ -538,7 +540,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
       },
       wake: () => this.#wait.wake(),
       closing: this.#closing,
-      gave: () => this.#gave.mark(),
+      onDelivery: () => this.#deliveryTurn.mark(),
       isClosing: () => this.#closed !== undefined,
       ending: (what, timeoutMs) => new Ending(this.#cluster, what, timeoutMs),
       commitFinished: async ({ signal }) => {
@@ -580,7 +582,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
       // Wait for the schemas that these records need.
       const loading = warmUp(records, found, findDeserializers)
       if (loading !== undefined) {
-        found = await holdUntilLoaded(loading, records, found, this.#waiting(signal))
+        found = await holdUntilLoaded(loading, records, found, this.#schemaWaitOptions(signal))
         if (found.length === 0) continue
       }
 
@@ -623,7 +625,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
     signal?.throwIfAborted()
   }
 
-  #waiting(signal: AbortSignal | undefined): Parameters<typeof holdUntilLoaded>[3] {
+  #schemaWaitOptions(signal: AbortSignal | undefined): Parameters<typeof holdUntilLoaded>[3] {
     const isClosed = (): boolean => this.#closed !== undefined
     return { world: this.#world, wait: this.#wait, timeoutMs: this.#cluster.requestTimeoutMs, signal, isClosed }
   }
@@ -732,7 +734,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
   }
 
   async #close({ timeoutMs, leaveGroup, signal }: CloseOptions): Promise<void> {
-    const ending = this.#closing.begin('Closing the consumer', { timeoutMs, mayBeInLoop: this.#gave.isNow })
+    const ending = this.#closing.begin('Closing the consumer', { timeoutMs, mayBeInLoop: this.#deliveryTurn.isNow })
     try {
       await unlessAborted(this.#end(ending, leaveGroup), signal)
     } catch (error) {
@@ -745,7 +747,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
     this.#subscriber.close()
     await endsWithin(this.#world, this.#fetcher.close(1000), Math.min(1000, ending.leftMs))
 
-    ending.done(LEFT_ALONE)
+    ending.done(LEAVE_UNCONFIRMED)
     this.#assignment.replace([])
     this.#interceptors.close()
     this.#cluster.close({ isOverdue: ending.signal.aborted })

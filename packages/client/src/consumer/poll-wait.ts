@@ -26,6 +26,7 @@ export class PollWait {
     this.#listener?.()
   }
 
+  /** `Consumer.wakeup`: unlike `wake`, it makes the waiting call, or the next one, throw WAKEUP. */
   wakeup(): void {
     this.#isWokenUp = true
     this.wake()

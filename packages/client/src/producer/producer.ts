@@ -113,6 +113,7 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
   readonly #accumulator: Accumulator
   readonly #sender: Sender
   readonly #waiting: WaitingRoom
+  /** Sends the records of `sendBatch`. */
   readonly #lists: ListSender
   readonly #preparer: RecordPreparer
   readonly #topics: TopicTable
@@ -120,7 +121,9 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
   readonly #transactions: TransactionManager | undefined
   readonly #partitioner: Partitioner | undefined
   readonly #interceptors: Interceptors | undefined
+  /** Checks the records that have a `deliverAt`. */
   readonly #delays: DelayChecks
+  /** The queue of the calls of `transaction`; undefined before the first one. */
   #turns: TransactionTurns | undefined
   /** True during a call through `tx`, which belongs to its transaction whoever makes it. */
   #isCallOfTx = false
@@ -449,7 +452,7 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
     await this.#turns?.take(async () => {}, { timeoutMs }).catch(() => {})
   }
 
-  /** @internal */
+  /** @internal Makes work that sends its records later a part of the open transaction (joining.ts). */
   [JOIN](work: JoinedWork): Promise<void> {
     if (this.#isForeignCall) return refuseCall(FOREIGN_CALL)
     const transactions = this.#transactions
@@ -486,6 +489,7 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
     }
   }
 
+  /** A `transaction()` is running, and this call comes neither from its function nor through its `tx`. */
   get #isForeignCall(): boolean {
     return this.#turns !== undefined && !this.#isCallOfTx && this.#turns.isForeignCall
   }
@@ -582,9 +586,11 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
 
     // While earlier records wait for memory, a smaller one must not pass them.
     const delivery = waiting.isShort ? undefined : this.#append(record, state)
-    if (delivery !== undefined)
+    if (delivery !== undefined) {
       return signal === undefined ? delivery : this.#trackInTransaction(unlessAborted(delivery, signal))
+    }
 
+    // The record waits for memory, which the sender frees sooner when batches stop lingering.
     const delayed = this.#trackInTransaction(waiting.forMemory(record, signal))
     this.#accumulator.isShort = true
     this.#sender.wake()

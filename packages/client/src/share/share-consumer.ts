@@ -93,7 +93,7 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
   readonly #createReader: ShareConsumerInit['createReader']
   readonly #pollTimer: PollTimer
   readonly #closing: Closing
-  readonly #gave: Turn
+  readonly #deliveryTurn: Turn
   #closed: Promise<void> | undefined
 
   constructor({ cluster, settings, decompressedBytesMax, deadLetters, createReader }: ShareConsumerInit) {
@@ -111,7 +111,7 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
     this.#isImplicit = settings['share.acknowledgement.mode'].toLowerCase() === 'implicit'
     this.#wait = new PollWait(cluster.world)
     this.#pollTimer = new PollTimer(cluster.world, settings['max.poll.interval.ms'], () => this.#onPollTimeout())
-    this.#gave = new Turn(cluster.world)
+    this.#deliveryTurn = new Turn(cluster.world)
     const onError = (error: KafkaError): void => this.#wait.fail(error)
     this.#membership = new ShareMembership({
       cluster,
@@ -370,7 +370,7 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
 
     try {
       for (let record = await runner.next(); record !== undefined; record = await runner.next()) {
-        this.#gave.mark()
+        this.#deliveryTurn.mark()
         yield record as ConsumerRecord<K, V>
       }
     } finally {
@@ -651,7 +651,10 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
   }
 
   async #close({ timeoutMs, signal }: CallOptions): Promise<void> {
-    const ending = this.#closing.begin('Closing the share consumer', { timeoutMs, mayBeInLoop: this.#gave.isNow })
+    const ending = this.#closing.begin('Closing the share consumer', {
+      timeoutMs,
+      mayBeInLoop: this.#deliveryTurn.isNow
+    })
     this.#acceptImplicitly()
     this.#pollTimer.cancel()
     this.#work?.worker.stop()

@@ -210,7 +210,7 @@ export class ExactlyOnceTask implements RunningTask {
       const converted = this.#records.convert(record, this.#abort.signal)
       const outgoing = converted instanceof Promise ? await converted : converted
       if (outgoing === undefined) continue
-      if (this.#records.barrier.isBefore(record, outgoing.key)) await this.#records.barrier.wait(this.#producer)
+      if (this.#records.barrier.mustWait(record, outgoing.key)) await this.#records.barrier.wait(this.#producer)
       const { topic } = outgoing
       if (topic === offsetsTopic)
         throw new Error('Source tasks may not produce to their own offsets topics when exactly-once support is enabled')

@@ -19,8 +19,8 @@ export class KeyBarrier {
     this.#world = world
   }
 
-  /** Whether the record must `wait`. `key` is its converted key. */
-  isBefore({ topic, keySchema, value }: SourceRecord, key: Buffer | null): boolean {
+  /** Notes the form of the converted `key`, and returns true when it differs from the last one of its topic. */
+  mustWait({ topic, keySchema, value }: SourceRecord, key: Buffer | null): boolean {
     if (!isChangeEvent(value)) return false
     const last = this.#last.get(topic)
     const schema = value.op === 't' ? 'truncate' : keySchema

@@ -28,13 +28,17 @@ export async function readSource({ world, gate, backoff, signal, read, take, set
   for (;;) {
     await gate.passed(signal)
     if (signal.aborted) return
+
     try {
       for await (const some of read()) {
         // The task may have been paused while the source waited for these records.
         if (!gate.isOpen) await gate.passed(signal)
+        // It was stopped during the pause.
         if (!gate.isOpen) return
+
         await take(Array.isArray(some) ? some : [some as SourceRecord])
         backoff.reset()
+
         if (clock.monotonicMs() >= turnEndMs) {
           await new Promise<void>((resolve) => timers.defer(resolve))
           turnEndMs = clock.monotonicMs() + TURN_MS_MAX
@@ -44,6 +48,7 @@ export async function readSource({ world, gate, backoff, signal, read, take, set
       return
     } catch (error) {
       if (!(error instanceof RetriableError)) throw error
+
       await settle()
       const delayMs = backoff.nextDelayMs(error)
       warn(`${error.message}; the source is read again in ${delayMs} ms`)

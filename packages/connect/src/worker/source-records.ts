@@ -44,12 +44,14 @@ export interface SourceOffset {
 export function noteOffsets(offsets: Map<string, SourceOffset>, records: readonly SourceRecord[]): void {
   for (let at = 0; at < records.length; at++) {
     const { partition, offset } = records[at]
-    if (at === records.length - 1 || partition !== records[at + 1].partition)
-      offsets.set(partitionText(partition), {
-        partition: shallowCopy(partition),
-        offset: shallowCopy(offset),
-        given: { partition, offset }
-      })
+    const isLastOfRun = at === records.length - 1 || partition !== records[at + 1].partition
+    if (!isLastOfRun) continue
+
+    offsets.set(partitionText(partition), {
+      partition: shallowCopy(partition),
+      offset: shallowCopy(offset),
+      given: { partition, offset }
+    })
   }
 }
 
@@ -108,20 +110,22 @@ export class SourceRecords {
     return this.failures.recover(error, { convert: () => this.#convert(record, step), step, signal })
   }
 
-  /** `step` contains the failed step. */
+  /** Runs the transforms and the converters. It writes each stage into `step`, so that a failure can name it. */
   #convert(record: SourceRecord, step: Step): Outgoing | undefined | Promise<Outgoing | undefined> {
     const transformed = runChain(this.#stages, this.#toConnectRecord(record), step)
     if (transformed === undefined) return undefined
     const { topic, keySchema, valueSchema, timestamp, partition } = transformed
     const { key: keys, value: values, header } = this.#converters
+
     enter(step, 'HEADER_CONVERTER', header)
-    const headers =
-      transformed.headers.length === 0 && !keys.converter.usesHeaders && !values.converter.usesHeaders
-        ? undefined
-        : transformed.headers.map((item) => ({
-            key: item.name,
-            value: header.converter.fromConnect(item.schema, item.value)
-          }))
+    const needsHeaders = transformed.headers.length > 0 || keys.converter.usesHeaders || values.converter.usesHeaders
+    const headers = !needsHeaders
+      ? undefined
+      : transformed.headers.map((item) => ({
+          key: item.name,
+          value: header.converter.fromConnect(item.schema, item.value)
+        }))
+
     enter(step, 'KEY_CONVERTER', keys)
     const stable = stableKey(
       keySchema,

@@ -34,7 +34,7 @@ const LOGGER = 'org.apache.kafka.connect.runtime.WorkerSourceTask'
 /** The records that the source gave at once. */
 interface SentGroup {
   /** The number of records that are neither acknowledged nor skipped, and one more until all are sent. */
-  open: number
+  pendingCount: number
   /** The last offset of each partition. */
   readonly offsets: Map<string, SourceOffset>
   /** An empty group counts as one record. */
@@ -57,14 +57,15 @@ export class SourceTask implements RunningTask {
   readonly #producer: Producer
   readonly #topics: TopicMaker
   readonly #refusals = new Refusals()
-  readonly #gate = new Gate()
+  readonly #pauseGate = new Gate()
   readonly #abort = new AbortController()
-  readonly #listeners: ((partition: ConnectObject, offset: ConnectObject) => void)[] = []
+  readonly #commitListeners: ((partition: ConnectObject, offset: ConnectObject) => void)[] = []
   #onDelivered: ((record: SourceRecord, position: DeliveredPlace) => void) | undefined
-  readonly #sent: SentGroup[] = []
-  #sentSize = 0
+  /** In the order of the source, from the first one that is not wholly acknowledged. */
+  readonly #pendingGroups: SentGroup[] = []
+  #pendingSize = 0
   /** Offsets of acknowledged records that are not stored yet. */
-  #offsets = new Map<string, SourceOffset>()
+  #unstoredOffsets = new Map<string, SourceOffset>()
   readonly #commits = new SerialQueue()
   #failure: Error | undefined
   #isCancelled = false
@@ -90,7 +91,7 @@ export class SourceTask implements RunningTask {
   }
 
   pause(isPaused: boolean): void {
-    this.#gate.set(!isPaused)
+    this.#pauseGate.set(!isPaused)
   }
 
   async stop(): Promise<void> {
@@ -153,7 +154,7 @@ export class SourceTask implements RunningTask {
         return offsets.get(this.#id.connector, partition)
       },
       topicIds: (topics) => fetchTopicIds(this.#host, context, topics),
-      onCommitted: (listener) => this.#listeners.push(listener),
+      onCommitted: (listener) => this.#commitListeners.push(listener),
       onRefused: (listener) => {
         this.#refusals.listener = listener
       },
@@ -165,7 +166,7 @@ export class SourceTask implements RunningTask {
 
     return readSource({
       world,
-      gate: this.#gate,
+      gate: this.#pauseGate,
       backoff: this.#records.failures.connectorBackoff(),
       signal,
       read: () => this.#connector.read(context),
@@ -173,7 +174,7 @@ export class SourceTask implements RunningTask {
       settle: async () => {
         await this.#awaitAcks(0)
         await this.#commit()
-        this.#listeners.length = 0
+        this.#commitListeners.length = 0
       },
       warn: (message) => log(message, 'WARN')
     })
@@ -181,16 +182,17 @@ export class SourceTask implements RunningTask {
 
   /** Sends one group of records. Results arrive by callback, because a promise would cost more than a record. */
   async #send(records: readonly SourceRecord[]): Promise<void> {
-    const group: SentGroup = { open: 1, offsets: new Map(), size: Math.max(records.length, 1) }
+    const group: SentGroup = { pendingCount: 1, offsets: new Map(), size: Math.max(records.length, 1) }
     const finish = (): void => {
-      group.open--
-      if (group.open === 0) this.#progress()
+      group.pendingCount--
+      if (group.pendingCount === 0) this.#takeAcknowledgedOffsets()
     }
     const onResult = (error: Error | null, record?: SourceRecord): void => {
       if (error === null) finish()
       else this.#onSendError(error, record, group).then(finish, (failure) => this.#fail(failure))
     }
 
+    // Unless a listener needs the record of a result, all records share one callback.
     const needsRecord = this.#onDelivered !== undefined || this.#refusals.listener !== undefined
     const shared: SendCallback = (error) => onResult(error)
     let lastTopic: string | undefined
@@ -200,7 +202,9 @@ export class SourceTask implements RunningTask {
       const converted = this.#records.convert(record, this.#abort.signal)
       const outgoing = converted instanceof Promise ? await converted : converted
       if (outgoing === undefined) continue
-      if (this.#records.barrier.isBefore(record, outgoing.key)) await this.#records.barrier.wait(this.#producer)
+
+      // A change whose key has a new form, or a truncate, waits for the earlier records (key-barrier.ts).
+      if (this.#records.barrier.mustWait(record, outgoing.key)) await this.#records.barrier.wait(this.#producer)
 
       const { topic } = outgoing
       if (topic !== lastTopic) {
@@ -210,15 +214,18 @@ export class SourceTask implements RunningTask {
       }
 
       if (this.#producer.isFull) await this.#producer.ready()
-      group.open++
-      this.#producer.send(topic, outgoing, needsRecord ? this.#withCommitCallback(record, onResult) : shared)
+      group.pendingCount++
+      this.#producer.send(topic, outgoing, needsRecord ? this.#callbackWithRecord(record, onResult) : shared)
     }
 
+    // Skipped records advance the offsets too, except in the partitions that wait behind a refused record.
     noteOffsets(group.offsets, records)
     for (const key of this.#refusals.partitions) group.offsets.delete(key)
-    this.#sent.push(group)
-    this.#sentSize += group.size
+    this.#pendingGroups.push(group)
+    this.#pendingSize += group.size
     finish()
+
+    // The source is read again when there is room, or, if it asks for that, when its offsets are stored.
     if (!records.at(-1)?.storesOffsets) return await this.#awaitAcks(RECORDS_MAX)
 
     await this.#awaitAcks(0)
@@ -229,7 +236,8 @@ export class SourceTask implements RunningTask {
   async #onSendError(error: Error, record: SourceRecord | undefined, group: SentGroup): Promise<void> {
     const { failures } = this.#records
     const canSkip = !concernsAllRecords(error)
-    const isReadAgain = record !== undefined && this.#refusals.handles(error) && !(canSkip && failures.isTolerant)
+    const isTolerated = canSkip && failures.isTolerant
+    const isReadAgain = record !== undefined && this.#refusals.handles(error) && !isTolerated
     if (!isReadAgain) {
       if (!canSkip) throw error
       await failures.report(PRODUCE, error, undefined)
@@ -238,19 +246,20 @@ export class SourceTask implements RunningTask {
 
     // No offset from this group on may be stored for the record's partition.
     const key = this.#refusals.add(record, error)
-    const index = this.#sent.indexOf(group)
+    const index = this.#pendingGroups.indexOf(group)
+    // A group that is still being sent is not listed yet. `#send` removes the offsets of refused partitions from it.
     if (index < 0) return
-    for (const { offsets } of this.#sent.slice(index)) offsets.delete(key)
+    for (const { offsets } of this.#pendingGroups.slice(index)) offsets.delete(key)
   }
 
-  #withCommitCallback(
+  #callbackWithRecord(
     record: SourceRecord,
     onResult: (error: Error | null, record: SourceRecord) => void
   ): SendCallback {
-    return (...result) => {
+    return (sendError, position) => {
       try {
-        if (result[1] !== null) this.#onDelivered?.(record, result[1])
-        onResult(result[0], record)
+        if (position !== null) this.#onDelivered?.(record, position)
+        onResult(sendError, record)
       } catch (error) {
         this.#fail(error as Error)
       }
@@ -265,22 +274,22 @@ export class SourceTask implements RunningTask {
   #fail(error: Error): void {
     this.#failure ??= error
     this.#abort.abort()
-    this.#progress()
+    this.#takeAcknowledgedOffsets()
   }
 
   /** Takes the offsets of the groups that are acknowledged, in their order. */
-  #progress(): void {
-    while (this.#sent[0]?.open === 0) {
-      for (const [partition, entry] of this.#sent[0].offsets) this.#offsets.set(partition, entry)
-      this.#sentSize -= this.#sent[0].size
-      this.#sent.shift()
+  #takeAcknowledgedOffsets(): void {
+    while (this.#pendingGroups[0]?.pendingCount === 0) {
+      for (const [partition, entry] of this.#pendingGroups[0].offsets) this.#unstoredOffsets.set(partition, entry)
+      this.#pendingSize -= this.#pendingGroups[0].size
+      this.#pendingGroups.shift()
     }
     this.#onProgress()
   }
 
   /** Waits until at most `recordsMax` records are unacknowledged; rejects when one was lost. */
   async #awaitAcks(recordsMax: number): Promise<void> {
-    while (this.#sentSize > recordsMax && this.#failure === undefined) {
+    while (this.#pendingSize > recordsMax && this.#failure === undefined) {
       await new Promise<void>((resolve) => {
         this.#onProgress = resolve
       })
@@ -293,22 +302,22 @@ export class SourceTask implements RunningTask {
   }
 
   async #writeOffsets(): Promise<void> {
-    const entries = [...this.#offsets.values()]
+    const entries = [...this.#unstoredOffsets.values()]
     if (entries.length === 0 || this.#isCancelled) return
 
-    const taken = this.#offsets
-    this.#offsets = new Map()
+    const taken = this.#unstoredOffsets
+    this.#unstoredOffsets = new Map()
     try {
       await this.#host.offsets.put(this.#id.connector, entries)
     } catch (error) {
       // An offset that is no JSON would fail at every later commit too, while the task looks well.
       if (error instanceof DataError) this.#fail(new DataError(`An offset cannot be stored: ${error.message}`))
-      this.#offsets = new Map([...taken, ...this.#offsets])
+      this.#unstoredOffsets = new Map([...taken, ...this.#unstoredOffsets])
       throw error
     }
 
     for (const entry of entries) {
-      for (const listener of this.#listeners) listener(...committedObjects(entry))
+      for (const listener of this.#commitListeners) listener(...committedObjects(entry))
     }
   }
 }

@@ -69,6 +69,7 @@ export async function endTask(
 }
 
 /** Blocks while the task is paused. */
+/** Closed while a task is paused. `passed` waits until it is open, or the signal aborts. */
 export class Gate {
   #opened: Promise<void> | undefined
   #open: () => void = () => undefined

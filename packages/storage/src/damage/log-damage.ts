@@ -1,7 +1,9 @@
 // What is known about the damage of one log, and the only place where that changes. Whoever meets unreadable bytes
 // calls `suspect`, detect/inspection.ts decides, and repair/ mends. Everyone else asks `permits` (health.ts).
 //
-// The damaged ranges are in the segments. Beside them are three small states: `#skips`, `#tail` and `#search`.
+// The damaged ranges are in the segments. Beside them are three small states: the batches that recovery has left out
+// (`#skips`), whether the end of the log is certain (`#tail`), and whether a copy may exist (`#search`).
+// docs/internals/repair.md defines the words.
 
 import { assert, type OffsetSpan, SerialQueue } from '@odradek/base'
 import type { RecordBatch } from '@odradek/protocol'
@@ -90,7 +92,7 @@ export class LogDamage {
 
   get health(): Health {
     return decideHealth({
-      hasWaitingSegments: this.#log.state.segments.some(isWaiting),
+      hasWaitingSegments: this.#log.state.segments.some(needsAttention),
       lacksRecords: this.ranges.length > 0,
       hasSkips: this.#skips !== undefined,
       isTailDamaged: this.tornOffset !== undefined,
@@ -125,7 +127,7 @@ export class LogDamage {
   /** The segments that wait for an inspection, a repair or a replay. */
   get segments(): Segment[] {
     const [firstUnreplayed] = this.unreplayed
-    return this.#log.state.segments.filter((segment) => isWaiting(segment) || segment === firstUnreplayed)
+    return this.#log.state.segments.filter((segment) => needsAttention(segment) || segment === firstUnreplayed)
   }
 
   /** The start has found records missing that the last process knew nothing about. */
@@ -162,7 +164,10 @@ export class LogDamage {
     const { path = '' } = error as DiskError
     const file = parseSegmentFile(path.slice(folder.length + 1))
     const segment = state.segments.find(({ baseOffset }) => baseOffset === file?.baseOffset)
-    if (segment === undefined || (code === 'EIO' && path !== segment.file.path)) return false
+    if (segment === undefined) return false
+
+    // Any file of a segment may be missing, but EIO counts as its damage only in the .log file.
+    if (code === 'EIO' && path !== segment.file.path) return false
 
     this.suspect(segment)
     return true
@@ -252,7 +257,7 @@ export class LogDamage {
     return { tornOffset, syncedOffset: this.#tail.syncedOffset }
   }
 
-  /** any → settled. Damage that is found from now on is no work of the crash, and never truncates the log. */
+  /** any → settled. Damage that is found from now on does not come from the crash, and never truncates the log. */
   settleTail(): void {
     assert(this.tornOffset === undefined, 'a tail is settled when its torn ranges are filled or dropped')
     this.#tail = { state: 'settled' }
@@ -279,7 +284,7 @@ export class LogDamage {
     this.#skips = skips
   }
 
-  /** The producers were built without the batch at `offset`. `saveSkips` makes that last. */
+  /** Notes that the producers were built without the batch at `offset`. `saveSkips` keeps that across a restart. */
   requireReplay(offset: number): void {
     const { state } = this.#log
     const segment = state.segments[Math.max(state.segmentIndexFor(offset), 0)]
@@ -308,7 +313,7 @@ export class LogDamage {
 
   /** The skipped batches are back or given up, and so are all later ones. */
   get canReplay(): boolean {
-    return this.#skips !== undefined && !this.unreplayed.some(isWaiting)
+    return this.#skips !== undefined && !this.unreplayed.some(needsAttention)
   }
 
   /** skipped or skippedNoCopy → skipped, which stops the appends of a follower too. */
@@ -417,6 +422,7 @@ interface NewNotes {
   readonly sync?: boolean
 }
 
-function isWaiting({ isSuspect, damage }: Segment): boolean {
+/** The segment waits for an inspection or a repair. */
+function needsAttention({ isSuspect, damage }: Segment): boolean {
   return isSuspect || damage.length > 0
 }

@@ -2,6 +2,7 @@
 //
 // Its methods are synchronous. Work that has to wait stays in its agenda (agenda.ts), and a driver (the runtime or the
 // test driver) calls `advance` for it. A failure that is not skipped cancels all pending work.
+// docs/internals/streams.md defines agenda, gate and origin.
 
 import { assert, LONG_MAX, OdradekError } from '@odradek/base'
 import { describeRecord, failOnInvalidTimestamp } from '../dsl/repartition.ts'
@@ -27,7 +28,7 @@ import type { Cancellable, PunctuationType, RunningNode, TimestampExtractor } fr
 
 /** Id of the task that fills global stores. */
 export const GLOBAL: TaskId = '-1_-1'
-/** The name in the metadata of offsets for the stream time that the wall clock has caused. No store can have it. */
+/** The key in `metadata` for the stream time that the wall clock has reached while idle. It is no valid store name. */
 const IDLE_TIME = '#idle'
 
 export class StreamTask implements NodeHost {
@@ -49,6 +50,7 @@ export class StreamTask implements NodeHost {
   readonly #nodes: RunningNodes
   readonly #punctuations = { STREAM_TIME: new Punctuations(), WALL_CLOCK_TIME: new Punctuations() }
   readonly #idleTime: IdleTime | undefined
+  /** Counts the input records and the advances of idle time. The agenda marks its steps with it. */
   #sequence = 0
   #isFlushPending = false
   #isCancelled = false
@@ -94,19 +96,21 @@ export class StreamTask implements NodeHost {
 
   /** Starts the processors. The stores must be restored before. */
   start(): void {
-    const idleTime = this.#idleTime === undefined ? -1 : (this.metadata.get(IDLE_TIME) ?? -1)
-    this.#idleTime?.onRecord(Math.max(idleTime, this.streamTime), this.options.now())
+    const storedIdleTime = this.#idleTime === undefined ? -1 : (this.metadata.get(IDLE_TIME) ?? -1)
+    this.#idleTime?.onRecord(Math.max(storedIdleTime, this.streamTime), this.options.now())
 
     this.#run(() => {
-      this.#beginAt(-1)
+      this.#beginWithoutRecord(-1)
       for (const processor of this.#nodes.processors) processor.start()
 
+      // No record may be written before the serdes of a schema registry have their schemas.
       const preparing = this.written.prepare()
       if (preparing !== undefined) {
         this.agenda.await(preparing, { gate: this.gates.barrier, key: NO_KEY, isExclusive: true, onResult() {} })
       }
+
       // Windows that the clock has closed must not open again.
-      if (idleTime >= 0) this.#advanceStreamTime(idleTime)
+      if (storedIdleTime >= 0) this.#advanceStreamTime(storedIdleTime)
     })
   }
 
@@ -280,7 +284,7 @@ export class StreamTask implements NodeHost {
       if (isWaiting && type === 'WALL_CLOCK_TIME') return
 
       isWaiting = true
-      this.#beginAt(timestamp, type === 'STREAM_TIME' ? timestamp : this.streamTime)
+      this.#beginWithoutRecord(timestamp, type === 'STREAM_TIME' ? timestamp : this.streamTime)
       this.agenda.enter(owner.gate, () => {
         isWaiting = false
         if (!scheduled.isCancelled) callback(timestamp)
@@ -299,6 +303,7 @@ export class StreamTask implements NodeHost {
     this.#fail(processingFailed(`${node} failed on ${where}: ${messageOf(error)}`, error), this.origin.input(), node)
   }
 
+  /** Throws the failure, unless the application's handler skips the record, with or without a dead letter. */
   #fail(failure: OdradekError, record: RawRecord | undefined, node: string | undefined): void {
     if (this.options.onFailure === undefined) throw failure
     const deadLetter = this.options.onFailure(failure, record, node)
@@ -322,14 +327,15 @@ export class StreamTask implements NodeHost {
     }
   }
 
+  /** Drops all pending work, and returns the error for the caller to throw. */
   #cancelFor(error: unknown): unknown {
     this.agenda.cancel(error)
     this.#isFlushPending = false
     return error
   }
 
-  /** Begins work that has no input record. */
-  #beginAt(timestamp: number, streamTime = this.streamTime): void {
+  /** Sets the origin for work that has no input record, such as a punctuation. */
+  #beginWithoutRecord(timestamp: number, streamTime = this.streamTime): void {
     this.origin.record = { topic: null, partition: -1, offset: -1, timestamp, headers: noHeaders }
     this.origin.raw = undefined
     this.origin.streamTime = streamTime
@@ -384,7 +390,7 @@ export class StreamTask implements NodeHost {
     for (const processor of this.#nodes.processors) {
       if (!processor.hasOwnTime) continue
       agenda.enter(gates.barrier, () => {
-        this.#beginAt(time)
+        this.#beginWithoutRecord(time)
         this.#flush()
         agenda.enter(gates.barrier, () => processor.advanceTime(time))
       })
@@ -403,6 +409,7 @@ export class StreamTask implements NodeHost {
     const found = sourceFor(nodes, topic, (name) => this.topicName(name))
     const node = found && this.#nodes.sources.get(found.name)
     if (found === undefined || node === undefined) throw topologyInvalid(`Task ${this.id} does not read ${topic}`)
+
     const isUserTopic = !found.topics.some((name) => this.options.topology.internalTopics.has(name))
     const key = resolveSerde(found.key, { ...serdes, isUserTopic }, 'key')
     const value = resolveSerde(found.value, { ...serdes, isUserTopic }, 'value')

@@ -28,6 +28,7 @@ export class TaskExecutor {
   readonly #parts: ExecutorParts
   /** Counts the turns, so that a slice begins with the task after the one that has used up the last slice. */
   #round = 0
+  /** The last slice ended before all expired entries were removed. */
   #hasExpired = false
   #freshMs = 0
 
@@ -48,6 +49,8 @@ export class TaskExecutor {
     this.#freshMs = this.#parts.freshMs()
     let [total, hasAdvanced] = [0, false]
     slices.begin()
+
+    // `unproductive` counts the turns in a row in which a task had nothing to do.
     for (let unproductive = 0; running.length > 0; ) {
       const slot = running[this.#round++ % running.length]
       const isAdvanced = slot.task.agenda.isReady && slices.measure(() => slot.task.advance())
@@ -55,15 +58,20 @@ export class TaskExecutor {
       hasAdvanced ||= isAdvanced
       total += count
       unproductive = isAdvanced || count > 0 ? 0 : unproductive + 1
+
       if (collector.isFull) await collector.drain()
       if (slices.isSliceOver()) break
       if (unproductive < running.length) continue
+
+      // No task can go on. Unless one waits for a call, the slice is done.
       if (!running.some(({ task }) => task.isBusy)) break
-      // Results do not wait for the records that follow them.
+
+      // The results so far are sent before the wait.
       await collector.drain()
       if (!running.some(({ task }) => task.agenda.isReady)) await slices.sleep(SLICE_MS)
       unproductive = 0
     }
+
     if (total > 0) {
       metrics.process.record(metrics.tick() - begin, total)
       metrics.processRecords.record(total)
@@ -87,7 +95,10 @@ export class TaskExecutor {
     }
   }
 
-  /** Records behind an open transaction count. An outage restarts the wait, because producers have waited too. */
+  /**
+   * How long ago the brokers last showed that these partitions have no further records, uncommitted ones included.
+   * It is Infinity during an outage, which restarts the idle time, because producers have waited too.
+   */
   #caughtUpAgoMs(partitions: readonly TopicPartition[]): number {
     const { consumer, upstream } = this.#parts
     const agoMs = Math.max(0, ...partitions.map((partition) => consumer.caughtUpAgoMs(partition, 'read_uncommitted')))
@@ -95,7 +106,7 @@ export class TaskExecutor {
     return Math.max(agoMs, ...partitions.map(({ topic }) => upstream.caughtUpAgoMs(topic, agoMs)))
   }
 
-  /** Writes also remove expired entries, so this matters when there are none. */
+  /** Removes expired entries from the stores of tasks without records. In the others, the writes do that. */
   removeExpired(): void {
     const { tasks, slices } = this.#parts
     slices.begin()
@@ -112,8 +123,10 @@ export class TaskExecutor {
     if (!this.#canProcess(slot)) return 0
     const begin = metrics.tick()
     let count = 0
-    do if (slot.task.process()) count++
-    while (count < RUN_RECORDS && !slices.isSliceOver() && this.#canProcess(slot))
+    do {
+      if (slot.task.process()) count++
+    } while (count < RUN_RECORDS && !slices.isSliceOver() && this.#canProcess(slot))
+
     if (count > 0) slot.metrics.process.record(metrics.tick() - begin, count)
     return count
   }

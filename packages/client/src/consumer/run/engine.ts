@@ -30,7 +30,7 @@ export interface ConsumerEngine<K, V> {
   readonly wake: () => void
   readonly closing: Closing
   /** Called when a loop gets a record. */
-  gave(): void
+  onDelivery(): void
   /** True after close() was called: no more records are delivered. */
   isClosing(): boolean
   ending(what: string, timeoutMs: number): Ending

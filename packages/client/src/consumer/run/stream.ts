@@ -69,7 +69,7 @@ export class RecordStream<K = Buffer, V = Buffer>
       const pulled = this.#shift()
       if (pulled !== undefined) {
         this.#current = pulled
-        this.#engine.gave()
+        this.#engine.onDelivery()
         return { done: false, value: pulled.record }
       }
       await this.#pull()
