@@ -59,6 +59,17 @@ test('Parquet keeps -0 beside 0, and has no bounds by which a reader would skip 
   assert.equal(parquetMetadata(file).row_groups[0].columns[0].meta_data?.statistics?.max_value, undefined)
 })
 
+test('Parquet keeps runs of every length, at every place in a page', async () => {
+  const runs = Array.from({ length: 70 }, (_, at) => Array(at + 1).fill([null, 'a', 'b', 'c', 'd'][at % 5]))
+  const values = runs.flat()
+  const settings = { ...PARQUET, 'parquet.codec': 'none' }
+  const file = await writeFile(settings, column({ type: 'STRING', optional: true }, ...values))
+
+  const read = (await parquetReadObjects({ file })).map(({ c }) => c)
+  assert.deepEqual(read, values)
+  assert.ok(file.byteLength < 700, `packed bits alone would take 800 bytes, and the file has ${file.byteLength}`)
+})
+
 test('Avro and Parquet refuse a uint64 that would be negative', async () => {
   const unsigned: Schema = { type: 'INT64', parameters: { 'io.confluent.connect.protobuf.Type': 'uint64' } }
   for (const format of ['AvroFormat', 'ParquetFormat']) {

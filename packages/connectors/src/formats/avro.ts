@@ -16,6 +16,7 @@ const BLOCK_BYTES = 64 * 1024
 /** The values stay those of Connect. */
 const dialect: Dialect = {
   keepsDates: true,
+  struct: (values, fields) => Object.fromEntries(fields.map(({ name }, i) => [name, values[i]])),
   decimal: (value) => value,
   bytes: (value) => value,
   map: (entries) => new Map(entries.map(({ key, value }) => [key, value]))

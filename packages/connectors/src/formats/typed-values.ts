@@ -1,5 +1,5 @@
-// The common part of the formats with a schema: Connect's values are checked, and become the plain values that the
-// libraries write.
+// The common part of the formats with a schema: Connect's values are checked, and become the plain values that their
+// writers take.
 
 import { isDeepStrictEqual } from 'node:util'
 import {
@@ -24,13 +24,12 @@ const SCHEMAS_MAX = 16
 /** The most digits that Spark, Trino and Athena read. */
 export const DEFAULT_PRECISION = 38
 
-/** The values that the libraries want in different forms. */
+/** The values that the writers want in different forms. */
 export interface Dialect {
   readonly keepsDates?: boolean
   /** Whether Debezium's counts have the types of dates and times. */
   readonly hasTimeTypes?: boolean
-  /** The value for a struct without fields. */
-  readonly emptyStruct?: unknown
+  struct(values: unknown[], fields: readonly Field[]): unknown
   decimal(value: Decimal): unknown
   bytes(value: Uint8Array): unknown
   map(entries: { key: unknown; value: unknown }[], schema: Schema): unknown
@@ -72,12 +71,12 @@ export function plainValue(schema: Schema, given: ConnectValue, dialect: Dialect
   if (schema.name === DECIMAL) return dialect.decimal(fitted(schema, value))
   const inner = (of: Schema | null | undefined, item: ConnectValue): unknown => plainValue(known(of), item, dialect)
   switch (schema.type) {
-    case 'STRUCT':
+    case 'STRUCT': {
       if (!isObject(value)) break
-      if (!schema.fields?.length) return dialect.emptyStruct ?? {}
-      return Object.fromEntries(
-        schema.fields.map((field) => [field.name, inner(field.schema, memberValue(value, field))])
-      )
+      const { fields = [] } = schema
+      const values = fields.map((field) => inner(field.schema, memberValue(value, field)))
+      return dialect.struct(values, fields)
+    }
     case 'ARRAY':
       if (!Array.isArray(value)) break
       return value.map((item) => inner(schema.values, item))

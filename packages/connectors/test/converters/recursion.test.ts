@@ -9,7 +9,7 @@ import { jsonSchemaFormat } from '../../src/converters/json-schema.ts'
 import { protobufFormat, protobufOptions } from '../../src/converters/protobuf.ts'
 import { hasEntryLists, toMapping } from '../../src/elasticsearch/mapping.ts'
 import { avroFormat as avroFiles } from '../../src/formats/avro.ts'
-import { parquetFormat } from '../../src/formats/parquet.ts'
+import { parquetFormat } from '../../src/formats/parquet/format.ts'
 
 const formats = {
   AVRO: avroFormat({}),

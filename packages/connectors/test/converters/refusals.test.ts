@@ -21,7 +21,7 @@ import type { Format } from '../../src/converters/format.ts'
 import { unframe } from '../../src/converters/framing.ts'
 import { jsonSchemaFormat } from '../../src/converters/json-schema.ts'
 import { protobufFormat, protobufOptions } from '../../src/converters/protobuf.ts'
-import { parquetFormat } from '../../src/formats/parquet.ts'
+import { parquetFormat } from '../../src/formats/parquet/format.ts'
 import { struct } from '../iceberg/data/tables.ts'
 
 const URL = 'http://127.0.0.1:1'
@@ -87,7 +87,7 @@ test('Parquet takes only structs with fields, and decimals within their precisio
     [1.5, 0]
   ])
     assert.throws(() => row(decimal(precision, scale)), /cannot be stored/)
-  assert.deepEqual(row(decimal(2, 1), new Decimal(-990n, 2)), { a: -99n })
+  assert.deepEqual(row(decimal(2, 1), new Decimal(-990n, 2)), [-99n])
   for (const unscaled of [1000n, -1000n, 11n])
     assert.throws(() => row(decimal(2, 1), new Decimal(unscaled, 2)), /does not fit/)
 })

@@ -1,14 +1,11 @@
-// A Parquet file in memory that takes rows. It compresses one block at a time, so that no call takes long.
+// A file of a table that takes rows, and gives what a manifest says of it.
 
-import { Chunk, compressedBytes, PAGE_OVERHEAD_BYTES } from './chunk.ts'
-import type { EncodedPage } from './dictionary.ts'
-import type { Layout } from './layout.ts'
-import { type PageBuilder, type Statistics, sumStatistics } from './pages.ts'
-import type { FooterWriter, Parquet } from './parquet.ts'
-import { Bytes } from './plain.ts'
+import { type ClosedFile, ParquetFile } from '../../formats/parquet/file.ts'
+import type { Parquet } from './parquet.ts'
 import { lowerBound, upperBound } from './primitives.ts'
 import type { WriteProperties } from './properties.ts'
-import type { FileDescription, Row, WrittenFile } from './types.ts'
+import type { TableLayout } from './table-layout.ts'
+import type { FileDescription, WrittenFile } from './types.ts'
 
 export type FileIdentity = Pick<
   FileDescription,
@@ -16,159 +13,29 @@ export type FileIdentity = Pick<
 >
 type Metrics = Omit<FileDescription, keyof FileIdentity | 'recordCount' | 'fileSizeBytes' | 'splitOffsets'>
 
-interface RowGroup {
-  readonly chunks: readonly Chunk[]
-  /** The rows of each page, which are the same in all columns. */
-  readonly pageRows: number[]
-  /** With plain values. */
-  uncompressedBytes: number
-}
-
-/** A little less than a power of two, because the block's buffer doubles. */
-const BLOCK_BYTES = 2_000_000
-const BLOCK_ROWS = 10_000
-/** An estimate of the objects around the bytes. */
-const FILE_OVERHEAD_BYTES = 1500
-/** Java ignores the bounds of strings unless the writer's name has this form. */
-const CREATED_BY = 'odradek version 1.0.0 (build 0)'
-
-export class OpenFile {
+export class OpenFile extends ParquetFile {
   readonly #identity: FileIdentity
-  readonly #layout: Layout
+  readonly #layout: TableLayout
   readonly #properties: WriteProperties
-  readonly #groups: RowGroup[] = []
-  #openGroup: RowGroup | undefined
-  #block = new Bytes()
-  #blockRows = 0
-  #rows = 0
-  /** With plain values. */
-  #pageBytes = 0
-  #chunkBytes = 0
 
-  constructor(identity: FileIdentity, layout: Layout, properties: WriteProperties) {
+  constructor(identity: FileIdentity, layout: TableLayout, properties: WriteProperties) {
+    super(layout.parquet, properties)
     this.#identity = identity
     this.#layout = layout
     this.#properties = properties
   }
 
-  get memoryBytes(): number {
-    return FILE_OVERHEAD_BYTES + this.blockBytes + this.#chunkBytes
-  }
-
-  get blockBytes(): number {
-    return this.#block.buffer.length
-  }
-
   get isFull(): boolean {
-    return this.#pageBytes > this.#properties.fileBytes
+    return this.pageBytes > this.#properties.fileBytes
   }
 
-  add(row: Row): void {
-    this.#layout.append(this.#block, row)
-    this.#rows++
-    if (++this.#blockRows === BLOCK_ROWS || this.#block.length >= BLOCK_BYTES) this.#compressBlock()
+  finish(parquet: Parquet): WrittenFile {
+    const { bytes, rows, groupOffsets, columns } = this.close(parquet)
+    const sizes = { recordCount: rows, fileSizeBytes: bytes.length, splitOffsets: groupOffsets }
+    return { description: { ...this.#identity, ...sizes, ...this.#metrics(columns) }, bytes }
   }
 
-  /** Compresses the block early, if that saves memory. */
-  shrink(): void {
-    if (this.blockBytes < 4 * PAGE_OVERHEAD_BYTES * this.#layout.columns.length) return
-    this.#compressBlock()
-    this.#block = new Bytes()
-  }
-
-  close({ ByteWriter, ParquetWriter }: Parquet): WrittenFile {
-    this.#compressBlock({ isLast: true })
-    this.#finishGroup()
-    const writer = new ByteWriter(FILE_OVERHEAD_BYTES + this.#chunkBytes)
-    const file = new ParquetWriter({ writer, schema: this.#layout.elements, createdBy: CREATED_BY })
-    const splitOffsets = this.#groups.map((group) => this.#writeRowGroup(file, group))
-    file.num_rows = BigInt(this.#rows)
-    file.finish()
-    const sizes = { recordCount: this.#rows, fileSizeBytes: writer.offset, splitOffsets }
-    return {
-      description: { ...this.#identity, ...sizes, ...this.#metrics() },
-      bytes: Buffer.from(writer.buffer, 0, writer.offset)
-    }
-  }
-
-  #compressBlock({ isLast } = { isLast: false }): void {
-    if (this.#blockRows === 0) return
-    const { columns, scratch } = this.#layout
-    this.#openGroup ??= {
-      chunks: columns.map((column) => new Chunk(column, this.#properties)),
-      pageRows: [],
-      uncompressedBytes: 0
-    }
-    const group = this.#openGroup
-
-    this.#layout.split(this.#block)
-    if (group.pageRows.length > 0) this.#chunkBytes -= memoryBytes(group)
-    const pages = group.chunks.map((chunk) => chunk.addPage(scratch, { isLast }))
-    this.#chunkBytes += memoryBytes(group)
-    this.#pageBytes += compressedBytes(pages)
-    group.uncompressedBytes += uncompressedBytes(pages)
-    group.pageRows.push(this.#blockRows)
-    this.#blockRows = 0
-
-    if (group.uncompressedBytes >= this.#properties.rowGroupBytes) this.#finishGroup()
-  }
-
-  #finishGroup(): void {
-    const group = this.#openGroup
-    if (group === undefined) return
-    this.#chunkBytes -= memoryBytes(group)
-    for (const chunk of group.chunks) chunk.finish(this.#layout.scratch)
-    this.#chunkBytes += memoryBytes(group)
-    this.#groups.push(group)
-    this.#openGroup = undefined
-  }
-
-  /** Returns the position of the row group. */
-  #writeRowGroup(file: FooterWriter, { chunks, pageRows }: RowGroup): number {
-    const start = file.writer.offset
-    file.row_groups.push({
-      columns: chunks.map((chunk) => this.#writeChunk(file, chunk, pageRows)),
-      num_rows: BigInt(sum(pageRows, (rows) => rows)),
-      file_offset: BigInt(start),
-      total_byte_size: BigInt(sum(chunks, (chunk) => uncompressedBytes(chunk.storedPages))),
-      total_compressed_size: BigInt(file.writer.offset - start)
-    })
-    return start
-  }
-
-  #writeChunk({ writer, pendingIndexes }: FooterWriter, given: Chunk, pageRows: readonly number[]): object {
-    const { column, pages, dictionaryPage, storedPages } = given
-    const start = BigInt(writer.offset)
-    if (dictionaryPage) writer.appendBytes(dictionaryPage.bytes)
-    let rows = 0n
-    const locations = pages.map(({ bytes }, index) => {
-      const location = { offset: BigInt(writer.offset), compressed_page_size: bytes.length, first_row_index: rows }
-      writer.appendBytes(bytes)
-      rows += BigInt(pageRows[index])
-      return location
-    })
-
-    const statistics = sumStatistics(pages)
-    const chunk = {
-      file_offset: 0n,
-      meta_data: {
-        type: column.plain.element.type,
-        encodings: [dictionaryPage ? 'PLAIN_DICTIONARY' : 'PLAIN', 'RLE'],
-        path_in_schema: column.nesting.path,
-        codec: this.#properties.codec,
-        num_values: BigInt(statistics.values),
-        total_compressed_size: BigInt(compressedBytes(storedPages)),
-        total_uncompressed_size: BigInt(uncompressedBytes(storedPages)),
-        dictionary_page_offset: dictionaryPage && start,
-        data_page_offset: locations[0].offset,
-        statistics: { null_count: BigInt(statistics.nulls), ...footerBounds(column, statistics) }
-      }
-    }
-    pendingIndexes.push({ chunk, offsetIndex: { page_locations: locations } })
-    return chunk
-  }
-
-  #metrics(): Metrics {
+  #metrics(columns: ClosedFile['columns']): Metrics {
     const metrics = {
       columnSizes: new Map<number, number>(),
       valueCounts: new Map<number, number>(),
@@ -177,17 +44,20 @@ export class OpenFile {
       lowerBounds: new Map<number, Buffer>(),
       upperBounds: new Map<number, Buffer>()
     }
-    for (const [position, { id, type, nesting, isFloat }] of this.#layout.columns.entries()) {
-      const length = this.#properties.boundLength(nesting.name, position)
+
+    for (const [position, { id, name, type }] of this.#layout.columns.entries()) {
+      const length = this.#properties.boundLength(name, position)
       if (length === undefined) continue
-      const chunks = this.#groups.map((group) => group.chunks[position])
-      metrics.columnSizes.set(id, compressedBytes(chunks.flatMap((chunk) => chunk.storedPages)))
+      const { nesting, isFloat } = this.#layout.parquet.columns[position]
+      const { compressedBytes, values, nulls, nans, least, greatest } = columns[position]
+      metrics.columnSizes.set(id, compressedBytes)
+
       // No reader filters by the contents of lists and maps.
       if (nesting.repetition > 0) continue
-      const { values, nulls, nans, least, greatest } = sumStatistics(chunks.flatMap((chunk) => chunk.pages))
       metrics.valueCounts.set(id, values)
       metrics.nullValueCounts.set(id, nulls)
       if (isFloat) metrics.nanValueCounts.set(id, nans)
+
       if (length === 0 || least === undefined || greatest === undefined) continue
       metrics.lowerBounds.set(id, lowerBound(type, least, length))
       const upper = upperBound(type, greatest, length)
@@ -196,14 +66,3 @@ export class OpenFile {
     return metrics
   }
 }
-
-/** Readers would skip the NaN of a row group with bounds. Parquet wants a bound of zero to cover both zeros. */
-function footerBounds({ isFloat }: PageBuilder, { nans, least, greatest }: Statistics): object {
-  if (nans > 0) return {}
-  return { min_value: isFloat && least === 0 ? -0 : least, max_value: greatest === 0 ? 0 : greatest }
-}
-
-const sum = <T>(items: readonly T[], count: (item: T) => number): number =>
-  items.reduce((total, item) => total + count(item), 0)
-const uncompressedBytes = (pages: readonly EncodedPage[]): number => sum(pages, (page) => page.uncompressedBytes)
-const memoryBytes = ({ chunks }: RowGroup): number => sum(chunks, (chunk) => chunk.memoryBytes)

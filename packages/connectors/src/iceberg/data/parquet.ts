@@ -1,22 +1,7 @@
-// The parts of hyparquet-writer and hyparquet that tables use: footers, Snappy, and the reader.
+// The libraries of Parquet, and the parts of hyparquet, the reader, that tables use.
 
-import { importOptional, PARQUET_READER, PARQUET_WRITER } from '../../optional-package.ts'
-import type { Compress } from './pages.ts'
-
-export interface ByteWriter {
-  readonly buffer: ArrayBuffer
-  readonly offset: number
-  appendBytes(bytes: Uint8Array): void
-}
-
-export interface FooterWriter {
-  readonly writer: ByteWriter
-  readonly compressors: Readonly<Partial<Record<string, Compress>>>
-  readonly row_groups: object[]
-  readonly pendingIndexes: object[]
-  num_rows: bigint
-  finish(): void
-}
+import { loadWriterLibrary, type WriterLibrary } from '../../formats/parquet/library.ts'
+import { importOptional, PARQUET_READER } from '../../optional-package.ts'
 
 export interface SchemaElement {
   name: string
@@ -50,11 +35,6 @@ export interface Footer {
   }[]
 }
 
-interface Writer {
-  ByteWriter: new (bytes?: number) => ByteWriter
-  ParquetWriter: new (options: object) => FooterWriter
-}
-
 interface Reader {
   parquetMetadataAsync(file: object, options: { initialFetchSize: number }): Promise<Footer>
   parquetSchema(footer: Footer): SchemaTree
@@ -62,8 +42,8 @@ interface Reader {
   readOffsetIndex(reader: { view: DataView; offset: number }): { page_locations: { first_row_index: bigint }[] }
 }
 
-export type Parquet = Writer & Reader
+export type Parquet = WriterLibrary & Reader
 
 export async function loadParquet(): Promise<Parquet> {
-  return { ...(await importOptional<Writer>(PARQUET_WRITER)), ...(await importOptional<Reader>(PARQUET_READER)) }
+  return { ...(await loadWriterLibrary()), ...(await importOptional<Reader>(PARQUET_READER)) }
 }

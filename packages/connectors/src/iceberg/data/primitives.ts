@@ -1,17 +1,10 @@
-// The order of primitive values, and their binary form in manifests.
+// The binary form of primitive values in manifests.
 
 import { Decimal } from '@odradek/connect'
 import { fixedLength } from './schema.ts'
 import type { Primitive, PrimitiveType } from './types.ts'
 
 const CODE_POINT_MAX = 0x10ffff
-
-/** For two values of one type, neither NaN. Strings are ordered by their UTF-8, and -0 is less than 0. */
-export function compare(a: Primitive, b: Primitive): number {
-  if (typeof a === 'string') return Buffer.compare(Buffer.from(a), Buffer.from(b as string))
-  if (typeof a === 'object') return Buffer.compare(a, b as Buffer)
-  return a < b ? -1 : a > b ? 1 : Number(Object.is(b, -0)) - Number(Object.is(a, -0))
-}
 
 /** The specification's binary form of a single value. */
 export function toBound(type: PrimitiveType, value: Primitive): Buffer {

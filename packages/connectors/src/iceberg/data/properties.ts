@@ -1,16 +1,12 @@
 // The properties of a table that decide how its files are written.
 
 import { ConfigError, type Settings } from '@odradek/connect'
-import { compressors } from '../../formats/parquet.ts'
-import type { Compress } from './pages.ts'
+import type { FileOptions } from '../../formats/parquet/file.ts'
+import { findCompress } from '../../formats/parquet/library.ts'
 import type { Parquet } from './parquet.ts'
 
-export interface WriteProperties {
-  readonly codec: string
-  readonly compress: Compress
+export interface WriteProperties extends FileOptions {
   readonly fileBytes: number
-  readonly rowGroupBytes: number
-  readonly dictionaryBytes: number
   /** The length of a column's bounds in manifests: 0 for counts only, undefined for no metrics. */
   boundLength(name: string, position: number): number | undefined
 }
@@ -18,8 +14,7 @@ export interface WriteProperties {
 const CODEC = 'write.parquet.compression-codec'
 const METRICS = 'write.metadata.metrics.'
 const BOUND_LENGTH = 16
-/** Indexes have at most 24 bits. */
-const DICTIONARY_BYTES_MAX = 32 << 20
+const PAGE_ROWS = 10_000
 
 export function readProperties(parquet: Parquet, properties: Settings): WriteProperties {
   const number = (name: string, otherwise: number): number => {
@@ -28,9 +23,7 @@ export function readProperties(parquet: Parquet, properties: Settings): WritePro
     return Number(text)
   }
   const codec = (properties[CODEC] ?? 'zstd').toUpperCase()
-  const library = new parquet.ParquetWriter({ writer: new parquet.ByteWriter(), compressors })
-  const compress: Compress | undefined =
-    codec === 'UNCOMPRESSED' ? (page) => Buffer.from(page) : library.compressors[codec]
+  const compress = findCompress(parquet, codec)
   if (!compress) throw invalid(CODEC, properties[CODEC], 'zstd, snappy, gzip, brotli or uncompressed')
   const columnsMax = number(`${METRICS}max-inferred-column-defaults`, 100)
   return {
@@ -38,7 +31,10 @@ export function readProperties(parquet: Parquet, properties: Settings): WritePro
     compress,
     fileBytes: number('write.target-file-size-bytes', 512 << 20),
     rowGroupBytes: number('write.parquet.row-group-size-bytes', 128 << 20),
-    dictionaryBytes: Math.min(number('write.parquet.dict-size-bytes', 2 << 20), DICTIONARY_BYTES_MAX),
+    dictionaryBytes: number('write.parquet.dict-size-bytes', 2 << 20),
+    pageRows: PAGE_ROWS,
+    // Zstandard, the default codec, makes packed bits smaller than runs.
+    runBitsMin: Number.POSITIVE_INFINITY,
     boundLength(name, position) {
       const mode = (properties[`${METRICS}column.${name}`] ?? properties[`${METRICS}default`])?.toLowerCase()
       if (mode === 'none' || (mode === undefined && position >= columnsMax)) return undefined

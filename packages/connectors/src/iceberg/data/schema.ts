@@ -1,6 +1,7 @@
 // Look-ups in the schema of a table.
 
 import { ConfigError } from '@odradek/connect'
+import { decimalWidth } from '../../formats/parquet/plain.ts'
 import type { NestedField, Primitive, Row, StructType, Type, Value } from './types.ts'
 
 export interface Column {
@@ -64,7 +65,7 @@ export function decimalDigits(type: Type): { precision: number; scale: number } 
 export function fixedLength(type: Type): number | undefined {
   if (type === 'uuid') return 16
   const digits = decimalDigits(type)
-  if (digits) return Math.ceil((digits.precision * Math.log2(10) + 1) / 8)
+  if (digits) return decimalWidth(digits.precision)
   return typeof type === 'string' && type.startsWith('fixed[') ? Number(type.slice('fixed['.length, -1)) : undefined
 }
 

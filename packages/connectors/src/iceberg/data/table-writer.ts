@@ -5,14 +5,14 @@
 
 import { assert } from '@odradek/base'
 import type { Settings } from '@odradek/connect'
-import { Layout } from './layout.ts'
+import { ownCopy } from '../../formats/parquet/plain.ts'
 import { type FileIdentity, OpenFile } from './open-file.ts'
 import type { Parquet } from './parquet.ts'
 import { createPartitioner } from './partitions.ts'
-import { ownCopy } from './plain.ts'
 import { tupleText } from './primitives.ts'
 import { readProperties, type WriteProperties } from './properties.ts'
 import { columnValue, requireColumn } from './schema.ts'
+import { TableLayout } from './table-layout.ts'
 import {
   FileContent,
   type PartitionSpec,
@@ -40,7 +40,7 @@ const DELETES = 'deletes'
 export class TableWriter {
   readonly #options: TableWriterOptions
   readonly #properties: WriteProperties
-  readonly #layout: Layout
+  readonly #layout: TableLayout
   readonly #partition: (row: Row) => PartitionTuple
   /** By the text of their partition. */
   readonly #open = new Map<string, OpenFile>()
@@ -50,7 +50,7 @@ export class TableWriter {
   constructor(options: TableWriterOptions) {
     this.#options = options
     this.#properties = readProperties(options.parquet, options.properties)
-    this.#layout = new Layout(options.schema)
+    this.#layout = new TableLayout(options.schema)
     this.#partition = createPartitioner(options.schema, options.spec)
   }
 
@@ -114,7 +114,7 @@ export class TableWriter {
   #openDeletes(): OpenFile {
     const { schema, upserts } = this.#options
     assert(upserts !== undefined, 'deletes have key columns')
-    return this.#openFile(DELETES, new Layout(schema, upserts.keyIds), {
+    return this.#openFile(DELETES, new TableLayout(schema, upserts.keyIds), {
       content: FileContent.EQUALITY_DELETES,
       specId: upserts.unpartitionedSpecId,
       partition: [],
@@ -122,7 +122,7 @@ export class TableWriter {
     })
   }
 
-  #openFile(name: string, layout: Layout, identity: Omit<FileIdentity, 'path'>): OpenFile {
+  #openFile(name: string, layout: TableLayout, identity: Omit<FileIdentity, 'path'>): OpenFile {
     const file = new OpenFile({ ...identity, path: this.#options.newPath(identity.content) }, layout, this.#properties)
     this.#open.set(name, file)
     this.#fileBytes += file.memoryBytes
@@ -131,7 +131,7 @@ export class TableWriter {
 
   #close(file: OpenFile): WrittenFile {
     this.#fileBytes -= file.memoryBytes
-    return file.close(this.#options.parquet)
+    return file.finish(this.#options.parquet)
   }
 }
 

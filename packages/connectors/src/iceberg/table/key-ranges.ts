@@ -1,7 +1,8 @@
 // The ranges that the statistics of a file give for its key columns. An equality delete can only hit a file whose
 // ranges it meets.
 
-import { compare, fromBound } from '../data/primitives.ts'
+import { compare } from '../../formats/parquet/plain.ts'
+import { fromBound } from '../data/primitives.ts'
 import { type Column, columnValue, findColumn } from '../data/schema.ts'
 import type { Primitive, Row } from '../data/types.ts'
 import type { ByColumn, TableFile } from './manifests.ts'

@@ -1,7 +1,8 @@
 // Reads the manifests and manifest lists of any writer, and writes ours. Fields have the names of the specification.
 
+import { compare } from '../../formats/parquet/plain.ts'
 import { partitionTypes } from '../data/partitions.ts'
-import { compare, toBound, toFixed } from '../data/primitives.ts'
+import { toBound, toFixed } from '../data/primitives.ts'
 import { decimalDigits, findColumn } from '../data/schema.ts'
 import { FileContent, type FileDescription, type PartitionTuple, type PrimitiveType } from '../data/types.ts'
 import { readAvroFile, writeAvroFile } from './avro-file.ts'

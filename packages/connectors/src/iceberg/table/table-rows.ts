@@ -2,11 +2,11 @@
 //
 // A data file has at most one file of the sink's position deletes, which names it in `referenced_data_file`.
 
-import { Layout } from '../data/layout.ts'
 import { OpenFile } from '../data/open-file.ts'
 import type { Parquet } from '../data/parquet.ts'
 import { readProperties } from '../data/properties.ts'
 import { readRows } from '../data/reader.ts'
+import { TableLayout } from '../data/table-layout.ts'
 import { FileContent, type Row, type StructType, type WrittenFile } from '../data/types.ts'
 import type { TableFile } from './manifests.ts'
 import type { Table } from './table.ts'
@@ -103,7 +103,7 @@ export class TableRows {
     }
     // Readers match these deletes with their data file by the whole path in the bounds.
     const properties = readProperties(this.#parquet, { 'write.metadata.metrics.default': 'full' })
-    const file = new OpenFile(identity, new Layout(POSITIONS), properties)
+    const file = new OpenFile(identity, new TableLayout(POSITIONS), properties)
 
     const pause = table.slices()
     for (let position = 0; position < data.record_count; position++) {
@@ -111,6 +111,6 @@ export class TableRows {
       file.add([data.file_path, position])
       await pause()
     }
-    return file.close(this.#parquet)
+    return file.finish(this.#parquet)
   }
 }

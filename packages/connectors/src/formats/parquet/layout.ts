@@ -1,13 +1,36 @@
-// Maps the schema of a table to Parquet's columns.
+// Maps a tree of fields to Parquet's schema and columns.
 //
 // A row is first appended to a block: a byte for each optional field, a count for each list or map, and PLAIN values.
 // An open file thus needs one buffer however many columns it has. A full block is split into a page for each column,
 // by builders that all files of the layout share.
 
 import { type Nesting, PageBuilder } from './pages.ts'
-import { Bytes } from './plain.ts'
-import { children, hasAnyId, isStruct } from './schema.ts'
-import type { NestedField, Primitive, Row, StructType, Type, Value } from './types.ts'
+import { Bytes, type Plain, type Primitive } from './plain.ts'
+
+/** A struct is an array of its fields' values, a list is an array, and a map is an array of [key, value]. */
+export type Value = null | Primitive | readonly Value[]
+export type Row = readonly Value[]
+
+export interface ParquetField {
+  readonly name: string
+  /** Parquet's `field_id`. */
+  readonly id?: number
+  /** In the array of the parent's value. */
+  readonly position: number
+  readonly isOptional: boolean
+  readonly type: Plain | Group
+}
+
+/** A list has the one field of its elements, and a map those of its keys and values. */
+interface Group {
+  readonly kind: 'struct' | 'list' | 'map'
+  readonly fields: readonly ParquetField[]
+}
+
+const REPEATED = {
+  list: { annotation: 'LIST', name: 'list' },
+  map: { annotation: 'MAP', name: 'key_value' }
+}
 
 interface Node {
   readonly kind: 'primitive' | 'struct' | 'list' | 'map'
@@ -20,17 +43,15 @@ interface Node {
 }
 
 export class Layout {
-  /** Parquet's schema, depth first. Readers find the columns by `field_id`. */
+  /** Parquet's schema, depth first. */
   readonly elements: object[] = []
   readonly columns: PageBuilder[] = []
   /** For the making of pages. */
   readonly scratch = new Bytes()
-  readonly #onlyIds: readonly number[] | undefined
   readonly #nodes: readonly Node[]
 
-  constructor(schema: StructType, onlyIds?: readonly number[]) {
-    this.#onlyIds = onlyIds
-    this.#nodes = this.#group({ name: 'table' }, schema, { name: '', path: [], definition: 0, repetition: 0 })
+  constructor(name: string, fields: readonly ParquetField[]) {
+    this.#nodes = this.#group({ name }, fields, { path: [], definition: 0, repetition: 0 })
   }
 
   append(block: Bytes, row: Row): void {
@@ -43,59 +64,41 @@ export class Layout {
     block.length = 0
   }
 
-  #group(element: object, type: Type, parent: Nesting): Node[] {
-    const stored = [...children(type).entries()].filter(
-      ([, field]) => hasColumns(field) && (!this.#onlyIds || hasAnyId(field, this.#onlyIds))
-    )
-    this.elements.push({ ...element, num_children: stored.length })
-    const names = new Set<string>()
-    return stored.map(([position, field]) => {
-      let name = storedName(field.name)
-      while (names.has(name)) name += '_'
-      names.add(name)
-      return this.#node(field, position, {
-        name: parent.name ? `${parent.name}.${field.name}` : field.name,
-        path: [...parent.path, name],
-        definition: parent.definition + (field.required ? 0 : 1),
+  #group(element: object, fields: readonly ParquetField[], parent: Nesting): Node[] {
+    this.elements.push({ ...element, num_children: fields.length })
+    return fields.map((field) =>
+      this.#node(field, {
+        path: [...parent.path, field.name],
+        definition: parent.definition + (field.isOptional ? 1 : 0),
         repetition: parent.repetition
       })
-    })
+    )
   }
 
-  #node({ id, type, required }: NestedField, position: number, nesting: Nesting): Node {
-    const element = { name: nesting.path.at(-1), field_id: id, repetition_type: required ? 'REQUIRED' : 'OPTIONAL' }
+  #node({ name, id, position, isOptional, type }: ParquetField, nesting: Nesting): Node {
+    const element = { name, field_id: id, repetition_type: isOptional ? 'OPTIONAL' : 'REQUIRED' }
     const firstColumn = this.columns.length
-    let nodes: Node[] = []
-    if (typeof type === 'string') {
-      const column = new PageBuilder(id, type, nesting)
-      this.columns.push(column)
-      this.elements.push({ ...element, ...column.plain.element })
-    } else if (type.type === 'struct') nodes = this.#group(element, type, nesting)
-    else {
-      const [annotation, name] = type.type === 'list' ? ['LIST', 'list'] : ['MAP', 'key_value']
+
+    let children: Node[] = []
+    if (!('kind' in type)) {
+      this.columns.push(new PageBuilder(type, nesting))
+      this.elements.push({ ...element, ...type.element })
+    } else if (type.kind === 'struct') {
+      children = this.#group(element, type.fields, nesting)
+    } else {
+      const { annotation, name: inner } = REPEATED[type.kind]
       const logical = { converted_type: annotation, logical_type: { type: annotation } }
       this.elements.push({ ...element, ...logical, num_children: 1 })
-      nodes = this.#group({ name, repetition_type: 'REPEATED' }, type, {
-        name: nesting.name,
-        path: [...nesting.path, name],
+      children = this.#group({ name: inner, repetition_type: 'REPEATED' }, type.fields, {
+        path: [...nesting.path, inner],
         definition: nesting.definition + 1,
         repetition: nesting.repetition + 1
       })
     }
-    const kind = typeof type === 'string' ? 'primitive' : type.type
-    return { kind, position, isOptional: !required, nesting, children: nodes, columns: this.columns.slice(firstColumn) }
+
+    const kind = 'kind' in type ? type.kind : 'primitive'
+    return { kind, position, isOptional, nesting, children, columns: this.columns.slice(firstColumn) }
   }
-}
-
-/** Parquet cannot store a struct without fields. */
-function hasColumns({ type }: NestedField): boolean {
-  return isStruct(type) ? type.fields.some(hasColumns) : children(type).every(hasColumns)
-}
-
-/** The name that Java's writer uses. Some readers would take a dot for a path. */
-function storedName(name: string): string {
-  const escaped = (character: string): string => `_x${character.codePointAt(0)?.toString(16).toUpperCase()}`
-  return name.replace(/[^\p{L}\p{Nd}_]/gu, escaped).replace(/^\d/, '_$&')
 }
 
 function appendFields(nodes: readonly Node[], block: Bytes, values: Row): void {

@@ -1,14 +1,18 @@
 // One column of a Parquet file, which collects values and turns them into a page.
 //
 // Pages have version 1 and PLAIN values or indexes into a dictionary, which every reader takes.
-// Spark refuses booleans in RLE, for example. docs/internals/iceberg.md says why hyparquet-writer does not write them.
+// Spark refuses booleans in RLE, for example.
 
 import type { Dictionary, EncodedPage } from './dictionary.ts'
-import { Bytes, ownCopy, type Plain, plainEncoding } from './plain.ts'
-import { compare } from './primitives.ts'
-import type { Primitive, PrimitiveType } from './types.ts'
+import { Bytes, compare, ownCopy, type Plain, type Primitive } from './plain.ts'
 
 export type Compress = (bytes: Uint8Array) => Uint8Array
+
+export interface PageOptions {
+  readonly compress: Compress
+  /** Equal levels or indexes become a run if they would take so many bits, or if no bits are left to pack. */
+  readonly runBitsMin: number
+}
 
 export interface Statistics {
   /** With nulls and NaN. */
@@ -23,8 +27,6 @@ export type Page = Statistics & EncodedPage
 
 /** Where a field is in Parquet's tree, with the levels of a value that is not null. */
 export interface Nesting {
-  /** The names in the table, joined with dots. */
-  readonly name: string
   readonly path: readonly string[]
   readonly definition: number
   readonly repetition: number
@@ -36,8 +38,6 @@ const PAGE_TYPE = { DATA: 0, DICTIONARY: 2 }
 const ENCODING = { PLAIN: 0, PLAIN_DICTIONARY: 2, RLE: 3 }
 
 export class PageBuilder {
-  readonly id: number
-  readonly type: PrimitiveType
   readonly nesting: Nesting
   readonly plain: Plain
   readonly isFloat: boolean
@@ -47,12 +47,10 @@ export class PageBuilder {
   /** Without nulls. */
   #valueCount = 0
 
-  constructor(id: number, type: PrimitiveType, nesting: Nesting) {
-    this.id = id
-    this.type = type
+  constructor(plain: Plain, nesting: Nesting) {
     this.nesting = nesting
-    this.plain = plainEncoding(type)
-    this.isFloat = type === 'float' || type === 'double'
+    this.plain = plain
+    this.isFloat = plain.element.type === 'FLOAT' || plain.element.type === 'DOUBLE'
   }
 
   addLevels(repetition: number, definition: number): void {
@@ -72,24 +70,24 @@ export class PageBuilder {
   /** The page with indexes in place of the values, which stay. Undefined when the dictionary gives up. */
   encodeIndexes(
     dictionary: Dictionary,
-    compress: Compress,
+    { compress, runBitsMin }: PageOptions,
     scratch: Bytes,
     options: { isOnlyPage: boolean }
   ): EncodedPage | undefined {
     const indexes = dictionary.index(this.#values, this.#valueCount, options)
     if (indexes === undefined) return undefined
 
-    this.#writeLevels(scratch)
+    this.#writeLevels(scratch, runBitsMin)
     const width = bitWidth(Math.max(1, dictionary.size - 1))
     scratch.byte(width)
-    if (indexes.length > 0) writeRun(scratch, indexes, width)
+    writeRuns(scratch, indexes, { width, runBitsMin })
     return this.#encodeDataPage(ENCODING.PLAIN_DICTIONARY, compress, scratch)
   }
 
-  takePage(compress: Compress, scratch: Bytes): Page {
+  takePage({ compress, runBitsMin }: PageOptions, scratch: Bytes): Page {
     const statistics = this.#statistics()
-    this.#writeLevels(scratch)
-    if (this.type === 'boolean') packBits(scratch, this.#values.take(), 1)
+    this.#writeLevels(scratch, runBitsMin)
+    if (this.plain.element.type === 'BOOLEAN') packBits(scratch, this.#values.take(), 1)
     else scratch.append(this.#values.take())
     const page = this.#encodeDataPage(ENCODING.PLAIN, compress, scratch)
 
@@ -97,9 +95,9 @@ export class PageBuilder {
     return { ...statistics, ...page }
   }
 
-  #writeLevels(to: Bytes): void {
-    writeLevels(to, this.#repetitions, this.nesting.repetition)
-    writeLevels(to, this.#definitions, this.nesting.definition)
+  #writeLevels(to: Bytes, runBitsMin: number): void {
+    writeLevels(to, this.#repetitions, { width: bitWidth(this.nesting.repetition), runBitsMin })
+    writeLevels(to, this.#definitions, { width: bitWidth(this.nesting.definition), runBitsMin })
   }
 
   #encodeDataPage(encoding: number, compress: Compress, scratch: Bytes): EncodedPage {
@@ -165,24 +163,41 @@ function encodePage(type: number, details: readonly number[], compress: Compress
 
 const bitWidth = (greatest: number): number => 32 - Math.clz32(greatest)
 
-function writeLevels(to: Bytes, levels: Bytes, levelMax: number): void {
-  if (levelMax === 0) return
+interface Packing extends Pick<PageOptions, 'runBitsMin'> {
+  readonly width: number
+}
+
+function writeLevels(to: Bytes, levels: Bytes, packing: Packing): void {
+  if (packing.width === 0) return
   const start = to.extend(4)
-  writeRun(to, levels.buffer.subarray(0, levels.length), bitWidth(levelMax))
+  writeRuns(to, levels.buffer.subarray(0, levels.length), packing)
   to.view.setInt32(start, to.length - start - 4, true)
 }
 
-/** A repeated value if all are equal, else packed bits, whose repeats the codec removes. */
-function writeRun(to: Bytes, values: Uint8Array | Int32Array, width: number): void {
-  let equal = 1
-  while (equal < values.length && values[equal] === values[0]) equal++
-  if (equal === values.length) {
-    to.varint(2 * equal)
-    for (let shift = 0; shift < width; shift += 8) to.byte(values[0] >> shift)
-  } else {
-    to.varint(2 * Math.ceil(values.length / 8) + 1)
-    packBits(to, values, width)
+/** Parquet's hybrid of runs and packed bits. The bits come in groups of eight, so a run begins at the end of a group. */
+function writeRuns(to: Bytes, values: Uint8Array | Int32Array, { width, runBitsMin }: Packing): void {
+  let written = 0
+  const packUpTo = (end: number): void => {
+    if (end === written) return
+    to.varint(2 * Math.ceil((end - written) / 8) + 1)
+    packBits(to, values.subarray(written, end), width)
   }
+
+  for (let start = 0; start < values.length; ) {
+    let end = start + 1
+    while (end < values.length && values[end] === values[start]) end++
+
+    const isRun = (end - start) * width >= runBitsMin || (start === written && end === values.length)
+    if (!isRun) {
+      start += 8 * Math.ceil((end - start) / 8)
+      continue
+    }
+    packUpTo(start)
+    to.varint(2 * (end - start))
+    for (let shift = 0; shift < width; shift += 8) to.byte(values[start] >> shift)
+    start = written = end
+  }
+  packUpTo(values.length)
 }
 
 /** Pads the values to groups of eight. They have at most 24 bits. */

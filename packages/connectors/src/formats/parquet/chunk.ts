@@ -1,15 +1,19 @@
 // One column of one row group of an open file.
 
 import { Dictionary, type EncodedPage } from './dictionary.ts'
-import { encodeDictionaryPage, type Page, type PageBuilder } from './pages.ts'
-import type { Bytes } from './plain.ts'
-import type { WriteProperties } from './properties.ts'
-import type { Primitive } from './types.ts'
+import { encodeDictionaryPage, type Page, type PageBuilder, type PageOptions } from './pages.ts'
+import type { Bytes, Primitive } from './plain.ts'
+
+export interface ChunkOptions extends PageOptions {
+  readonly dictionaryBytes: number
+  /** Whether values of a fixed length may have a dictionary. Java's writer gives them none in pages of version 1. */
+  readonly indexesFixed?: boolean
+}
 
 /** An estimate of the objects around the bytes. */
 export const PAGE_OVERHEAD_BYTES = 600
-/** Java's writer has no dictionaries for the other types in pages of version 1, so its readers may not expect them. */
-const DICTIONARY_TYPES = ['INT32', 'INT64', 'FLOAT', 'DOUBLE', 'BYTE_ARRAY']
+/** Indexes have at most 24 bits. */
+const DICTIONARY_BYTES_MAX = 32 << 20
 
 export const compressedBytes = (pages: readonly EncodedPage[]): number =>
   pages.reduce((total, page) => total + page.bytes.length, 0)
@@ -21,15 +25,19 @@ export class Chunk {
   pages: Page[] = []
   /** Set by `finish`, if the pages have indexes. */
   dictionaryPage: EncodedPage | undefined
-  readonly #properties: WriteProperties
+  readonly #options: PageOptions
   #dictionary: Dictionary | undefined
   #pageBytes = 0
 
-  constructor(column: PageBuilder, properties: WriteProperties) {
+  constructor(column: PageBuilder, options: ChunkOptions) {
     this.column = column
-    this.#properties = properties
-    if (DICTIONARY_TYPES.includes(column.plain.element.type))
-      this.#dictionary = new Dictionary({ width: column.plain.width, bytesMax: properties.dictionaryBytes })
+    this.#options = options
+
+    const { dictionaryBytes, indexesFixed = false } = options
+    const { element, width } = column.plain
+    const hasDictionary = element.type === 'FIXED_LEN_BYTE_ARRAY' ? indexesFixed : element.type !== 'BOOLEAN'
+    const bytesMax = Math.min(dictionaryBytes, DICTIONARY_BYTES_MAX)
+    if (hasDictionary) this.#dictionary = new Dictionary({ width, bytesMax })
   }
 
   get memoryBytes(): number {
@@ -42,13 +50,13 @@ export class Chunk {
 
   /** Takes the values that the column has collected. */
   addPage(scratch: Bytes, { isLast }: { isLast: boolean }): Page {
-    const { compress } = this.#properties
+    const options = this.#options
     const isOnlyPage = isLast && this.pages.length === 0
-    const indexed = this.#dictionary && this.column.encodeIndexes(this.#dictionary, compress, scratch, { isOnlyPage })
+    const indexed = this.#dictionary && this.column.encodeIndexes(this.#dictionary, options, scratch, { isOnlyPage })
     if (indexed) this.#dictionary?.addPage(indexed)
     else this.#dictionary = undefined
 
-    const page = this.column.takePage(compress, scratch)
+    const page = this.column.takePage(options, scratch)
     this.pages.push(page)
     this.#pageBytes += PAGE_OVERHEAD_BYTES + page.bytes.length + boundBytes(page.least) + boundBytes(page.greatest)
     return page
@@ -60,7 +68,7 @@ export class Chunk {
     this.#dictionary = undefined
     if (dictionary === undefined || dictionary.size === 0) return
 
-    const first = encodeDictionaryPage(dictionary, this.#properties.compress, scratch)
+    const first = encodeDictionaryPage(dictionary, this.#options.compress, scratch)
     const savedBytes = compressedBytes(this.pages) - compressedBytes([first, ...dictionary.pages])
     if (savedBytes <= 0) return
     this.dictionaryPage = first

@@ -1,8 +1,8 @@
-// How Parquet stores each primitive type of Iceberg: its physical type, and values in the PLAIN encoding.
+// Parquet's physical types, and their values in the PLAIN encoding.
 
 import { Decimal } from '@odradek/connect'
-import { decimalDigits, fixedLength, unknownTypeError } from './schema.ts'
-import type { Primitive, PrimitiveType } from './types.ts'
+
+export type Primitive = boolean | number | bigint | string | Buffer
 
 /** Up to this length a loop is faster than a call into Node. */
 const SHORT_BYTES = 48
@@ -71,7 +71,7 @@ export interface Plain {
 }
 
 /** A byte for each value; the page packs them into bits. */
-const BOOLEAN: Plain = {
+export const BOOLEAN: Plain = {
   element: { type: 'BOOLEAN' },
   width: 1,
   write: (to, value) => to.byte(value ? 1 : 0),
@@ -79,7 +79,7 @@ const BOOLEAN: Plain = {
   isLess: ({ buffer }, a, b) => buffer[a] < buffer[b]
 }
 
-const INT32: Plain = {
+export const INT32: Plain = {
   element: { type: 'INT32' },
   width: 4,
   write: (to, value) => to.int32(Number(value)),
@@ -87,7 +87,7 @@ const INT32: Plain = {
   isLess: ({ view }, a, b) => view.getInt32(a, true) < view.getInt32(b, true)
 }
 
-const INT64: Plain = {
+export const INT64: Plain = {
   element: { type: 'INT64' },
   width: 8,
   write(to, value) {
@@ -103,7 +103,7 @@ const INT64: Plain = {
 
 const isLessFloat = (a: number, b: number): boolean => a < b || (a === b && 1 / a < 1 / b)
 
-const FLOAT: Plain = {
+export const FLOAT: Plain = {
   element: { type: 'FLOAT' },
   width: 4,
   write(to, value) {
@@ -114,7 +114,7 @@ const FLOAT: Plain = {
   isLess: ({ view }, a, b) => isLessFloat(view.getFloat32(a, true), view.getFloat32(b, true))
 }
 
-const DOUBLE: Plain = {
+export const DOUBLE: Plain = {
   element: { type: 'DOUBLE' },
   width: 8,
   write(to, value) {
@@ -125,7 +125,7 @@ const DOUBLE: Plain = {
   isLess: ({ view }, a, b) => isLessFloat(view.getFloat64(a, true), view.getFloat64(b, true))
 }
 
-const BYTE_ARRAY: Plain = {
+export const BYTE_ARRAY: Plain = {
   element: { type: 'BYTE_ARRAY' },
   width: undefined,
   write(to, value) {
@@ -142,37 +142,16 @@ const BYTE_ARRAY: Plain = {
   }
 }
 
-const annotated = (plain: Plain, element: object): Plain => ({ ...plain, element: { ...plain.element, ...element } })
+export const annotated = (plain: Plain, element: object): Plain => ({
+  ...plain,
+  element: { ...plain.element, ...element }
+})
 
-// Spark reads every timestamp of a table as microseconds.
-const micros = (type: string, isAdjustedToUTC: boolean): Plain =>
-  annotated(INT64, { converted_type: `${type}_MICROS`, logical_type: { type, isAdjustedToUTC, unit: 'MICROS' } })
-
-const PLAIN: Partial<Record<PrimitiveType, Plain>> = {
-  boolean: BOOLEAN,
-  int: INT32,
-  long: INT64,
-  float: FLOAT,
-  double: DOUBLE,
-  date: annotated(INT32, { converted_type: 'DATE', logical_type: { type: 'DATE' } }),
-  time: micros('TIME', false),
-  timestamp: micros('TIMESTAMP', false),
-  timestamptz: micros('TIMESTAMP', true),
-  string: annotated(BYTE_ARRAY, { converted_type: 'UTF8', logical_type: { type: 'STRING' } }),
-  uuid: annotated(fixed(16), { logical_type: { type: 'UUID' } }),
-  binary: BYTE_ARRAY
-}
-
-export function plainEncoding(type: PrimitiveType): Plain {
-  const known = PLAIN[type]
-  if (known) return known
-  const length = fixedLength(type)
-  if (length === undefined) throw unknownTypeError(type)
-  const digits = decimalDigits(type)
-  if (digits === undefined) return fixed(length)
-  const small: Plain = { ...INT32, read: ({ view }, at) => BigInt(view.getInt32(at, true)) }
-  const plain = digits.precision <= 9 ? small : digits.precision <= 18 ? INT64 : largeDecimal(length)
-  return annotated(plain, { converted_type: 'DECIMAL', ...digits, logical_type: { type: 'DECIMAL', ...digits } })
+/** For two values of one type, neither NaN. Strings are ordered by their UTF-8, and -0 is less than 0. */
+export function compare(a: Primitive, b: Primitive): number {
+  if (typeof a === 'string') return Buffer.compare(Buffer.from(a), Buffer.from(b as string))
+  if (typeof a === 'object') return Buffer.compare(a, b as Buffer)
+  return a < b ? -1 : a > b ? 1 : Number(Object.is(b, -0)) - Number(Object.is(a, -0))
 }
 
 /** A small Buffer of Node keeps a whole pool alive; this one does not. */
@@ -182,7 +161,7 @@ export function ownCopy(bytes: Uint8Array): Buffer {
   return copy
 }
 
-function fixed(width: number): Plain {
+export function fixed(width: number): Plain {
   return {
     element: { type: 'FIXED_LEN_BYTE_ARRAY', type_length: width },
     width,
@@ -192,14 +171,16 @@ function fixed(width: number): Plain {
   }
 }
 
-function largeDecimal(width: number): Plain {
-  const wide = new Uint8Array(16)
-  const halves = new DataView(wide.buffer)
+/** The bytes that an unscaled value with so many digits needs. */
+export const decimalWidth = (precision: number): number => Math.ceil((precision * Math.log2(10) + 1) / 8)
+
+export function fixedDecimal(width: number): Plain {
+  const wide = new Uint8Array(8 * Math.ceil(width / 8))
+  const words = new DataView(wide.buffer)
   return {
     ...fixed(width),
     write(to, value) {
-      halves.setBigInt64(0, (value as bigint) >> 64n)
-      halves.setBigInt64(8, value as bigint)
+      for (let at = wide.length - 8, rest = value as bigint; at >= 0; at -= 8, rest >>= 64n) words.setBigInt64(at, rest)
       to.append(wide, wide.length - width, width)
     },
     read: ({ buffer }, at) => Decimal.fromBytes(buffer.subarray(at, at + width), 0).unscaled,
