@@ -205,6 +205,8 @@ export class ExactlyOnceTask implements RunningTask {
     const { offsetsTopic } = this.#duties
     let lastTopic: string | undefined
     let last: Promise<DeliveredPlace> | undefined
+
+    this.#refusals.beginGroup()
     for (const record of records) {
       if (this.#refusals.drops(record)) continue
       const converted = this.#records.convert(record, this.#abort.signal)

@@ -16,8 +16,20 @@ const OF_RECORD_OR_TOPIC: ReadonlySet<string> = new Set([
 
 export class Refusals {
   listener: ((refusal: Refusal) => void) | undefined
-  /** By the keys of `noteOffsets`. */
-  readonly partitions = new Set<string>()
+  /** The partitions that their source has not resumed, by the keys of `noteOffsets`. */
+  readonly #waiting = new Set<string>()
+  /** Those, and the ones that were resumed while the current group is sent: its records were read before that. */
+  #dropped = new Set<string>()
+
+  /** Called before a group of records is sent. */
+  beginGroup(): void {
+    if (this.#dropped.size > 0) this.#dropped = new Set(this.#waiting)
+  }
+
+  /** The partitions whose records and offsets in the current group are dropped. */
+  get partitions(): ReadonlySet<string> {
+    return this.#dropped
+  }
 
   /** The source takes over errors that concern only a record or its topic. */
   handles(error: unknown): error is KafkaError {
@@ -25,14 +37,15 @@ export class Refusals {
   }
 
   drops({ partition }: SourceRecord): boolean {
-    return this.partitions.size > 0 && this.partitions.has(partitionText(partition))
+    return this.#dropped.size > 0 && this.#dropped.has(partitionText(partition))
   }
 
   /** Returns the key of the record's partition, whose unstored offsets the caller drops. */
   add(record: SourceRecord, error: Error | undefined): string {
     const key = partitionText(record.partition)
-    this.partitions.add(key)
-    this.listener?.({ record, error, resume: () => void this.partitions.delete(key) })
+    this.#waiting.add(key)
+    this.#dropped.add(key)
+    this.listener?.({ record, error, resume: () => void this.#waiting.delete(key) })
     return key
   }
 }

@@ -197,6 +197,7 @@ export class SourceTask implements RunningTask {
     const shared: SendCallback = (error) => onResult(error)
     let lastTopic: string | undefined
 
+    this.#refusals.beginGroup()
     for (const record of records) {
       if (this.#refusals.drops(record)) continue
       const converted = this.#records.convert(record, this.#abort.signal)

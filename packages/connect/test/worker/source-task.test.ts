@@ -145,6 +145,29 @@ test('behind a refused record nothing is sent or stored until its source resumes
   await fake.until(() => fake.sent.length > 0)
 })
 
+test('records that were read before a resume are not sent, and their offsets are not stored', async () => {
+  const fake = new FakeHost()
+  const { stored } = await start(
+    async function* (context) {
+      context.onRefused?.(({ resume }) => resume())
+      yield record({ at: 0 })
+      fake.isProducerFull = true
+      yield* yielding([[record({ at: 1 }), record({ at: 2 })]])(context)
+    },
+    {},
+    fake
+  )
+
+  fake.sent.shift()?.settle(new KafkaError(ErrorCode.MESSAGE_TOO_LARGE))
+  fake.isProducerFull = false
+  await fake.pass(3000)
+  assert.equal(fake.sent.length, 1, 'only the record that already waited for the producer is sent')
+
+  fake.sent[0].settle()
+  await fake.pass(3000)
+  assert.equal(stored(), undefined, 'an offset would skip the refused record after a crash')
+})
+
 test('a source that ignores its stop gets its offsets stored before it is cancelled', async () => {
   const { fake, task, stored } = await start(async function* () {
     yield record({ at: 1 })
