@@ -46,7 +46,7 @@ export class TaskRun {
   async work(): Promise<void> {
     const { task } = this
     while (task.isBusy || task.queues.hasRecords) {
-      if (task.advance() || task.process() || task.agenda.isReady || !task.isBusy) continue
+      if (task.runDueSteps() || task.process() || task.agenda.isReady || !task.isBusy) continue
       await new Promise<void>((resolve) => {
         this.#wake = resolve
       })

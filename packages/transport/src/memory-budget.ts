@@ -109,8 +109,11 @@ export class MemoryBudget {
     return false
   }
 
-  /** Like `mayGrow`, for patient holders. They need no exemption, because others release memory sooner or later. */
-  hasRoomFor(holder: BudgetHolder): boolean {
+  /**
+   * True when there is room; otherwise the holder's `onBudget` is called when there is some. Unlike `mayGrow` it grants
+   * no exemption, because others release memory sooner or later.
+   */
+  requestRoom(holder: BudgetHolder): boolean {
     if (!this.isNearlyFull) return true
     this.#patient.add(holder)
     return false
@@ -181,8 +184,8 @@ export class MemoryShare {
     return this.#own.isNearlyFull || this.#all.isNearlyFull
   }
 
-  hasRoomFor(holder: BudgetHolder): boolean {
-    return this.#own.hasRoomFor(holder) && this.#all.hasRoomFor(holder)
+  requestRoom(holder: BudgetHolder): boolean {
+    return this.#own.requestRoom(holder) && this.#all.requestRoom(holder)
   }
 
   endExemption(holder: BudgetHolder): void {

@@ -62,9 +62,9 @@ test('patient holders wait until a sixteenth is free, even when one may continue
   const budget = new MemoryBudget(100)
   const woken: string[] = []
   const [a, b, gone] = ['a', 'b', 'gone'].map((name) => holder(name, woken))
-  assert.equal(budget.hasRoomFor(a), true)
+  assert.equal(budget.requestRoom(a), true)
   budget.reserve(150)
-  assert.deepEqual([budget.hasRoomFor(gone), budget.hasRoomFor(a), budget.hasRoomFor(b)], [false, false, false])
+  assert.deepEqual([budget.requestRoom(gone), budget.requestRoom(a), budget.requestRoom(b)], [false, false, false])
   budget.leave(gone)
   budget.release(56)
   assert.deepEqual(woken, [])
@@ -78,7 +78,7 @@ test('a holder that has left gets no exemption, and a share lasts until its last
   const [a, gone, c] = ['a', 'gone', 'c'].map((name) => holder(name, woken))
   const [alice, , bob] = ['alice', 'alice', 'bob'].map((name) => budget.join(name))
   alice.reserve(95)
-  assert.deepEqual([alice.isNearlyFull, alice.hasRoomFor(a), bob.isNearlyFull], [true, false, false])
+  assert.deepEqual([alice.isNearlyFull, alice.requestRoom(a), bob.isNearlyFull], [true, false, false])
   bob.reserve(25)
   assert.deepEqual(
     [bob.isNearlyFull, alice.mayGrow(a), alice.mayGrow(gone), bob.mayGrow(c)],
@@ -99,5 +99,5 @@ test('a principal without bytes waits for a full budget, until the last pin has 
   const [share, waiting] = [budget.join('alice'), holder('a', [])]
   for (const bytes of [1, 100]) budget.pin(bytes)
   budget.unpin(1)
-  assert.deepEqual([share.hasRoomFor(waiting), share.mayGrow(waiting)], [false, false])
+  assert.deepEqual([share.requestRoom(waiting), share.mayGrow(waiting)], [false, false])
 })

@@ -348,8 +348,8 @@ function readLog(
       return readLog(partition, entry, { ...options, endOffset: Math.min(options.endOffset, log.lastStableOffset) })
     },
     (error: unknown) => {
-      // `explains` also starts the inspection of the segment. Any other failure is logged, once in a row.
-      const isUnexplained = !log.isClosed && !log.damage.explains(error)
+      // A failure that starts no inspection is logged, once in a row.
+      const isUnexplained = !log.isClosed && !log.damage.suspectSegmentOf(error)
       if (isUnexplained && partition.readFailure !== String(error)) {
         partition.readFailure = String(error)
         const message = `${log.path} cannot be read at offset ${entry.fetchOffset}. Check the disk; if another replica is in sync, ${COPY_AGAIN}`

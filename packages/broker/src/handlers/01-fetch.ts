@@ -237,8 +237,7 @@ class Fetch {
         }
       }
       this.#context.whenAbandoned(() => responseMemory.leave(holder))
-      // There is no room, so this enlists the holder, whose `onBudget` is called when there is some.
-      responseMemory.hasRoomFor(holder)
+      responseMemory.requestRoom(holder)
     })
   }
 

@@ -190,7 +190,7 @@ export class Cleaner {
       await work(() => generation++)
     } catch (error) {
       if (error instanceof NoRoom || isDiskFull(error)) this.#postpone(log, Number.isFinite(roomBytes) ? roomBytes : 0)
-      if (error instanceof NoRoom || isFileInUse(error) || log.damage.explains(error)) return
+      if (error instanceof NoRoom || isFileInUse(error) || log.damage.suspectSegmentOf(error)) return
 
       const hasLogChanged = log.isClosed || log.directory.isOffline || generation !== log.state.generation
       if (error instanceof Stopped || hasLogChanged) return

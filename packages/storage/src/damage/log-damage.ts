@@ -153,10 +153,10 @@ export class LogDamage {
   }
 
   /**
-   * True when a failed read concerns one segment, which is then inspected. A disk that has failed as a whole goes
-   * offline when the inspection writes its notes.
+   * Marks the segment that a failed read concerns as suspect, so that it is inspected. False when the failure has
+   * another cause. A disk that has failed as a whole goes offline when the inspection writes its notes.
    */
-  explains(error: unknown): boolean {
+  suspectSegmentOf(error: unknown): boolean {
     const { state, path: folder } = this.#log
     const code = systemErrorCode(error)
     if (!this.#canBeRepaired || (code !== 'ENOENT' && code !== 'EIO')) return false

@@ -145,7 +145,7 @@ export class LogReader {
   #failedRead(offset: number, error: unknown): ReadResult {
     const log = this.#log
     if (log.isClosed) return emptyRead(offset, ErrorCode.KAFKA_STORAGE_ERROR)
-    if (error instanceof CorruptLogError || log.damage.explains(error))
+    if (error instanceof CorruptLogError || log.damage.suspectSegmentOf(error))
       return emptyRead(offset, ErrorCode.CORRUPT_MESSAGE)
     log.directory.fail(error, `read of ${log.path}`)
     return emptyRead(offset, ErrorCode.KAFKA_STORAGE_ERROR)

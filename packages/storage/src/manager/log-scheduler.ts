@@ -162,7 +162,7 @@ export class LogScheduler {
         } catch (error) {
           // the files were removed during the job: the disk has not failed, and the log has already reported real
           // failures
-          if (!log.isClosed && generation === log.state.generation && !log.damage.explains(error)) throw error
+          if (!log.isClosed && generation === log.state.generation && !log.damage.suspectSegmentOf(error)) throw error
         }
       })
     }

@@ -23,7 +23,7 @@ export interface AgendaOptions {
   readonly pace: Pace | undefined
   /** Throws, unless the record is to be skipped. */
   readonly onFailure: (error: unknown, node: string) => void
-  /** Called when `advance` has new work. */
+  /** Called when `runDueSteps` has new work. */
   readonly onReady: () => void
 }
 
@@ -85,7 +85,7 @@ export class Agenda {
     return this.#size === 0
   }
 
-  /** `advance` has work. */
+  /** `runDueSteps` has work. */
   get isReady(): boolean {
     return this.#isReady
   }
@@ -160,11 +160,16 @@ export class Agenda {
    */
   resume(call: Step, action: () => void): void {
     if (call.state === 'removed') return
+
+    // Only the steps before the call can block what its processor forwards.
     const atEnd = this.#earlier
     this.#earlier = new PendingSteps(this.#options.areKeysIndependent)
     // A rejection may stop the task, and is not decided before the next pass.
     this.#earlier.blocksAll = this.#rejected.length > 0
-    for (let step = this.#end.next; step !== call && !this.#earlier.blocksAll; step = step.next) this.#pass(step)
+    for (let step = this.#end.next; step !== call && !this.#earlier.blocksAll; step = step.next) {
+      this.#leavePending(step)
+    }
+
     this.#moveTo(call, call)
     this.isRunning = true
     this.processorDepth++
@@ -179,32 +184,52 @@ export class Agenda {
   }
 
   /** Runs the steps whose turn has come. Returns true when there were some. */
-  advance(): boolean {
+  runDueSteps(): boolean {
     if (!this.#isReady) return false
     this.#isReady = false
-    let hasRun = false
+
+    let hasRun: boolean
     try {
       // Failures come first, so that no call starts after one that stops the task.
-      this.#earlier.blocksAll = true
-      for (const step of this.#rejected.splice(0)) hasRun = this.#run(step)
-      this.#earlier.clear()
-      for (let step = this.#end.next; step !== this.#end && !this.#earlier.blocksAll; ) {
-        const { next } = step
-        if (!this.#canRun(step)) this.#pass(step)
-        else {
-          hasRun = this.#run(step)
-          if (this.#size > 0 && this.#options.pace?.isSliceOver()) {
-            this.#earlier.blocksAll = true
-            this.#isReady = true
-          }
-        }
-        step = next
-      }
+      const hasRunFailures = this.#runRejected()
+      hasRun = this.#runUnblocked() || hasRunFailures
     } finally {
       this.#cursor = this.#end
     }
+
     if (this.#size === 0) this.#isReady = false
     assert(this.#size === 0 || this.#isReady || this.#hasCall(), 'pending steps wait for a call')
+    return hasRun
+  }
+
+  /** Handles the calls that have failed. Whatever their handlers add has to wait. */
+  #runRejected(): boolean {
+    const rejected = this.#rejected.splice(0)
+    this.#earlier.blocksAll = true
+    for (const step of rejected) this.#run(step)
+    return rejected.length > 0
+  }
+
+  /** One pass over the list: runs each step that no earlier one blocks, until the slice of time is over. */
+  #runUnblocked(): boolean {
+    let hasRun = false
+    this.#earlier.clear()
+    let next = this.#end.next
+    while (next !== this.#end && !this.#earlier.blocksAll) {
+      const step = next
+      next = step.next
+      if (!this.#canRun(step)) {
+        this.#leavePending(step)
+        continue
+      }
+
+      this.#run(step)
+      hasRun = true
+      if (this.#size > 0 && this.#options.pace?.isSliceOver()) {
+        this.#earlier.blocksAll = true
+        this.#isReady = true
+      }
+    }
     return hasRun
   }
 
@@ -245,12 +270,13 @@ export class Agenda {
     return state === 'paused' ? !this.#mustPause(gate) : state === 'settled'
   }
 
-  #pass(step: Step): void {
+  /** The step stays in the list, and blocks the later ones that it can reach. */
+  #leavePending(step: Step): void {
     this.#earlier.add(step)
     if (this.#earlier.count > LOOKAHEAD_STEPS + 4 * this.#options.callsMax) this.#earlier.blocksAll = true
   }
 
-  #run(step: Step): true {
+  #run(step: Step): void {
     step.previous.next = step.next
     step.next.previous = step.previous
     step.state = 'removed'
@@ -261,7 +287,6 @@ export class Agenda {
     } catch (error) {
       this.#fail(error, step.gate)
     }
-    return true
   }
 
   #moveTo(cursor: Step, { origin, sequence }: Step): void {

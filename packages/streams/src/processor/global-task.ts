@@ -77,7 +77,7 @@ export class GlobalTask {
   work(): void {
     const task = this.#task
     if (task === undefined) return
-    task.advance()
+    task.runDueSteps()
     while (task.process() && task.options.pace?.isSliceOver() !== true) {}
   }
 

@@ -53,7 +53,7 @@ export interface TaskOptions {
   readonly pace?: Pace
   readonly now: () => number
   readonly send: (record: OutgoingRecord) => void
-  /** Called when `advance` has new work. */
+  /** Called when `runDueSteps` has new work. */
   readonly onReady: () => void
   /** Called for each record that was skipped. */
   readonly onDropped?: (node: string, reason: string, record: RecordContext) => void

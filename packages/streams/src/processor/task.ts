@@ -1,7 +1,7 @@
 // A task: the nodes and stores of a subtopology for one partition. It takes records and the time, and sends records.
 //
 // Its methods are synchronous. Work that has to wait stays in its agenda (agenda.ts), and a driver (the runtime or the
-// test driver) calls `advance` for it. A failure that is not skipped cancels all pending work.
+// test driver) calls `runDueSteps` for it. A failure that is not skipped cancels all pending work.
 // docs/internals/streams.md defines agenda, gate and origin.
 
 import { assert, LONG_MAX, OdradekError } from '@odradek/base'
@@ -160,8 +160,8 @@ export class StreamTask implements NodeHost {
   }
 
   /** Continues the records that have been begun. Returns true when some work was done. */
-  advance(): boolean {
-    return this.agenda.isReady && this.#run(() => this.agenda.advance())
+  runDueSteps(): boolean {
+    return this.agenda.isReady && this.#run(() => this.agenda.runDueSteps())
   }
 
   punctuateWallClock(): void {

@@ -412,7 +412,7 @@ export class TopologyTestDriver {
   #step(): boolean {
     const task = this.#task
     if (!this.#global.isIdle) this.#global.work()
-    task?.advance()
+    task?.runDueSteps()
     const isBusy = task?.isBusy === true
     if (!isBusy || !this.#hasFeedback) this.#capture()
     if (!this.#global.isIdle || (isBusy && this.#hasFeedback)) return false

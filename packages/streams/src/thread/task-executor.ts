@@ -53,7 +53,7 @@ export class TaskExecutor {
     // `unproductive` counts the turns in a row in which a task had nothing to do.
     for (let unproductive = 0; running.length > 0; ) {
       const slot = running[this.#round++ % running.length]
-      const isAdvanced = slot.task.agenda.isReady && slices.measure(() => slot.task.advance())
+      const isAdvanced = slot.task.agenda.isReady && slices.measure(() => slot.task.runDueSteps())
       const count = takesRecords ? slices.measure(() => this.#runRecords(slot)) : 0
       hasAdvanced ||= isAdvanced
       total += count

@@ -204,7 +204,7 @@ test('a rejection stops the task before the results and calls that are ready wit
     run.add('in', key, value, 1)
   while (run.task.process()) {}
   await setImmediate()
-  assert.throws(() => run.task.advance(), { code: 'PROCESSING_FAILED' })
+  assert.throws(() => run.task.runDueSteps(), { code: 'PROCESSING_FAILED' })
   assert.deepEqual([begun, run.sent], [['first', 'bad'], []])
 })
 

@@ -44,7 +44,7 @@ function create(callsMax = 100) {
   }
   const advance = async (): Promise<string[]> => {
     await setImmediate()
-    agenda.advance()
+    agenda.runDueSteps()
     return events.splice(0)
   }
   return { agenda, origin, time, events, note, call, advance }

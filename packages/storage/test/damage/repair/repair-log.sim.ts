@@ -306,7 +306,7 @@ for (const { code, path, isDamage } of [
   { code: 'ENOENT', path: pathAt(7), isDamage: false }
 ])
   replicaTest(`${code} at ${path} is ${isDamage ? '' : 'not '}the damage of one log`, 'a|b', async (replica) => {
-    assert.equal(replica.log.damage.explains(diskError(code, path)), isDamage)
+    assert.equal(replica.log.damage.suspectSegmentOf(diskError(code, path)), isDamage)
     assert.equal(replica.suspicions, isDamage ? 1 : 0)
   })
 
