@@ -30,10 +30,10 @@ scenario('a restore keeps newer settings, and warns of records that retention wi
   await set('BROKER', '', { name: 'message.max.bytes', value: '3000000' })
   await site.delete('orders', 'other')
   await site.sleep(21_000)
-  assert.equal((await site.restore()).added?.settings, 0)
+  assert.equal((await site.restore()).added, undefined)
   assert.match(
     site.warnings.join(),
-    /message.max.bytes of all brokers stays 3000000.*orders has records older than its retention/
+    /message.max.bytes of all brokers stays 3000000.*orders has records older than its retention/s
   )
 })
 

@@ -78,29 +78,10 @@ scenario('another cluster deletes nothing by a retention that a backup of versio
   assert.equal(await readRetention('limited'), '5000000')
   assert.equal(await readRetention('compacted'), '604800000')
   assert.match(site.story.join(), /inheriting gets retention.ms=-1.*odradek config unset topic inheriting retention.ms/)
-})
 
-scenario('a restore gives no shorter retention to the topics that it does not restore', {}, async (site) => {
-  const saved = { 'log.retention.ms': '5000000', 'log.cleanup.policy': 'compact', 'message.max.bytes': '2000000' }
-  await site.configure(CLUSTER, saved)
-  await site.create('orders')
-  await site.backUp()
-
-  await site.replaceCluster()
-  await site.create('ledger')
+  await site.replaceCluster({ settings: { 'log.cleanup.policy': 'compact' } })
   await site.restore()
-  assertFields((await site.observe('ledger')).effective, {
-    'retention.ms': '604800000',
-    'cleanup.policy': 'delete',
-    'max.message.bytes': '2000000'
-  })
-  assertFields((await site.observe('orders')).effective, { 'cleanup.policy': 'compact' })
-  assert.match(site.story.join(), /log.retention.ms=5000000 of all brokers is not restored.*ledger/)
-  assert.match(site.story.join(), /All brokers get message.max.bytes=2000000, also for other topics/)
-
-  await site.replaceCluster()
-  await site.restore()
-  assertFields((await site.observe('orders')).effective, { 'retention.ms': '5000000' })
+  assertFields((await site.observe('inheriting')).effective, { 'cleanup.policy': 'delete', 'retention.ms': '-1' })
 })
 
 scenario('a damaged chunk is refused, or left out with the transaction whose abort it had', {}, async (site) => {

@@ -177,6 +177,13 @@ const ofBrokers = {
     { default: 25000, min: 2000 },
     'Array elements that one request may have besides four for each partition that its client can see; in some requests up to five times as many for clients that may describe the cluster.'
   ),
+  'odradek.restore.state': {
+    ...choice(
+      ['new', 'restoring', 'used'],
+      'A used cluster gets no settings, ACLs or quotas from a restore unasked. odradek backup and odradek restore set it.'
+    ),
+    dynamic: 'cluster-wide' as const
+  },
   'odradek.schema.registry.listener': text(
     'HOST:PORT of the schema registry, or off. Unless it is set, odradek start uses 127.0.0.1:8081 or a free port, and kafka-server-start has no registry.'
   ),

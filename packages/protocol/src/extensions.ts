@@ -208,7 +208,13 @@ export const CommandSetting = {
    * Writer: `odradek backup`. Reader: the doctor.
    * Without it: the doctor does not name them.
    */
-  HELD_BACKUPS: 'odradek.backup.held'
+  HELD_BACKUPS: 'odradek.backup.held',
+  /**
+   * Whether the cluster is new, half restored or in use.
+   * Writer: `odradek backup` and `odradek restore`. Reader: the next restore.
+   * Without it: only its topics show that a cluster is in use.
+   */
+  RESTORE_STATE: 'odradek.restore.state'
 } as const
 
 /**

@@ -14,7 +14,7 @@ import { fileSteps } from './steps/files.ts'
 import { machineSteps } from './steps/machines.ts'
 import { recordSteps, writeRecords } from './steps/records.ts'
 import { restoreCluster, restoreSteps } from './steps/restores.ts'
-import { settingSteps } from './steps/settings.ts'
+import { changeRights, settingSteps } from './steps/settings.ts'
 import { createTopic, topicSteps } from './steps/topics.ts'
 
 const STEPS: Step[] = [
@@ -26,7 +26,7 @@ const STEPS: Step[] = [
   ...backupSteps,
   ...restoreSteps
 ]
-const FIRST_STEPS = [createTopic, createTopic, writeRecords, makeBackup]
+const FIRST_STEPS = [createTopic, createTopic, writeRecords, changeRights, makeBackup]
 const LAST_STEPS = [makeBackup, restoreCluster]
 const DRAWN_STEPS = 18
 const RETENTION_DAYS = 1000

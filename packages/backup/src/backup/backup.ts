@@ -10,7 +10,7 @@ import { EarlierBackups } from './earlier-backups.ts'
 import { findLosses, type Loss, traceMetadata } from './losses.ts'
 import { isGood, listProblems, listWarnings } from './omissions.ts'
 import { checkKeep, type Keep, planPruning, prune } from './prune.ts'
-import { addMark, removeMarks, reportGoodBackup, reportHolds } from './tell-cluster.ts'
+import { addMark, removeMarks, reportGoodBackup, reportHolds, reportUse } from './tell-cluster.ts'
 import type { TopicChoice } from './topics.ts'
 
 export interface BackupOptions extends TopicChoice {
@@ -45,7 +45,7 @@ export async function backUp(given: Job, options: BackupOptions = {}): Promise<B
   const number = earlier.nextNumber
   const previous = await earlier.readNewest()
   const { clusterId, generation } = await checkCluster(given, previous)
-  const { settings, lastBackupMs, marks, holds } = await readSettings(given)
+  const { settings, lastBackupMs, marks, holds, isNew } = await readSettings(given)
   const identity = { clusterId, generation, ...traceMetadata(previous, { number, generation, marks }) }
 
   // Copy the records, and compare them with what the earlier backups have.
@@ -64,6 +64,7 @@ export async function backUp(given: Job, options: BackupOptions = {}): Promise<B
 
   await store({ ...job, lease }, manifest, { previous, marks, losses })
   if (isGood(manifest)) await reportGoodBackup(job, manifest)
+  if (isNew) await reportUse(job, manifest)
   await reportHolds(job, holds)
   return { ...result, pruned: keep === undefined ? [] : await prune({ ...job, lease }, manifest, keep) }
 }

@@ -14,10 +14,15 @@ export type ConfigEntries = ReadonlyMap<string, ConfigEntry>
 const DEFAULTS = ['default.replication.factor', 'offsets.topic.replication.factor', 'odradek.durability']
 const CLUSTER = { type: 'BROKER', name: '' } as const
 const BROKER_TIMEOUT_MS = 5000
-const OF_BACKUPS: readonly string[] = [LAST_BACKUP_SETTING, BACKUP_MARKS_SETTING, HELD_BACKUPS_SETTING]
+const OF_BACKUPS: readonly string[] = [
+  LAST_BACKUP_SETTING,
+  BACKUP_MARKS_SETTING,
+  HELD_BACKUPS_SETTING,
+  CommandSetting.RESTORE_STATE
+]
 const REQUESTS_OF_DOCTOR: readonly string[] = [CommandSetting.GIVE_UP, CommandSetting.SCRUB]
 
-/** Throttles of moves, the times of backups and the doctor's requests do not apply to another cluster. */
+/** Throttles of moves, the traces of backups and restores, and the doctor's requests do not apply to another cluster. */
 export const isOfThisCluster = (name: string): boolean =>
   name.includes('.replication.throttled.') || OF_BACKUPS.includes(name) || REQUESTS_OF_DOCTOR.includes(name)
 
@@ -39,9 +44,16 @@ function ignoreUnsupported(error: unknown): undefined {
   if (!hasCode(error, 'UNSUPPORTED_VERSION', 'SECURITY_DISABLED')) throw error
 }
 
-export async function readSettings(
-  job: Job
-): Promise<{ settings: SavedSettings; lastBackupMs: number | undefined; marks: number[]; holds: string[] }> {
+/** What earlier backups and restores have left in the cluster. */
+interface Traces {
+  readonly lastBackupMs: number | undefined
+  readonly marks: readonly number[]
+  readonly holds: readonly string[]
+  /** No backup has seen it with topics, and no restore has written to it. */
+  readonly isNew: boolean
+}
+
+export async function readSettings(job: Job): Promise<Traces & { settings: SavedSettings }> {
   const { admin } = job
   const acls = (await admin.describeAcls().catch(ignoreUnsupported)) ?? []
   const quotas = await admin.describeClientQuotas()
@@ -63,7 +75,9 @@ export async function readSettings(
   const lastBackup = ofCluster?.get(LAST_BACKUP_SETTING)?.value
   const marks = ofCluster?.get(CommandSetting.BACKUP_MARKS)?.value
   const holds = ofCluster?.get(CommandSetting.HELD_BACKUPS)?.value
+  const state = ofCluster?.get(CommandSetting.RESTORE_STATE)?.value ?? 'new'
   return {
+    isNew: state === 'new',
     holds: holds ? holds.split(',') : [],
     marks: marks ? marks.split(',').map(Number) : [],
     settings: { configs, acls, quotas, secrets, defaults: await readDefaults(job) },

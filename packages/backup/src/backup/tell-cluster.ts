@@ -1,9 +1,9 @@
-// What a backup leaves in the cluster's metadata: the time of the last good one, the held ones, and a mark for each
-// location.
+// What a backup leaves in the cluster's metadata: the time of the last good one, the held ones, that the cluster is
+// in use, and a mark for each location.
 //
 // A mark is the time of the location's newest backup. A cluster that lacks it has returned to older metadata. Each
 // location adds and removes only its own, so jobs that run side by side do not disturb each other.
-import { errorText } from '@odradek/base'
+import { errorText, isInternalTopic, REMOTE_LOG_METADATA_TOPIC, SCHEMAS_TOPIC } from '@odradek/base'
 import {
   BACKUP_MARKS_SETTING,
   type BackupSettingChange,
@@ -11,6 +11,7 @@ import {
   LAST_BACKUP_SETTING,
   recordBackup
 } from '@odradek/operations/last-backup'
+import { CommandSetting } from '@odradek/protocol'
 import type { Manifest } from '../archive/manifest.ts'
 import type { Job } from '../job.ts'
 import { hasCode } from '../steps.ts'
@@ -18,6 +19,17 @@ import { hasCode } from '../steps.ts'
 const BRIEFLY = { timeoutMs: 10_000 }
 /** Interrupted runs and abandoned locations leave their marks behind. */
 const MARKS_MAX = 100
+
+/** Tiered storage and the schema registry create these in a cluster that nobody has used. */
+export const SERVICE_TOPICS = [REMOTE_LOG_METADATA_TOPIC, SCHEMAS_TOPIC]
+
+/** A cluster that has had topics is not taken for a new one by a restore, also when they are all deleted. */
+export async function reportUse({ admin }: Job, { topics }: Manifest): Promise<void> {
+  if (topics.every(({ name }) => isInternalTopic(name) || SERVICE_TOPICS.includes(name))) return
+
+  const change = { name: CommandSetting.RESTORE_STATE, op: 'SET', value: 'used' } as const
+  await recordBackup(admin, change, BRIEFLY).catch(() => false)
+}
 
 /** False when the cluster does not take it. */
 export function addMark({ admin }: Job, timeMs: number): Promise<boolean> {

@@ -3,7 +3,7 @@
 import type { Uuid } from '@odradek/base'
 import type { ConfigEntry } from '@odradek/client'
 import { CommandSetting } from '@odradek/protocol'
-import type { Configs } from '../archive/manifest.ts'
+import type { Configs, Manifest } from '../archive/manifest.ts'
 import { inheritFrom, toConfigs } from '../inheritance.ts'
 import type { Job } from '../job.ts'
 import { hasCode } from '../steps.ts'
@@ -14,10 +14,10 @@ export const MIN_ISR = 'min.insync.replicas'
 type Entries = readonly Pick<ConfigEntry, 'name' | 'value' | 'source'>[]
 
 export class Brokers {
-  /** Of all topics that the user may see, also internal ones. */
-  readonly topicIds: ReadonlySet<Uuid>
   /** What a topic inherits on each broker. */
   readonly inherited: readonly Configs[]
+  /** Of all topics that the user may see, also internal ones. */
+  readonly #topicIds: ReadonlySet<Uuid>
   readonly #entries: readonly Entries[]
   readonly #settings: readonly Configs[]
 
@@ -43,7 +43,7 @@ export class Brokers {
       return { ...toConfigs(own), ...ofCluster, ...toConfigs(ofBroker) }
     }
 
-    this.topicIds = topicIds
+    this.#topicIds = topicIds
     this.#entries = entries
     this.#settings = entries.map(resolve)
     this.inherited = entries.map((own) => inheritFrom(resolve(own.filter(({ source }) => source !== 'DEFAULT_CONFIG'))))
@@ -55,7 +55,17 @@ export class Brokers {
 
   /** The brokers as they will be when the cluster has got these dynamic settings. */
   with(ofCluster: Configs): Brokers {
-    return new Brokers(this.topicIds, this.#entries, ofCluster)
+    return new Brokers(this.#topicIds, this.#entries, ofCluster)
+  }
+
+  /** This proves that the backup was made of this cluster. A cluster id does not: the image gives all the same one. */
+  hasTopicOf({ topics }: Manifest): boolean {
+    return topics.some(({ topicId }) => this.#topicIds.has(topicId))
+  }
+
+  /** The value of a setting of all brokers. */
+  get(name: string): string | undefined {
+    return this.#settings.find((settings) => name in settings)?.[name]
   }
 
   allHave(name: string, value: string): boolean {

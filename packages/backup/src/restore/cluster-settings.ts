@@ -1,14 +1,14 @@
 // The dynamic settings, ACLs and quotas that a restore of a whole cluster adds. Those that the cluster has stay.
 import type { AclBinding } from '@odradek/client'
 import { aclKey, configResourceKey, quotaEntityKey } from '@odradek/client/admin'
-import type { Configs, SavedSettings } from '../archive/manifest.ts'
+import type { Configs, Manifest, SavedSettings } from '../archive/manifest.ts'
 import { toConfigs } from '../inheritance.ts'
 import type { Job } from '../job.ts'
 import { hasCode } from '../steps.ts'
 import { type Brokers, MIN_ISR } from './brokers.ts'
 import type { Planning } from './options.ts'
-import { isQueue, type Target } from './targets.ts'
-import { isLessSafe } from './topic-settings.ts'
+import { isQueue, listSettings, type Target } from './targets.ts'
+import { isLessSafe, savedClusterConfigs } from './topic-settings.ts'
 
 export type Additions = Pick<SavedSettings, 'configs' | 'acls' | 'quotas'>
 
@@ -16,37 +16,58 @@ type Values<V> = Readonly<Record<string, V>>
 
 /** Finds what the cluster lacks, and lets it validate that. `ofCluster` replaces the saved settings of all brokers. */
 export async function planAdditions(job: Planning, saved: SavedSettings, ofCluster: Configs): Promise<Additions> {
-  const others = saved.configs.filter(({ type }) => type !== 'BROKER')
-  const additions = {
-    configs: await findLackingConfigs(job, [{ type: 'BROKER', name: '', configs: ofCluster }, ...others]),
-    quotas: await findLackingQuotas(job, saved.quotas),
-    acls: await findLackingAcls(job, saved.acls)
-  }
-  if (saved.secrets.length > 0)
+  const additions = await findAdditions(job, saved, ofCluster)
+  if (saved.secrets.length > 0) {
     job.reporter.warn(`A backup has no secrets. Set them again: ${saved.secrets.join(', ')}.`)
+  }
 
   await addConfigs(job, additions, { validateOnly: true })
   await addQuotas(job, additions, { validateOnly: true })
   return additions
 }
 
-/**
- * Leaves out the settings of all brokers that would endanger the records of a topic that is not restored, and names
- * the other settings and the ACLs that such a cluster gets: it is in use, and may have removed them on purpose.
- */
-export async function spareOtherTopics(
-  { admin, reporter }: Job,
-  additions: Additions,
-  { restored, brokers }: { readonly restored: ReadonlySet<string>; readonly brokers: Brokers }
-): Promise<Additions> {
-  const other = [...(await admin.listTopics()).keys()].find((name) => !restored.has(name))
-  if (other === undefined) return additions
+async function findAdditions(job: Planning, saved: SavedSettings, ofCluster: Configs): Promise<Additions> {
+  const others = saved.configs.filter(({ type }) => type !== 'BROKER')
+  return {
+    configs: await findLackingConfigs(job, [{ type: 'BROKER', name: '', configs: ofCluster }, ...others]),
+    quotas: await findLackingQuotas(job, saved.quotas),
+    acls: await findLackingAcls(job, saved.acls)
+  }
+}
 
+/** Names what a cluster in use does not get. `queues` do get the settings of their groups. */
+export async function reportWithheld(
+  job: Planning,
+  base: Manifest,
+  { sign, queues }: { readonly sign: string; readonly queues: Additions['configs'] }
+): Promise<void> {
+  const { configs, quotas, acls } = await findAdditions(job, base.settings, savedClusterConfigs(base))
+  const isOfQueue = ({ type, name }: Additions['configs'][number]): boolean =>
+    type === 'GROUP' && queues.some((queue) => queue.name === name)
+
+  const settings = configs.filter((resource) => !isOfQueue(resource))
+  const withheld = [
+    ...settings.map(({ name, configs }) => `${listSettings(configs)} of ${name || 'all brokers'}`),
+    ...new Set(acls.map(({ principal }) => `ACLs of ${principal}`)),
+    ...quotas.map(({ entity }) => `quotas of ${quotaEntityKey(entity)}`)
+  ]
+
+  const rule = `The cluster is in use, because ${sign}. So it keeps its settings, ACLs and quotas as they are`
+  const list = withheld.length === 0 ? '.' : `, and does not get:${withheld.map((text) => `\n  ${text}`).join('')}`
+  job.reporter.warn(`${rule}${list}\nFor those of the backup, run the restore with --with-settings --skip-existing.`)
+}
+
+/** Leaves out the settings of all brokers that would endanger the records of a topic that is not restored. */
+export function spareOtherTopics(
+  { reporter }: Job,
+  additions: Additions,
+  { otherTopic, brokers }: { readonly otherTopic: string; readonly brokers: Brokers }
+): Additions {
   const isHarmless = ([name, value]: [string, string]): boolean => {
     if (!isLessSafe({ [name]: value }, brokers)) return true
 
     reporter.warn(
-      `${name}=${value} of all brokers is not restored, because other topics, such as ${other}, could lose records by it.`
+      `${name}=${value} of all brokers is not restored, because other topics, such as ${otherTopic}, could lose records by it.`
     )
     return false
   }
@@ -54,16 +75,6 @@ export async function spareOtherTopics(
     if (resource.type !== 'BROKER') return resource
     return { ...resource, configs: Object.fromEntries(Object.entries(resource.configs).filter(isHarmless)) }
   })
-
-  for (const [name, value] of Object.entries(configs.find(({ type }) => type === 'BROKER')?.configs ?? {})) {
-    const advice = 'odradek config changes that, and a restore with --topic leaves it alone'
-    reporter.warn(`All brokers get ${name}=${value}, also for other topics, such as ${other}: ${advice}.`)
-  }
-
-  const principals = [...new Set(additions.acls.map(({ principal }) => principal))]
-  if (principals.length > 0) {
-    reporter.warn(`ACLs of ${principals.join(', ')} return, also if they were revoked. --skip-acls leaves them out.`)
-  }
   return { ...additions, configs }
 }
 

@@ -3,7 +3,7 @@ import type { Job } from '../job.ts'
 import type { Gaps } from './gaps.ts'
 
 export interface RestoreOptions {
-  /** Default: the whole cluster, with its settings, ACLs and quotas. */
+  /** Default: the whole cluster. */
   readonly topics?: readonly string[]
   /** Another name for the only topic. */
   readonly newName?: string
@@ -16,6 +16,8 @@ export interface RestoreOptions {
   /** Settings of the topics that replace the saved ones. */
   readonly configs?: Configs
   readonly skipsExisting?: boolean
+  /** A cluster in use gets the saved settings, ACLs and quotas that it lacks. Default: only a new one does. */
+  readonly includesSettings?: boolean
   /** A restore of a whole cluster adds no ACLs. */
   readonly skipsAcls?: boolean
   readonly skippedTopics?: readonly string[]

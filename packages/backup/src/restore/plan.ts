@@ -1,10 +1,11 @@
 // Decides all that a restore will write, and makes every check. It changes nothing, so it is the whole of a dry run.
 import { GROUP_METADATA_TOPIC, OdradekError, setAsideTopic } from '@odradek/base'
-import { findTopic } from '../archive/manifest.ts'
+import { findTopic, type Manifest } from '../archive/manifest.ts'
 import type { Job } from '../job.ts'
 import { checkBrokersRestore } from '../leaders.ts'
 import { Brokers } from './brokers.ts'
-import { type Additions, planAdditions, planQueueGroups, spareOtherTopics } from './cluster-settings.ts'
+import { type Additions, planAdditions, planQueueGroups, reportWithheld, spareOtherTopics } from './cluster-settings.ts'
+import { type ClusterUse, readClusterUse } from './cluster-use.ts'
 import { checkDeletedRecords } from './deleted-records.ts'
 import { Gaps } from './gaps.ts'
 import { checkGroups } from './groups.ts'
@@ -18,14 +19,23 @@ import { checkSavedAcls } from './saved-acls.ts'
 import { type Contents, scanBackup } from './scan-backup.ts'
 import { reportMissingJobs } from './set-aside.ts'
 import { chooseSources, earlierTopic, type Source } from './sources.ts'
-import { checkOwnRetention, checkTargets, createTarget, isQueue, releaseTopics, type Target } from './targets.ts'
+import {
+  checkOwnRetention,
+  checkTargets,
+  createTarget,
+  isQueue,
+  releaseTopics,
+  type Target,
+  warnOfUnknownSettings
+} from './targets.ts'
 
 export type PlannedTopic = Target & Contents
 
 export interface Plan {
   readonly topics: readonly PlannedTopic[]
   readonly positions: readonly GroupPosition[]
-  /** These two are set for a whole cluster. */
+  readonly isNewCluster: boolean
+  /** These two are set where the cluster gets the saved settings. */
   readonly replication: Replication | undefined
   readonly additions: Additions | undefined
   /** The settings of the groups of single topics that are queues. */
@@ -37,12 +47,7 @@ export interface Plan {
 const names = (topics: readonly { name: string }[]): string[] => topics.map(({ name }) => name)
 
 export async function planRestore(job: Job, options: RestoreOptions): Promise<Plan> {
-  if (options.newName !== undefined && options.topics?.length !== 1) {
-    throw new OdradekError('USAGE', '--as needs exactly one --topic.')
-  }
-  if (options.includesDeleted && options.asOfMs === undefined) {
-    throw new OdradekError('USAGE', '--with-deleted needs --as-of.')
-  }
+  checkOptions(options)
   const planning = { ...job, options, gaps: new Gaps() }
 
   const { sources, base } = await chooseSources(planning, await listBackupsToUse(planning))
@@ -53,10 +58,9 @@ export async function planRestore(job: Job, options: RestoreOptions): Promise<Pl
   await reportMissingJobs(planning, { restored: free, chosen: sources })
 
   const present = await Brokers.read(job)
-  const replication = options.topics === undefined ? await planReplication(planning, base, present) : undefined
-  const lacking = replication && (await planAdditions(planning, base.settings, replication.configs))
-  const restored = new Set(free.map(({ topic }) => topic.name))
-  const additions = lacking && (await spareOtherTopics(job, lacking, { restored, brokers: present }))
+  const restored = free.map(({ topic }) => options.newName ?? topic.name)
+  const use = await readClusterUse(job, { base, brokers: present, restored, chosen: targetNames })
+  const { replication, additions } = await planClusterSettings(planning, base, { use, brokers: present })
   const brokers = present.with(additions?.configs.find(({ type }) => type === 'BROKER')?.configs ?? {})
 
   // A value for several topics is meant for those that inherit theirs.
@@ -64,10 +68,14 @@ export async function planRestore(job: Job, options: RestoreOptions): Promise<Pl
     for (const source of free) checkOwnRetention(planning, source)
   }
 
+  warnOfUnknownSettings(planning, free, brokers)
   const targets = free.map((source) => createTarget(planning, source, brokers))
   const begun = targets.filter(({ name }) => existing.has(name))
   await checkTargets(job, targets, brokers)
   const queueGroups = additions === undefined ? await planQueueGroups(planning, targets) : []
+  if (options.topics === undefined && additions === undefined) {
+    await reportWithheld(planning, base, { sign: use.sign!, queues: queueGroups })
+  }
 
   const ofGroups = replication && findTopic(base, GROUP_METADATA_TOPIC)
   const originals = free.map((source) => earlierTopic(source) ?? source.topic)
@@ -94,7 +102,33 @@ export async function planRestore(job: Job, options: RestoreOptions): Promise<Pl
     planning,
     topics.flatMap(({ selections }) => selections.map(({ log }) => log))
   )
-  return { topics, positions, replication, additions, queueGroups, gaps: planning.gaps.texts }
+  const isNewCluster = use.sign === undefined
+  return { topics, positions, isNewCluster, replication, additions, queueGroups, gaps: planning.gaps.texts }
+}
+
+function checkOptions({ topics, newName, asOfMs, includesDeleted, includesSettings }: RestoreOptions): void {
+  if (newName !== undefined && topics?.length !== 1) throw new OdradekError('USAGE', '--as needs exactly one --topic.')
+  if (includesDeleted && asOfMs === undefined) throw new OdradekError('USAGE', '--with-deleted needs --as-of.')
+  if (includesSettings && topics !== undefined) {
+    throw new OdradekError('USAGE', '--with-settings does not go with --topic.')
+  }
+}
+
+/** All that reaches beyond the restored topics. A cluster in use gets it only on request. */
+async function planClusterSettings(
+  planning: Planning,
+  base: Manifest,
+  { use: { sign, otherTopic }, brokers }: { readonly use: ClusterUse; readonly brokers: Brokers }
+): Promise<Pick<Plan, 'replication' | 'additions'>> {
+  const { topics, includesSettings } = planning.options
+  const isNew = sign === undefined
+  const isWanted = topics === undefined && (isNew || includesSettings)
+  if (!isWanted) return { replication: undefined, additions: undefined }
+
+  const replication = await planReplication(planning, base, brokers)
+  const additions = await planAdditions(planning, base.settings, replication.configs)
+  if (isNew || otherTopic === undefined) return { replication, additions }
+  return { replication, additions: spareOtherTopics(planning, additions, { otherTopic, brokers }) }
 }
 
 /** Returns the sources whose topic is absent, or was begun by the same command. */

@@ -10,6 +10,7 @@ import type { Job } from '../job.ts'
 import { appendBatches } from '../leaders.ts'
 import { runStep } from '../steps.ts'
 import { addConfigs, addQuotas } from './cluster-settings.ts'
+import { recordRestoreState } from './cluster-use.ts'
 import { commitPositions } from './groups.ts'
 import { type ExistingTopic, findExisting, takenError } from './marks.ts'
 import type { RestoreOptions } from './options.ts'
@@ -47,7 +48,10 @@ export async function restore(given: Job, options: RestoreOptions = {}): Promise
   return summarize(plan)
 }
 
-async function carryOut(job: Job, { topics, positions, replication, additions, queueGroups }: Plan): Promise<void> {
+async function carryOut(job: Job, plan: Plan): Promise<void> {
+  const { topics, positions, isNewCluster, replication, additions, queueGroups } = plan
+  if (isNewCluster) await recordRestoreState(job, 'restoring')
+
   await replication?.copyInternalTopics()
   if (additions !== undefined) {
     await addConfigs(job, additions)
@@ -66,8 +70,11 @@ async function carryOut(job: Job, { topics, positions, replication, additions, q
   await renewTopicIds(job, topics, topicIds)
   await commitPositions(job, positions, topicIds)
 
-  // Quotas come after the records, which they would throttle.
-  if (additions !== undefined) await addQuotas(job, additions)
+  if (additions !== undefined) {
+    // Quotas come after the records, which they would throttle.
+    await addQuotas(job, additions)
+    await recordRestoreState(job, 'used')
+  }
 
   await checkUntouched(job, topics, topicIds)
   await releaseTopics(job, topics)

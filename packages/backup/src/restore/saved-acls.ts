@@ -69,7 +69,7 @@ function listNeededRights(writes: Writes, { mayCreateAny }: { mayCreateAny: bool
     rights.push({ operation, resourceType, resourceName })
 
   if (writes.topics.length > 0) need('ALTER', 'CLUSTER')
-  if (writes.additions.quotas.length > 0) need('ALTER_CONFIGS', 'CLUSTER')
+  need('ALTER_CONFIGS', 'CLUSTER')
   if (writes.positions.some(hasDeliveries)) need('CLUSTER_ACTION', 'CLUSTER')
 
   for (const topic of writes.topics) {

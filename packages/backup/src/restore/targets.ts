@@ -40,6 +40,15 @@ export function checkOwnRetention({ gaps, options }: Planning, source: Source): 
   }
 }
 
+/** Version 1 of the format lacks what the old brokers had from their files and options. */
+export function warnOfUnknownSettings({ reporter }: Job, sources: readonly Source[], brokers: Brokers): void {
+  const unknown = sources.find(({ manifest }) => manifest.version === 1 && !brokers.hasTopicOf(manifest))
+  if (unknown === undefined) return
+
+  const problem = `Backup ${unknown.manifest.number} does not say how the old brokers compacted and flushed`
+  reporter.warn(`${problem}. Give the new ones the same options, such as log.cleanup.policy and odradek.durability.`)
+}
+
 export function createTarget({ options, reporter }: Planning, source: Source, brokers: Brokers): Target {
   const earlier = earlierTopic(source)
   const saved = earlier ?? source.topic
@@ -59,12 +68,11 @@ export function createTarget({ options, reporter }: Planning, source: Source, br
     reporter.warn(`${name} gets as its own what it had from the old brokers: ${listSettings(kept)}.`)
   }
 
-  const isDeleting = { ...brokers.inherited[0], ...kept, ...own }['cleanup.policy'].includes('delete')
-  const lifted = isDeleting ? withoutOwn(findUnknownLimits(saved, manifest, brokers)) : {}
+  const lifted = findUnknownLimits(saved, manifest, brokers, own)
   if (Object.keys(lifted).length > 0) {
     const command = `odradek config unset topic ${name} ${Object.keys(lifted).join(' ')}`
     reporter.warn(
-      `${name} gets ${listSettings(lifted)}, because its backup does not say what the old brokers had. For the limit of the new ones, run: ${command}`
+      `${name} gets ${listSettings(lifted)}, because its backup does not say what the old brokers had. If the new ones have the same settings, run: ${command}`
     )
   }
 
@@ -75,7 +83,7 @@ export function createTarget({ options, reporter }: Planning, source: Source, br
   return { name, source, mark, replicationFactor, configs, effective, interim }
 }
 
-function listSettings(configs: Configs): string {
+export function listSettings(configs: Configs): string {
   return Object.entries(configs)
     .map(([name, value]) => `${name}=${value}`)
     .join(', ')

@@ -27,6 +27,8 @@ const DURABILITY: Readonly<Record<string, IsSafe>> = {
   'max.compaction.lag.ms': atMost
 }
 
+const REMOVING_NOTHING: Configs = { 'retention.ms': '-1', 'retention.bytes': '-1', 'cleanup.policy': 'delete' }
+
 /** Until its restore is finished, a topic removes nothing. */
 const INTERIM: Configs = { 'retention.bytes': '-1', 'cleanup.policy': 'delete' }
 
@@ -69,15 +71,16 @@ export function isLessSafe(ofCluster: Configs, brokers: Brokers): boolean {
   )
 }
 
-/** The limits of retention that the topic gets as unlimited in another cluster, because its backup lacks them. */
-export function findUnknownLimits(topic: SavedTopic, manifest: Manifest, brokers: Brokers): Configs {
-  // A cluster id proves nothing: the image gives every cluster the same one.
-  const isSameCluster = manifest.topics.some(({ topicId }) => brokers.topicIds.has(topicId))
-  if (isSameCluster) return {}
+/** The values by which the topic removes no record, for those that its backup lacks and another cluster could change. */
+export function findUnknownLimits(topic: SavedTopic, manifest: Manifest, brokers: Brokers, own: Configs): Configs {
+  if (brokers.hasTopicOf(manifest)) return {}
 
-  const known = findKnownValues(topic, manifest)
-  const unknown = ['retention.ms', 'retention.bytes'].filter((name) => !(name in known))
-  return findAtRisk(Object.fromEntries(unknown.map((name) => [name, '-1'])), brokers)
+  const known = { ...findKnownValues(topic, manifest), ...own }
+  const isDeleting = (known['cleanup.policy'] ?? 'delete').includes('delete')
+  if (!isDeleting) return {}
+
+  const unknown = Object.entries(REMOVING_NOTHING).filter(([name]) => !(name in known))
+  return findAtRisk(Object.fromEntries(unknown), brokers)
 }
 
 /** The topic's own settings that `given` replaces with values by which it would remove more records. */

@@ -10,7 +10,7 @@ export const BACKUP_MARKS_SETTING = CommandSetting.BACKUP_MARKS
 export const HELD_BACKUPS_SETTING = CommandSetting.HELD_BACKUPS
 
 export interface BackupSettingChange {
-  readonly name: typeof LAST_BACKUP_SETTING | typeof BACKUP_MARKS_SETTING | typeof HELD_BACKUPS_SETTING
+  readonly name: (typeof CommandSetting)['LAST_BACKUP' | 'BACKUP_MARKS' | 'HELD_BACKUPS' | 'RESTORE_STATE']
   readonly op: 'SET' | 'APPEND' | 'SUBTRACT'
   readonly value: string
 }

@@ -5,6 +5,7 @@ import { OdradekError } from '@odradek/base'
 import type { Drawn, Life, Step } from '../life.ts'
 import { assertSameContents, type Backup, GROUP, type Moment } from '../model.ts'
 import { Nodes } from '../nodes.ts'
+import { changeRights } from './settings.ts'
 import { removeTopic } from './topics.ts'
 
 type Result = Awaited<ReturnType<typeof restore>>
@@ -17,6 +18,7 @@ interface Wish {
 }
 
 const CHOICE = '--with-deleted brings them back'
+const STRAY = 'stray'
 
 function drawWish(life: Life): Wish {
   const { random, backups, location } = life
@@ -25,7 +27,7 @@ function drawWish(life: Life): Wish {
   const asOf = between.length > 0 && random.chance(0.4) ? random.pick(between) : undefined
   const numbered = asOf === undefined && random.chance(0.3) ? random.pick(backups) : undefined
 
-  const options: Drawn<Omit<RestoreOptions, 'topics' | 'newName' | 'skippedTopics'>> = {
+  const options: Drawn<Omit<RestoreOptions, 'topics' | 'newName' | 'skippedTopics' | 'includesSettings'>> = {
     asOfMs: asOf?.timeMs,
     includesDeleted: false, // `restoresMoment` asks for it, where records are deleted.
     backup: numbered?.number,
@@ -232,12 +234,62 @@ export async function restoresMoment(
   return true
 }
 
-async function checkUsers(life: Life, backup: Backup, { skipsAcls }: RestoreOptions): Promise<void> {
+async function checkUsers(life: Life, { state }: Moment, { skipsAcls }: RestoreOptions = {}): Promise<void> {
   const withAcl = (await life.admin.describeAcls()).map(({ principal }) => principal.replace('User:', ''))
   const withQuota = (await life.admin.describeClientQuotas()).map(({ entity }) => entity.user)
 
-  assert.deepEqual(new Set(withAcl), skipsAcls ? new Set() : backup.state.users, 'the users with an ACL')
-  assert.deepEqual(new Set(withQuota), backup.state.users, 'the users with a quota')
+  assert.deepEqual(new Set(withAcl), skipsAcls ? new Set() : state.users, 'the users with an ACL')
+  assert.deepEqual(new Set(withQuota), state.users, 'the users with a quota')
+}
+
+/** All missing topics come back, and rights and settings that have changed since the backup stay as they are. */
+const restoreMissing: Step = {
+  name: 'restore all topics that the running cluster lacks',
+  weight: 2,
+  async run(life) {
+    const drawn = drawWish(life)
+    const lost = life.pickTopic()
+    if (lost !== undefined) await removeTopic(life, lost.name)
+    await changeRights.run(life)
+    await life.nodes.settle()
+
+    const wish = { ...drawn, options: { ...drawn.options, skipsExisting: true } }
+    const result = await carryOut(life, wish)
+    if (result === undefined) return 'refused'
+
+    await checkUsers(life, life.moment())
+    const [{ entries }] = (await life.admin.describeConfigs([{ type: 'BROKER', name: '' }])).values()
+    assert.equal(
+      entries.get('min.insync.replicas')?.value,
+      life.state.inherited['min.insync.replicas'],
+      'the minimum ISR'
+    )
+
+    for (const { topic } of result.topics) {
+      await (result.gaps.length > 0 ? checkPartialTopic : checkTopic)(life, wish, topic)
+      await removeTopic(life, topic)
+    }
+    return 'done'
+  }
+}
+
+/** Someone has used the new cluster, or has restored an urgent topic first. Returns the options for the rest. */
+async function beginNewCluster(life: Life, wish: Wish): Promise<RestoreOptions> {
+  const urgent = expectedTopics(life, wish).find((name) => !wish.options.skippedTopics?.includes(name))
+  const beginning = life.random.pick(['nothing', 'nothing', 'a piece', 'a stray topic'])
+  life.note(beginning)
+
+  if (beginning === 'a stray topic') {
+    await life.admin.createTopics([{ name: STRAY, replicationFactor: 1 }])
+    await life.nodes.settle()
+    return { includesSettings: true }
+  }
+  if (beginning === 'nothing' || urgent === undefined || wish.options.replicationFactor !== undefined) return {}
+
+  const options = { ...wish.options, topics: [urgent], skippedTopics: [] }
+  const result = await carryOut(life, { ...wish, options })
+  if (result !== undefined && result.gaps.length > 0) await removeTopic(life, urgent)
+  return { skipsExisting: true }
 }
 
 /** The end of each life. The new nodes have default settings. */
@@ -257,10 +309,11 @@ export const restoreCluster: Step = {
     // A broker that has just started may not know the others yet.
     await life.nodes.settle()
 
-    const result = await carryOut(life, wish)
+    const options = { ...wish.options, ...(await beginNewCluster(life, wish)) }
+    const result = await carryOut(life, { ...wish, options })
     if (result === undefined) return 'refused'
 
-    const restored = await life.listTopics()
+    const restored = (await life.listTopics()).filter((name) => name !== STRAY)
     const backup = life.backups.findLast(({ timeMs }) => timeMs <= wish.moment.timeMs)!
     for (const name of expectedTopics(life, wish).filter((name) => !backup.excluded.includes(name))) {
       assert.equal(restored.includes(name), !skippedTopics.includes(name), `${name} is restored unless it is skipped`)
@@ -276,4 +329,4 @@ export const restoreCluster: Step = {
   }
 }
 
-export const restoreSteps = [restoreTopic]
+export const restoreSteps = [restoreTopic, restoreMissing]

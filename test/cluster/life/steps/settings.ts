@@ -28,7 +28,7 @@ const changeMinIsr: Step = {
   }
 }
 
-const changeRights: Step = {
+export const changeRights: Step = {
   name: "change a user's rights and quota",
   weight: 1,
   async run({ admin, random, state: { users } }) {
