@@ -1,4 +1,4 @@
-// A restore with --config, which replaces settings of the backup.
+// The settings of restored topics, and --config, which replaces them.
 import assert from 'node:assert/strict'
 import { DAY_MS } from '../cluster/life/model.ts'
 import { scenario } from './restore-fixture.ts'
@@ -18,4 +18,52 @@ scenario("a retention for all topics does not shorten a topic's own", {}, async 
 
   await site.restore({ configs, topics: ['orders'] })
   assert.match(site.story.join(), /orders has records older than its retention.ms/)
+})
+
+const OPEN = { 'super.users': '', 'allow.everyone.if.no.acl.found': 'true' }
+const COPY = { topics: ['orders'], newName: 'copy' }
+
+scenario("a user who may not read the brokers' settings restores the old retention", {}, async (site) => {
+  await site.create('orders')
+  await site.backUp()
+
+  await site.replaceCluster({ settings: { ...OPEN, 'log.retention.hours': '1' } })
+  const onCluster = { resourceType: 'CLUSTER', resourceName: 'kafka-cluster', principal: 'User:ANONYMOUS' } as const
+  await site.admin.createAcls([
+    { ...onCluster, operation: 'ALL' },
+    { ...onCluster, operation: 'DESCRIBE_CONFIGS', permission: 'DENY' }
+  ])
+  await site.nodes.settle()
+
+  await site.restore(COPY)
+  assert.equal((await site.observe('copy')).effective['retention.ms'], String(7 * DAY_MS))
+})
+
+scenario('a topic that was not tiered is not tiered after its restore', {}, async (site) => {
+  await site.create('orders')
+  await site.backUp()
+
+  await site.replaceCluster({ isTiered: true })
+  await site.restore()
+  assert.deepEqual((await site.observe('orders')).settings, {})
+})
+
+scenario('replaced values do not push the live keys over a limit of bytes', {}, async (site) => {
+  const ORDERS = { type: 'TOPIC', name: 'orders' } as const
+  const limited = { 'retention.bytes': '400', 'segment.ms': '1', 'min.cleanable.dirty.ratio': '0.01' }
+  await site.create('orders', { ...limited, 'cleanup.policy': 'compact', 'min.compaction.lag.ms': String(DAY_MS) })
+  await site.write('live', 'a1', 'a2', 'a3', 'a4', 'a5', 'a6')
+  // The tail, by which the next backup recognizes the log, is this batch alone.
+  await site.write('b'.repeat(70_000))
+  await site.backUp()
+
+  const deleting = { configs: { 'cleanup.policy': 'compact,delete' } }
+  await site.assertRefused({ ...COPY, ...deleting }, /copy has more than its retention.bytes.*retention.bytes=-1/)
+
+  await site.configure(ORDERS, { 'min.compaction.lag.ms': '0', 'retention.bytes': '-1' })
+  while ((await site.contents()).includes('a1')) await site.sleep(1000)
+  await site.configure(ORDERS, { 'cleanup.policy': 'delete' })
+  await site.backUp()
+  await site.restore(COPY)
+  assert.equal(await site.contents('copy'), await site.contents())
 })

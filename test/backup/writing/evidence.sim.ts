@@ -621,7 +621,7 @@ scenario(
 
     await site.delete('orders', 'other')
     await site.restore()
-    assert.match(site.warnings.at(-1)!, /may have lost records of orders, which this restore .* --backup 1 --topic/)
+    assert.match(site.warnings.join(), /may have lost records of orders, which this restore .* --backup 1 --topic/)
   },
   ONE_NODE
 )

@@ -12,7 +12,7 @@ export const overlaps = (a: OffsetRange, b: OffsetRange): boolean =>
   a.startOffset < b.endOffset && b.startOffset < a.endOffset
 
 /** The parts of a range that have no chunk, or only chunks that are marked as damaged. */
-export function findHoles(chunks: readonly Chunk[], range: OffsetRange): OffsetRange[] {
+export function findMissingRanges(chunks: readonly Chunk[], range: OffsetRange): OffsetRange[] {
   const usable = chunks.filter((chunk) => !chunk.isDamaged && overlaps(chunk, range))
   const holes: OffsetRange[] = []
   let offset = range.startOffset

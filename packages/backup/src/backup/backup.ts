@@ -6,11 +6,11 @@ import { COORDINATOR_TOPICS, FORMAT_VERSION, type Manifest } from '../archive/ma
 import type { BackupJob, Job } from '../job.ts'
 import { ClusterCopy, type TopicSummary } from './cluster-copy.ts'
 import { readSettings } from './cluster-settings.ts'
+import { addMark, removeMarks, reportGoodBackup, reportHolds, reportUse } from './cluster-traces.ts'
 import { EarlierBackups } from './earlier-backups.ts'
 import { findLosses, type Loss, traceMetadata } from './losses.ts'
 import { isGood, listProblems, listWarnings } from './omissions.ts'
 import { checkKeep, type Keep, planPruning, prune } from './prune.ts'
-import { addMark, removeMarks, reportGoodBackup, reportHolds, reportUse } from './tell-cluster.ts'
 import type { TopicChoice } from './topics.ts'
 
 export interface BackupOptions extends TopicChoice {
@@ -85,7 +85,10 @@ async function previewPruning(
   return plan?.removed.map(({ number }) => number) ?? []
 }
 
-/** Finishes the backup. After a crash at any step, the cluster has the mark of the location's newest finished one. */
+/**
+ * Finishes the backup. Its mark is added before that, and the previous one removed after it, so that no crash leaves
+ * the cluster without the mark which the next run looks for.
+ */
 async function store(
   job: Job & { readonly lease: Lease },
   manifest: Manifest,
@@ -93,6 +96,7 @@ async function store(
 ): Promise<void> {
   const { archive, lease } = job
   const isMarked = await addMark(job, manifest.timeMs)
+  // A cluster that does not take the new mark keeps the previous one, which then stands for this backup.
   const markMs = isMarked ? manifest.timeMs : marks.find((timeMs) => timeMs === previous?.markMs)
 
   // The holds come first, because the next run compares the cluster with this backup, and sees no loss.

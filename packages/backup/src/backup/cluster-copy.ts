@@ -4,7 +4,7 @@ import { OdradekError, TRANSACTION_STATE_TOPIC } from '@odradek/base'
 import type { LeftOut, Manifest } from '../archive/manifest.ts'
 import type { BackupJob } from '../job.ts'
 import { runStep } from '../steps.ts'
-import { askOffsets, available, listOffsets, takeCut } from './cut.ts'
+import { askOffsets, takeCut, updateListed, withoutFailed } from './cut.ts'
 import type { EarlierBackups } from './earlier-backups.ts'
 import { readGroups } from './groups.ts'
 import { PartitionCopy } from './partition-copy.ts'
@@ -87,13 +87,14 @@ export class ClusterCopy {
     // A transaction before the cut may have written to a partition that is new.
     if ((await this.#findChange()) !== undefined) return undefined
 
+    // Their rest, up to the listed end, is copied first. A record that is gone by then was replaced after the cut.
     await this.#copy('Copying compacted topics', rewritten)
-    const overtaken = available(rewritten).filter(({ wasOvertaken }) => wasOvertaken)
+    const overtaken = withoutFailed(rewritten).filter(({ wasOvertaken }) => wasOvertaken)
     if (overtaken.length > 0 && !isLast) return undefined
     for (const copy of overtaken) copy.failure = 'Its newest records were compacted or deleted before they were read'
 
     await this.#copy('Copying', copies)
-    if (available(copies).length < copies.length && (await this.#findChange()) === 'deleted') {
+    if (withoutFailed(copies).length < copies.length && (await this.#findChange()) === 'deleted') {
       job.reporter.warn('A topic was deleted during the backup, which continues without it.')
       return undefined
     }
@@ -120,13 +121,13 @@ export class ClusterCopy {
     }
 
     await askOffsets(job, leaderless, 'latest', { timeoutMs: LEADERLESS_MS })
-    await listOffsets(job, this.#all, 'start')
-    await listOffsets(job, this.#all, 'end')
+    await updateListed(job, this.#all, 'start')
+    await updateListed(job, this.#all, 'end')
     return found
   }
 
   async #copy(step: string, copies: readonly PartitionCopy[]): Promise<void> {
-    const waiting = new Set(available(copies))
+    const waiting = new Set(withoutFailed(copies))
     const work = { step, items: [...waiting], size: (copy: PartitionCopy) => copy.missingOffsets }
     await runStep(this.#job.reporter, work, async (copy, advance) => {
       waiting.delete(copy)

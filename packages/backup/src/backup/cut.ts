@@ -1,6 +1,6 @@
 // Fixes the offsets of a backup.
 //
-// No request lists all offsets at one instant. So the backup lists them twice: the first list, the cut, decides which
+// No request lists all offsets at one instant. So the backup lists the ends twice: the first list, the cut, decides which
 // transactions belong to it. The second follows when those have written all their markers, and is copied.
 import { GROUP_METADATA_TOPIC, SHARE_STATE_TOPIC, TRANSACTION_STATE_TOPIC } from '@odradek/base'
 import { partitionKey } from '@odradek/client/admin'
@@ -16,7 +16,7 @@ type Copies = readonly PartitionCopy[]
 export const UNAVAILABLE_MS = 15_000
 const POLL_MS = 50
 
-export const available = (copies: Copies): Copies => copies.filter(({ failure }) => failure === undefined)
+export const withoutFailed = (copies: Copies): Copies => copies.filter(({ failure }) => failure === undefined)
 
 /** The offsets of the partitions that respond. The others fail. */
 export async function askOffsets(
@@ -25,7 +25,7 @@ export async function askOffsets(
   spec: 'earliest' | 'latest',
   options: { timeoutMs?: number; isolationLevel?: 'read_committed' } = {}
 ): Promise<Map<PartitionCopy, number>> {
-  const asked = available(copies)
+  const asked = withoutFailed(copies)
   const queries = asked.map(({ source: { name } }) => ({ topic: name.topic, partition: name.partition, spec }))
   const { values, errors } = await admin.listOffsets(queries, { timeoutMs: UNAVAILABLE_MS, ...options }).outcomes()
 
@@ -44,7 +44,8 @@ export async function askOffsets(
   return offsets
 }
 
-export async function listOffsets(job: Job, copies: Copies, which: 'start' | 'cut' | 'end'): Promise<void> {
+/** Asks for one offset of each partition, and stores it in `source.listed`. */
+export async function updateListed(job: Job, copies: Copies, which: 'start' | 'cut' | 'end'): Promise<void> {
   const offsets = await askOffsets(job, copies, which === 'start' ? 'earliest' : 'latest')
   for (const [{ source }, offset] of offsets) source.listed[which] = offset
 }
@@ -58,26 +59,26 @@ export async function takeCut(job: Job, copies: Copies, { mayReadTransactions = 
   const timeMs = Math.floor(job.cluster.world.clock.now())
 
   // The starts are listed before the ends: delayed records are moved to the end before the start passes them.
-  await listOffsets(job, copies, 'start')
+  await updateListed(job, copies, 'start')
   // Positions come first, so that no group is ahead of the records.
-  await listOffsets(job, only(GROUP_METADATA_TOPIC, SHARE_STATE_TOPIC), 'cut')
-  await listOffsets(job, without(GROUP_METADATA_TOPIC, SHARE_STATE_TOPIC), 'cut')
+  await updateListed(job, only(GROUP_METADATA_TOPIC, SHARE_STATE_TOPIC), 'cut')
+  await updateListed(job, without(GROUP_METADATA_TOPIC, SHARE_STATE_TOPIC), 'cut')
 
-  await listOffsets(job, transactionLogs, 'end')
+  await updateListed(job, transactionLogs, 'end')
   await awaitCommits(job, transactionLogs, otherLogs)
-  const knowsAllCommits = mayReadTransactions && available(transactionLogs).length === transactionLogs.length
+  const knowsAllCommits = mayReadTransactions && withoutFailed(transactionLogs).length === transactionLogs.length
   if (!knowsAllCommits) await awaitOpenTransactions(job, otherLogs)
 
   // The coordinators come last, so that the backup has the decision for each of its markers.
-  await listOffsets(job, otherLogs, 'end')
-  await listOffsets(job, transactionLogs, 'end')
+  await updateListed(job, otherLogs, 'end')
+  await updateListed(job, transactionLogs, 'end')
   return timeMs
 }
 
 /** Waits for the markers of the commits that are decided. Open transactions hold nothing up. */
 async function awaitCommits(job: Job, transactionLogs: Copies, otherLogs: Copies): Promise<void> {
   const deadlineMs = job.cluster.world.clock.monotonicMs() + UNAVAILABLE_MS
-  for (const log of available(transactionLogs)) {
+  for (const log of withoutFailed(transactionLogs)) {
     await log.unlessUnavailable(async () => {
       for (const commit of await followCommits(job, log, deadlineMs)) await failUnmarked(job, commit, otherLogs)
     })
@@ -106,7 +107,7 @@ async function followCommits({ cluster: { world } }: Job, { source, continued }:
 /** Fails the partitions that still lack the marker of a commit: a restore would leave out their part of it. */
 async function failUnmarked({ admin }: Job, commit: TransactionLogValue, copies: Copies): Promise<void> {
   const keys = commit.transactionPartitions?.flatMap((at) => at.partitionIds.map((id) => partitionKey(at.topic, id)))
-  const written = available(copies).filter(({ source }) => keys?.includes(source.key))
+  const written = withoutFailed(copies).filter(({ source }) => keys?.includes(source.key))
   const partitions = written.map(({ source }) => source.name)
   const { values } = await admin.describeProducers(partitions, { timeoutMs: UNAVAILABLE_MS }).outcomes()
 
@@ -124,7 +125,7 @@ async function failUnmarked({ admin }: Job, commit: TransactionLogValue, copies:
  */
 async function awaitOpenTransactions(job: Job, copies: Copies): Promise<void> {
   const { world } = job.cluster
-  await listOffsets(job, copies, 'end')
+  await updateListed(job, copies, 'end')
 
   const deadlineMs = world.clock.monotonicMs() + UNAVAILABLE_MS
   for (let open = copies; world.clock.monotonicMs() < deadlineMs; ) {

@@ -76,7 +76,7 @@ export class PartitionCopy {
     await this.unlessUnavailable(async () => {
       this.#hasDiverged ||= await this.#wasTruncated()
 
-      // Each turn leaves a series behind, and an empty series has no flaw until it is written to.
+      // The loop ends: a new series has no flaw until it is written to, and only a few written ones are given up.
       while (this.failure === undefined) {
         const flaw = await this.#update(advance)
         if (flaw === undefined) return

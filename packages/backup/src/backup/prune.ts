@@ -17,7 +17,7 @@ import {
   type SavedTopic,
   savedLogs
 } from '../archive/manifest.ts'
-import { findHoles, NeededRanges } from '../archive/ranges.ts'
+import { findMissingRanges, NeededRanges } from '../archive/ranges.ts'
 import type { Job } from '../job.ts'
 import { hasCode } from '../steps.ts'
 import { whyUnwanted } from './topics.ts'
@@ -229,7 +229,7 @@ async function removeChunks(job: PruningJob, needed: NeededRanges): Promise<void
     await atMost(DELETIONS_AT_ONCE, folders, async (folder) => {
       const chunks = await archive.listChunksIn(folder)
       for (const chunk of chunks) {
-        const isReplaced = chunk.isDamaged && findHoles(chunks, chunk).length === 0
+        const isReplaced = chunk.isDamaged && findMissingRanges(chunks, chunk).length === 0
         if (needed.needs(folder, chunk) && !isReplaced) continue
         await remove(job, chunk.key)
         if (chunk.isDamaged) await remove(job, `${chunk.key}.damaged`)

@@ -5,7 +5,7 @@
 import { SHARE_STATE_TOPIC } from '@odradek/base'
 import type { Chunk } from '../archive/archive.ts'
 import type { SavedLog, SavedPartition, Tail } from '../archive/manifest.ts'
-import { findHoles, type OffsetRange } from '../archive/ranges.ts'
+import { findMissingRanges, type OffsetRange } from '../archive/ranges.ts'
 import type { BackupJob } from '../job.ts'
 import { type Advance, awaitedLater, hasCode } from '../steps.ts'
 import { compare, hasTail, takeTail } from './evidence.ts'
@@ -45,9 +45,10 @@ export class Series {
   #endOffset: number
   #leaderEpoch: number
   #tail: Tail | undefined
+  /** When the next periodic comparison is due. Only the series of a compacted log has one. */
   #compareAtOffset: number | undefined
   #needsComparison = false
-  /** The end offsets whose tails the cluster did not have. */
+  /** The offsets at which the series was continued although compaction had changed the batches before them. */
   readonly #seams = new Set<number>()
   #isOpen = false
   #lastFetchMs = -Infinity
@@ -97,8 +98,8 @@ export class Series {
     const flaw = (await this.#open()) ?? (await this.#copyNew(advance))
     if (flaw !== undefined) return flaw
 
-    const hasGrown = isCompacted && this.#endOffset >= (this.#compareAtOffset ?? 0)
-    return this.#needsComparison || hasGrown ? await this.#compare() : undefined
+    const isComparisonDue = isCompacted && this.#endOffset >= (this.#compareAtOffset ?? 0)
+    return this.#needsComparison || isComparisonDue ? await this.#compare() : undefined
   }
 
   #dropDeleted(): void {
@@ -121,10 +122,13 @@ export class Series {
     if (this.#isOpen) return undefined
 
     const chunks = await this.#job.archive.listChunks(this.#log)
-    if (this.#job.isFull && (chunks.length > 0 || !this.#isEmpty)) return await this.#abandon()
+    // Nothing would remove the replaced values of a series whose topic is no longer compacted.
+    const hasEndedCompaction = this.#compareAtOffset !== undefined && !this.#source.isCompacted
+    const isUnwanted = this.#job.isFull || hasEndedCompaction
+    if (isUnwanted && (chunks.length > 0 || !this.#isEmpty)) return await this.#abandon()
 
-    const holes = findHoles(chunks, this.#log)
-    const flaw = (await this.#checkHistory()) ?? (await this.#refill(holes)) ?? (await this.#adopt(chunks))
+    const missing = findMissingRanges(chunks, this.#log)
+    const flaw = (await this.#checkHistory()) ?? (await this.#refill(missing)) ?? (await this.#adopt(chunks))
     this.#isOpen = flaw === undefined
     return flaw
   }
@@ -158,15 +162,15 @@ export class Series {
   }
 
   /** Copies lost chunks again. Earlier backups read them too, so they must get exactly the records that they had. */
-  async #refill(holes: readonly OffsetRange[]): Promise<Flaw | undefined> {
-    for (const hole of holes) {
+  async #refill(missing: readonly OffsetRange[]): Promise<Flaw | undefined> {
+    for (const range of missing) {
       if (this.#needsComparison) return 'damaged'
-      for await (const piece of this.#source.read(hole)) {
+      for await (const piece of this.#source.read(range)) {
         if (this.#mayLackTombstones(piece)) return 'damaged'
         await this.#write(piece)
       }
 
-      const offsets = `The offsets ${hole.startOffset} to ${hole.endOffset - 1} of ${this.#source.key}`
+      const offsets = `The offsets ${range.startOffset} to ${range.endOffset - 1} of ${this.#source.key}`
       this.#job.reporter.warn(`${offsets} were missing or damaged in the backup, and are copied again.`)
     }
     return undefined
@@ -235,7 +239,10 @@ export class Series {
     return undefined
   }
 
-  /** The topic's policy is not asked, because it may have changed. Delays leave gaps too, and exclude compaction. */
+  /**
+   * Whether compaction may have left the piece's gaps, under today's policy or an earlier one. A topic with records
+   * for `deliverAt` has gaps of its own, and cannot be compacted.
+   */
   #mayLackTombstones(piece: Piece): boolean {
     const { traits, isCompacted } = this.#source
     return hasGaps(piece) && (isCompacted || !traits.hasOwnGaps)

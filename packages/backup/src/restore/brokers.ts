@@ -21,7 +21,6 @@ export class Brokers {
   readonly #entries: readonly Entries[]
   readonly #settings: readonly Configs[]
 
-  /** For a user who may not read their settings, the brokers count as having Kafka's defaults. */
   static async read({ admin }: Job): Promise<Brokers> {
     const { nodes } = await admin.describeCluster()
     const resources = nodes.map(({ id }) => ({ type: 'BROKER' as const, name: String(id) }))
@@ -51,6 +50,11 @@ export class Brokers {
 
   get count(): number {
     return this.#entries.length
+  }
+
+  /** False for a user who may not read their settings. The other members then give Kafka's defaults. */
+  get areKnown(): boolean {
+    return this.#entries.every((own) => own.length > 0)
   }
 
   /** The brokers as they will be when the cluster has got these dynamic settings. */

@@ -65,7 +65,7 @@ export async function findLogsAtTime(job: Job, source: Source): Promise<LogAtTim
   return logs
 }
 
-function hasCompaction(topic: SavedTopic | undefined): boolean {
+export function hasCompaction(topic: SavedTopic | undefined): boolean {
   return { ...topic?.inherited, ...topic?.configs }['cleanup.policy']?.includes('compact') ?? false
 }
 

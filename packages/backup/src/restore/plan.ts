@@ -14,6 +14,7 @@ import type { Planning, RestoreOptions } from './options.ts'
 import { type GroupPosition, NO_DELIVERIES } from './positions.ts'
 import { checkMachines, planReplication, type Replication } from './replication.ts'
 import { listBackupsToUse } from './resume.ts'
+import { checkRetention } from './retention.ts'
 import { checkMayCommit, checkMayConfigure, checkMayDeleteRecords } from './rights.ts'
 import { checkSavedAcls } from './saved-acls.ts'
 import { type Contents, scanBackup } from './scan-backup.ts'
@@ -88,7 +89,7 @@ export async function planRestore(job: Job, options: RestoreOptions): Promise<Pl
   const topics = await readContents(planning, targets)
   const trimmed = topics.filter(({ selections }) => selections.some(({ log }) => log.startOffset > 0))
   await checkMayDeleteRecords(job, names(trimmed))
-  for (const topic of topics) warnOfRetention(planning, topic)
+  for (const topic of topics) checkRetention(planning, topic)
 
   const saved = topics.flatMap((topic) => topic.positions)
   await checkMayCommit(job, saved)
@@ -219,15 +220,4 @@ function withinLog(position: GroupPosition, selections: Contents['selections']):
 
   const deliveries = position.deliveries && NO_DELIVERIES
   return { ...position, offset: Math.min(position.offset, endOffset), deliveries }
-}
-
-/** Records keep their timestamps, so retention would delete those of an old backup minutes after their restore. */
-function warnOfRetention({ cluster, reporter }: Planning, { name, effective, selections }: PlannedTopic): void {
-  const retentionMs = Number(effective['retention.ms'])
-  const expires = effective['cleanup.policy'].includes('delete') && retentionMs >= 0
-  if (!expires) return
-  if (!selections.some(({ oldestMs }) => oldestMs < cluster.world.clock.now() - retentionMs)) return
-
-  const advice = 'Restore with --config retention.ms=-1 to keep them'
-  reporter.warn(`${name} has records older than its retention.ms, which the brokers will soon delete. ${advice}.`)
 }

@@ -62,6 +62,8 @@ export class Selection<Log extends LogToRestore = LogToRestore> {
   readonly log: Log
   /** The lowest timestamp of a batch with records. */
   oldestMs = Infinity
+  /** The size of all batches, also of those that are left out. */
+  bytes = 0
   /** The last offsets of batches that begin within the one before them, which shows two histories of the log. */
   readonly overlapping = new Set<number>()
   #nextOffset = 0
@@ -79,6 +81,7 @@ export class Selection<Log extends LogToRestore = LogToRestore> {
   add(batch: RecordBatch): void {
     if (batch.magic >= 2 && batch.baseOffset < this.#nextOffset) this.overlapping.add(batch.nextOffset - 1)
     this.#nextOffset = batch.nextOffset
+    this.bytes += batch.sizeInBytes
 
     if (!batch.isControl && batch.maxTimestamp >= 0) this.oldestMs = Math.min(this.oldestMs, batch.maxTimestamp)
     if (!batch.isTransactional) this.#addPlain(batch)

@@ -40,8 +40,12 @@ export function checkOwnRetention({ gaps, options }: Planning, source: Source): 
   }
 }
 
-/** Version 1 of the format lacks what the old brokers had from their files and options. */
+/** The user may not read the new brokers' settings, or version 1 of the format lacks those of the old ones. */
 export function warnOfUnknownSettings({ reporter }: Job, sources: readonly Source[], brokers: Brokers): void {
+  if (!brokers.areKnown) {
+    reporter.warn("Without DescribeConfigs on the cluster, restored topics cannot rely on the brokers' settings.")
+  }
+
   const unknown = sources.find(({ manifest }) => manifest.version === 1 && !brokers.hasTopicOf(manifest))
   if (unknown === undefined) return
 

@@ -50,8 +50,12 @@ function findKnownValues({ inherited }: SavedTopic, manifest: Manifest): Configs
 }
 
 function findAtRisk(originals: Configs, brokers: Brokers): Configs {
-  const isAtRisk = ([name, original]: [string, string]): boolean =>
-    name in DURABILITY && brokers.inherited.some((offers) => !DURABILITY[name]({ original, offered: offers[name] }))
+  const isAtRisk = ([name, original]: [string, string]): boolean => {
+    if (!(name in DURABILITY)) return false
+    return (
+      !brokers.areKnown || brokers.inherited.some((offers) => !DURABILITY[name]({ original, offered: offers[name] }))
+    )
+  }
   return Object.fromEntries(Object.entries(originals).filter(isAtRisk))
 }
 
@@ -95,8 +99,8 @@ export function interimSettings({ configs, effective }: { configs: Configs; effe
   const replaced = Object.entries(INTERIM_IF_SET).filter(([name]) => name in configs)
   const interim = { ...INTERIM, ...Object.fromEntries(replaced) }
 
-  // A cluster with --tier would tier the topic for its interim policy, and then refuse to compact it.
-  if (effective['cleanup.policy'].includes('compact')) interim['remote.storage.enable'] = 'false'
+  // A cluster with --tier tiers each new topic that does not say otherwise.
+  if (!('remote.storage.enable' in configs)) interim['remote.storage.enable'] = 'false'
   // An unlimited local retention is invalid beside the retention of the mark.
   if (effective['local.retention.ms'] === '-1') interim['local.retention.ms'] = '-2'
   return interim

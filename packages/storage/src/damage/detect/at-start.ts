@@ -2,7 +2,7 @@
 
 import { isDiskFull } from '../../directory/disk-full.ts'
 import type { PartitionLog } from '../../log/partition-log.ts'
-import { findHoles, type LogOrigin } from './holes.ts'
+import { findMissingRanges, type LogOrigin } from './holes.ts'
 import { inspect } from './inspection.ts'
 
 export interface StartEvidence {
@@ -27,7 +27,7 @@ export async function findDamageAtStart(log: PartitionLog, evidence: StartEviden
 
   // The search for holes passes over the segments with skips.
   if (skips.size > 0) damage.loadSkips({ baseOffsets: [...skips], unsaved: [], firstOffset: 0 })
-  if (origin !== undefined) await findHoles(log, origin)
+  if (origin !== undefined) await findMissingRanges(log, origin)
 
   const allSkips = evidence.isRepairable ? skips.union(findMisreadSegments(log)) : skips
   if (allSkips.size === 0) return

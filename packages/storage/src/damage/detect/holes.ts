@@ -29,7 +29,7 @@ interface SegmentEnd {
   readonly missing: OffsetSpan
 }
 
-export async function findHoles(log: PartitionLog, { cleanerOffset, isInherited }: LogOrigin): Promise<void> {
+export async function findMissingRanges(log: PartitionLog, { cleanerOffset, isInherited }: LogOrigin): Promise<void> {
   const { state, damage, node, config } = log
   if (state.segments.length === 1) return
 
