@@ -152,6 +152,10 @@ export class OffsetStore {
     try {
       await cluster.retry(`Committing offsets of group ${groupId}`, options, async (signal) => {
         tries--
+        // Asks whether a deleted topic exists again. Without an id, the commit would go by name to the new one.
+        const hasDeletedTopic = owned.some(({ topic, topicId }) => topicId !== undefined && !cluster.topicId(topic))
+        if (hasDeletedTopic) await cluster.metadata(distinctTopics(owned), { refresh: true, signal })
+
         const current = this.#options.identity()
         // The member was removed in the meantime. An empty group would accept the commit without an identity, although
         // other members may already read the partitions.
