@@ -109,13 +109,15 @@ export class ConsumerMember {
   ): HeartbeatVerdict {
     // A commit has shown that the member was fenced meanwhile: this response belongs to its earlier membership.
     if (this.#sentEpoch !== this.memberEpoch) return { kind: 'ok' }
+    // The response to a full heartbeat has the assignment, also when that has not changed.
+    const mayRepeatAssignment = this.#isResponseLost || this.#doubtfulBeats > 0
     this.#isResponseLost = false
     switch (response.errorCode) {
       case ErrorCode.NONE:
         this.memberEpoch = response.memberEpoch
         if (this.#sentTopics === this.#topics) this.#isSubscriptionSent = true
         if (this.#sentOwned === this.#owned) this.#isOwnedSent = true
-        if (response.assignment !== null) this.#assign(response.assignment.topicPartitions, this.#doubtfulBeats > 0)
+        if (response.assignment !== null) this.#assign(response.assignment.topicPartitions, mayRepeatAssignment)
         this.#doubtfulBeats = Math.max(0, this.#doubtfulBeats - 1)
         return { kind: 'ok' }
       case ErrorCode.UNKNOWN_MEMBER_ID:
