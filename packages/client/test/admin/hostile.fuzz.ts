@@ -3,6 +3,7 @@
 // and leaves nothing behind.
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
+import { inspect } from 'node:util'
 import { createPrng, type Prng } from '@odradek/base'
 import {
   ApiKey,
@@ -13,10 +14,14 @@ import {
   UnregisterControllerResponse
 } from '@odradek/protocol'
 import { openGoldens } from '@odradek/testkit'
+import { createSimulation } from '@odradek/world/sim'
 import { Admin } from '../../src/admin/admin.ts'
 import { KafkaError } from '../../src/errors.ts'
-import { FakeCluster, type FakeRequest, settled } from '../support/fake-cluster.ts'
-import { calls, uuid } from './calls.ts'
+import { Cluster } from '../../src/network/cluster.ts'
+import { CannedServers } from '../hostile/canned-servers.ts'
+import type { WireRequest } from '../support/frames.ts'
+import { settled } from '../support/settled.ts'
+import { calls } from './calls.ts'
 
 interface Golden {
   message: string
@@ -34,7 +39,7 @@ function mutate(random: Prng, bytes: Buffer): Buffer {
   return copy
 }
 
-function answerOf(random: Prng, request: FakeRequest, bodies: readonly string[]): Buffer {
+function answerOf(random: Prng, request: WireRequest, bodies: readonly string[]): Buffer {
   const body = mutate(random, Buffer.from(random.pick(bodies), 'hex'))
   const api = apiKeys.get(request.apiKey)
   const hasTags = api !== undefined && responseHeaderVersion(api, request.apiVersion) === 1
@@ -67,29 +72,25 @@ describe('a broker that answers garbage', () => {
     test(`cannot crash ${name}`, async () => {
       for (let seed = 1; seed <= 12; seed++) {
         const random = createPrng(`${name} ${seed}`)
-        const fake = await FakeCluster.start([1], seed)
-        fake.topics.set('a', { topicId: uuid, partitions: [{ leader: 1, epoch: 0 }] })
-        for (const { key } of apiKeys.values()) {
-          // In half of the runs routing requests get valid answers, so that the call itself is reached.
-          const isWay = key === ApiKey.METADATA || key === ApiKey.FIND_COORDINATOR
-          if (key === ApiKey.API_VERSIONS || (isWay && random.chance(0.5))) continue
-          fake.handlers.set(key, (request) => {
-            const known = bodies.get(`${request.apiKey} ${request.apiVersion}`)
-            assert.ok(known !== undefined, `no golden of API ${request.apiKey} version ${request.apiVersion}`)
-            return answerOf(random, request, known)
-          })
-        }
-        const cluster = fake.connect({ apiTimeoutMs: 2_000, requestTimeoutMs: 1_000, connectTimeoutMs: 500 })
-        const admin = new Admin(cluster)
-        const outcome = await fake.sim.complete(settled(Promise.resolve(call(admin))))
-        assert.ok(fake.sim.nowMs < 4_200, `seed ${seed}: it took ${fake.sim.nowMs} ms`)
-        if (outcome.error !== undefined)
-          assert.ok(
-            outcome.error instanceof KafkaError,
-            `seed ${seed}: ${(outcome.error as Error)?.stack ?? outcome.error}`
-          )
+        const sim = createSimulation({ seed, network: { delayMs: [0.1, 0.3], slowChance: 0 } })
+        // In half of the runs routing requests get valid answers, so that the call itself is reached.
+        const routing: number[] = [ApiKey.METADATA, ApiKey.FIND_COORDINATOR].filter(() => random.chance(0.5))
+        const { client } = await CannedServers.start(sim, (request) => {
+          if (request.apiKey === ApiKey.API_VERSIONS || routing.includes(request.apiKey)) return undefined
+          const known = bodies.get(`${request.apiKey} ${request.apiVersion}`)
+          assert.ok(known !== undefined, `no golden of API ${request.apiKey} version ${request.apiVersion}`)
+          return answerOf(random, request, known)
+        })
+        const timeouts = { apiTimeoutMs: 2_000, requestTimeoutMs: 1_000, connectTimeoutMs: 500 }
+        const admin = new Admin(new Cluster({ world: client.world, brokers: 'b1:9092', ...timeouts }))
+
+        const { error } = await sim.complete(settled(Promise.resolve(call(admin))))
+        assert.ok(sim.nowMs < 4_200, `seed ${seed}: it took ${sim.nowMs} ms`)
+        assert.ok(error === undefined || error instanceof KafkaError, `seed ${seed}: ${inspect(error)}`)
+
         await admin.close()
-        assert.equal(await fake.openSockets(), 0, `seed ${seed}`)
+        await sim.advance(5_000)
+        assert.equal(client.host.sockets.size, 0, `seed ${seed}`)
       }
     })
 })

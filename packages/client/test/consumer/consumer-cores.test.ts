@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { COMPRESSION_TYPES, ErrorCode, encodeBatch, encodeEndTransactionMarker, FetchResponse } from '@odradek/protocol'
 import { FetchSession, type SessionPartition } from '@odradek/transport'
+import { Assignment } from '../../src/consumer/assignment.ts'
 import { FetchedRecords } from '../../src/consumer/fetch/fetched-records.ts'
 import { PartitionState, UnfinishedOffsets } from '../../src/consumer/fetch/partition-state.ts'
 import { parseDuration, parseResetStrategy } from '../../src/consumer/fetch/reset-strategy.ts'
@@ -345,4 +346,52 @@ test('a member that is fenced after a lost response takes the same partitions ag
   beat(ErrorCode.FENCED_MEMBER_EPOCH)
   beat(ErrorCode.NONE)
   assert.deepEqual(member.target, topicPartitions)
+})
+
+test('automatic commits stop at the first unfinished record, and follow a manual commit', () => {
+  const topicPartition = { topic: 'a', partition: 0 }
+  const assignment = new Assignment()
+  const [state] = assignment.add([topicPartition])
+  assert.deepEqual(assignment.consumed(true), [])
+
+  state.seek(4, 7)
+  for (const offset of [1, 2, 3]) state.unfinished.add(offset)
+  assert.deepEqual(assignment.consumed(true), [{ ...topicPartition, offset: 4, leaderEpoch: 7 }])
+  assert.deepEqual(assignment.consumed(false), [{ ...topicPartition, offset: 1 }])
+
+  const manual = [{ ...topicPartition, offset: 3 }]
+  assignment.finishBefore(manual, false)
+  assert.deepEqual(assignment.finished(undefined, false), manual)
+  assignment.noteCommitted(manual)
+  assert.deepEqual(assignment.finished(undefined, false), [], 'a committed offset is not due again')
+  assert.deepEqual(assignment.finished(undefined, true), manual)
+
+  assignment.remove([topicPartition])
+  assignment.add([topicPartition])[0].seek(3)
+  assert.ok(state.isGone)
+  assert.deepEqual(assignment.finished(undefined, false), manual, 'a partition that returns is committed anew')
+})
+
+test('a response to the heartbeat thread raises the epoch, and an older assignment is requested again', () => {
+  const member = new ConsumerMember()
+  const respond = (memberEpoch: number) =>
+    member.onResponse({ errorCode: ErrorCode.NONE, errorMessage: null, memberEpoch, assignment: null })
+  const assign = (memberEpoch: number, partition: number) =>
+    member.onStandInResponse({
+      memberEpoch,
+      assignment: { topicPartitions: [{ topicId: ID, partitions: [partition] }] }
+    })
+  member.next()
+  respond(1)
+  member.next()
+
+  assign(3, 0)
+  respond(4)
+  assert.equal(member.memberEpoch, 4)
+  assert.equal(member.next().isFull, false)
+
+  assign(2, 1)
+  assert.equal(member.memberEpoch, 4)
+  assert.deepEqual(member.target?.[0].partitions, [0])
+  assert.equal(member.next().isFull, true)
 })

@@ -1,605 +1,432 @@
-// The consumer in virtual time against scripted brokers: a log of one partition that can lose its leader, its tail and
-// its start.
-
+// The consumer on real brokers in virtual time: a log that can lose its leader, its tail and its start, and a group
+// that can forget its member.
 import assert from 'node:assert/strict'
-import { test } from 'node:test'
-import { type ConsumerSettings, consumerConfigDefinitions } from '@odradek/config'
 import {
-  ApiKey,
-  type ConsumerGroupHeartbeatRequest,
+  ConsumerGroupHeartbeatResponse,
   ErrorCode,
-  encodeBatch,
-  encodeConsumerSubscription,
-  type FetchRequest,
-  type JoinGroupRequest,
-  type ListOffsetsRequest,
-  type MetadataRequest,
-  type OffsetCommitRequest,
-  type OffsetFetchRequest,
-  type SyncGroupRequest
+  FetchRequest,
+  FetchResponse,
+  JoinGroupRequest,
+  MetadataRequest,
+  MetadataResponse,
+  OffsetCommitRequest
 } from '@odradek/protocol'
-import { Consumer } from '../../src/consumer/consumer.ts'
-import { KafkaError } from '../../src/errors.ts'
-import { resolveOptions } from '../../src/options.ts'
-import { FakeCluster, settled } from '../support/fake-cluster.ts'
+import type { Consumer, ConsumerOptions } from '../../src/index.ts'
+import { type Application, scenariosOn } from '../support/application.ts'
 
-const ID = 'AAAAAAAAQACAAAAAAAAAAQ'
-const topicPartition = { topic: 'a', partition: 0 }
+const scenario = scenariosOn({ replicas: { a: [[1]] }, settings: { 'auto.create.topics.enable': 'false' } })
+const A0 = { topic: 'a', partition: 0 }
+const A1 = { topic: 'a', partition: 1 }
+const EARLIEST = { autoOffsetReset: 'earliest' } as const
+const IN_GROUP = { ...EARLIEST, groupId: 'g', enableAutoCommit: false } as const
 
-interface Log {
-  fake: FakeCluster
-  start: number
-  end: number
-  /** The maximum number of records in a response to Fetch. */
-  perFetch: number
-  valueBytes: number
-  consumer(options?: object): Consumer
+const range = (from: number, to: number) => Array.from({ length: to - from }, (_, at) => from + at)
+
+async function take(consumer: Consumer, count: number) {
+  const taken = []
+  while (taken.length < count) {
+    const records = await consumer.poll(10_000)
+    assert.ok(!records.isEmpty, `nothing within 10 s after ${taken.length} records`)
+    taken.push(...records)
+  }
+  return taken
 }
 
-async function logOf(end: number): Promise<Log> {
-  const fake = await FakeCluster.start([1, 2])
-  fake.topics.set('a', { topicId: ID, partitions: [{ leader: 1, epoch: 1 }] })
-  const log: Log = {
-    fake,
-    start: 0,
-    end,
-    perFetch: 10,
-    valueBytes: 1,
-    consumer(options = {}) {
-      const { settings, given } = resolveOptions<ConsumerSettings>('consumer', consumerConfigDefinitions, options, [
-        'prefetchBytes'
-      ])
-      return new Consumer({ cluster: fake.connect(), settings, given, ...options })
-    }
-  }
-  const epoch = (): number => fake.topics.get('a')?.partitions[0].epoch ?? 0
-  const leader = (): number => fake.topics.get('a')?.partitions[0].leader ?? 0
-  fake.handlers.set(ApiKey.LIST_OFFSETS, ({ body }) => ({
-    topics: (body as ListOffsetsRequest).topics.map(({ name, partitions }) => ({
-      name,
-      partitions: partitions.map(({ partitionIndex, timestamp }) => ({
-        partitionIndex,
-        offset: timestamp === -2 ? log.start : log.end,
-        timestamp: -1,
-        leaderEpoch: -1
-      }))
-    }))
-  }))
-  fake.handlers.set(ApiKey.FETCH, ({ body }, broker) => {
-    const request = body as FetchRequest
-    const partitions = request.topics.flatMap((topic) => topic.partitions)
-    if (partitions.length === 0) return { sessionId: 0, responses: [] }
-    const [{ fetchOffset, currentLeaderEpoch }] = partitions
-    const respond = (data: object) => ({
-      sessionId: 0,
-      responses: [{ topicId: ID, topic: 'a', partitions: [{ partitionIndex: 0, records: null, ...data }] }]
-    })
-    if (broker.id !== leader()) return respond({ errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER })
-    if (currentLeaderEpoch < epoch()) return respond({ errorCode: ErrorCode.FENCED_LEADER_EPOCH })
-    if (fetchOffset < log.start || fetchOffset > log.end) return respond({ errorCode: ErrorCode.OFFSET_OUT_OF_RANGE })
-    const count = Math.min(log.perFetch, log.end - fetchOffset)
-    if (count === 0) return 'silence'
-    const records = Array.from({ length: count }, () => ({
-      key: null,
-      value: Buffer.alloc(log.valueBytes),
-      timestamp: 1
-    }))
-    return respond({
-      highWatermark: log.end,
-      records: encodeBatch({ baseOffset: fetchOffset, records, partitionLeaderEpoch: epoch() })
-    })
-  })
-  return log
+const takeOffsets = async (consumer: Consumer, count: number) =>
+  (await take(consumer, count)).map(({ offset }) => offset)
+const takeValues = async (consumer: Consumer, count: number) =>
+  (await take(consumer, count)).map(({ value }) => String(value))
+
+async function pollFor({ cluster }: Application, consumer: Consumer, durationMs: number): Promise<void> {
+  for (const endMs = cluster.sim.nowMs + durationMs; cluster.sim.nowMs < endMs; ) await consumer.poll(500)
 }
 
-async function take(log: Log, consumer: Consumer, count: number): Promise<number[]> {
-  const offsets: number[] = []
-  while (offsets.length < count) {
-    const records = await log.fake.sim.complete(consumer.poll({ timeoutMs: 5000 }))
-    assert.ok(!records.isEmpty, `nothing within 5 s after ${offsets}`)
-    for (const { offset } of records) offsets.push(offset)
-  }
-  return offsets
+function assigned({ kafka }: Application, options: ConsumerOptions = {}): Consumer {
+  const consumer = kafka.consumer({ ...EARLIEST, ...options })
+  consumer.assign([A0])
+  return consumer
 }
 
-const upTo = (from: number, to: number) => Array.from({ length: to - from }, (_, at) => from + at)
+scenario(
+  'the consumer finds a new leader and continues at its position',
+  async (application) => {
+    await application.fill(A0, 5)
+    const consumer = assigned(application)
+    assert.deepEqual(await takeOffsets(consumer, 5), range(0, 5))
 
-test('the consumer finds a new leader and continues at its position', async () => {
-  const log = await logOf(30)
-  const consumer = log.consumer({ autoOffsetReset: 'earliest', maxPollRecords: 10, prefetchBytes: 1 })
-  consumer.assign([topicPartition])
-  log.perFetch = 5
-  assert.deepEqual(await take(log, consumer, 5), upTo(0, 5))
-  log.fake.topics.set('a', { topicId: ID, partitions: [{ leader: 2, epoch: 2 }] })
-  log.fake.handlers.set(ApiKey.OFFSET_FOR_LEADER_EPOCH, () => ({
-    topics: [{ topic: 'a', partitions: [{ partition: 0, errorCode: 0, leaderEpoch: 1, endOffset: 30 }] }]
-  }))
-  assert.deepEqual((await take(log, consumer, 25)).at(-1), 29)
-  assert.ok(log.fake.broker(2).count(ApiKey.FETCH) > 0)
-  await log.fake.sim.complete(consumer.close())
+    await application.moveLeader(A0, 2)
+    await application.fill(A0, 5)
+    assert.deepEqual(await takeOffsets(consumer, 5), range(5, 10))
+  },
+  { brokerCount: 2, replicas: { a: [[1, 2]] } }
+)
+
+const UNCLEAN = { brokerCount: 3, replicas: { a: [[2, 3]] }, settings: { 'replica.lag.time.max.ms': '1000' } }
+
+/** Both replicas get the offsets 0 to 6, and only the leader gets 7 to 19. */
+async function leaveFollowerBehind(application: Application): Promise<void> {
+  await application.fill(A0, 7, 'both')
+  application.cluster.sim.network.partition('broker-2', 'broker-3')
+  await application.fill(A0, 13, 'lost')
+}
+
+/** The follower becomes the leader, and gets other records for the offsets 7 to 26. */
+async function electUncleanly(application: Application): Promise<void> {
+  await application.cluster.stopBroker(2)
+  await application.cluster.admin.electLeaders('UNCLEAN', [A0])
+  await application.fill(A0, 20, 'new')
+}
+
+scenario(
+  'after an unclean election a consumer reads again from where the logs diverge, or fails without a reset strategy',
+  async (application) => {
+    await leaveFollowerBehind(application)
+    const resetting = assigned(application)
+    const strict = assigned(application, { autoOffsetReset: 'none' })
+    const slow = assigned(application, { maxPollRecords: 5 })
+    strict.seek(A0, 0)
+    await take(resetting, 20)
+    await take(strict, 20)
+    await take(slow, 5)
+    const committing = assigned(application, IN_GROUP)
+    await take(committing, 20)
+    await committing.commitSync()
+
+    await electUncleanly(application)
+    await application.cluster.sleep(2_000)
+
+    assert.equal((await takeValues(resetting, 1))[0], 'new0')
+    await assert.rejects(strict.poll(10_000), { code: 'LOG_TRUNCATED' })
+    const afterFetched = await takeValues(slow, 4)
+    assert.deepEqual(afterFetched.slice(0, 4), ['both5', 'both6', 'new0', 'new1'], 'fetched records are dropped')
+
+    const [afterCommitted] = await takeValues(assigned(application, IN_GROUP), 1)
+    assert.equal(afterCommitted, 'new0', 'a committed offset is checked against its epoch')
+    const strictSuccessor = assigned(application, { ...IN_GROUP, autoOffsetReset: 'none' })
+    await assert.rejects(strictSuccessor.poll(10_000), { code: 'LOG_TRUNCATED' })
+  },
+  UNCLEAN
+)
+
+scenario(
+  'a truncation moves the position only when the delivered records are finished',
+  async (application) => {
+    await leaveFollowerBehind(application)
+    const consumer = assigned(application)
+    const stream = consumer.stream(undefined, { ack: 'manual' })
+    const delivered = []
+    while (delivered.length < 20) delivered.push((await stream.next()).value)
+
+    await electUncleanly(application)
+    const next = stream.next()
+    assert.equal(await Promise.race([next, application.cluster.sleep(5_000)]), undefined, 'the stream waits')
+
+    for (const record of delivered) record?.ack()
+    assert.equal(String((await next).value?.value), 'new0')
+    await stream.return()
+  },
+  UNCLEAN
+)
+
+scenario('a deleted offset is reset by auto.offset.reset, or is an error that names it', async (application) => {
+  await application.fill(A0, 50)
+  await application.cluster.admin.deleteRecords([{ ...A0, beforeOffset: 40 }])
+  const [resetting, strict] = [assigned(application), assigned(application, { autoOffsetReset: 'none' })]
+  for (const consumer of [resetting, strict]) consumer.seek(A0, 3)
+
+  assert.deepEqual(await takeOffsets(resetting, 10), range(40, 50))
+  await assert.rejects(strict.poll(10_000), { code: 'OFFSET_OUT_OF_RANGE', message: /a-0 has no offset 3/ })
 })
 
-test('after a truncation below the position the consumer reads again from where the logs diverge; with auto.offset.reset=none that is an error', async () => {
-  for (const autoOffsetReset of ['earliest', 'none']) {
-    const log = await logOf(20)
-    const consumer = log.consumer({ autoOffsetReset })
-    consumer.assign([topicPartition])
-    consumer.seek(topicPartition, 0)
-    assert.equal((await take(log, consumer, 20)).length, 20)
-    log.end = 25
-    log.fake.topics.set('a', { topicId: ID, partitions: [{ leader: 2, epoch: 2 }] })
-    log.fake.handlers.set(ApiKey.OFFSET_FOR_LEADER_EPOCH, () => ({
-      topics: [{ topic: 'a', partitions: [{ partition: 0, errorCode: 0, leaderEpoch: 1, endOffset: 12 }] }]
-    }))
-    if (autoOffsetReset === 'earliest') assert.deepEqual((await take(log, consumer, 10))[0], 12)
-    else {
-      const outcome = await log.fake.sim.complete(settled(consumer.poll({ timeoutMs: 10_000 })))
-      assert.equal(outcome.code, 'LOG_TRUNCATED')
-    }
-    await log.fake.sim.complete(consumer.close())
-  }
-})
+/** Appends the offsets 10 to 104 and deletes all before 100, while the consumer cannot fetch. */
+async function overtakeConsumer(application: Application): Promise<void> {
+  using _ = application.cluster.inject('Fetch', { close: 'before' })
+  application.cluster.sim.network.resetConnections('application', 'broker-1')
+  await application.fill(A0, 95)
+  await application.cluster.admin.deleteRecords([{ ...A0, beforeOffset: 100 }])
+}
 
-test('an offset that is gone from the log is reset by auto.offset.reset, or is an error that names it', async () => {
-  const log = await logOf(50)
-  log.start = 40
-  const consumer = log.consumer({ autoOffsetReset: 'earliest' })
-  consumer.assign([topicPartition])
-  consumer.seek(topicPartition, 3)
-  assert.deepEqual((await take(log, consumer, 10))[0], 40)
-  const strict = log.consumer({ autoOffsetReset: 'none' })
-  strict.assign([topicPartition])
-  strict.seek(topicPartition, 3)
-  const outcome = await log.fake.sim.complete(settled(strict.poll({ timeoutMs: 10_000 })))
-  assert.equal(outcome.code, 'OFFSET_OUT_OF_RANGE')
-  assert.match(String(outcome.message), /a-0 has no offset 3/)
-  for (const each of [consumer, strict]) await log.fake.sim.complete(each.close())
-})
-
-test('records fetched beyond the point where the logs diverge are fetched again from the new leader', async () => {
-  const log = await logOf(20)
-  const consumer = log.consumer({ autoOffsetReset: 'earliest', maxPollRecords: 5 })
-  consumer.assign([topicPartition])
-  assert.deepEqual(await take(log, consumer, 5), upTo(0, 5))
-  await log.fake.sim.advance(1_000)
-  // An unclean election: from offset 7 on the new leader has other records.
-  log.fake.topics.set('a', { topicId: ID, partitions: [{ leader: 2, epoch: 2 }] })
-  log.fake.handlers.set(ApiKey.OFFSET_FOR_LEADER_EPOCH, () => ({
-    topics: [{ topic: 'a', partitions: [{ partition: 0, errorCode: 0, leaderEpoch: 1, endOffset: 7 }] }]
-  }))
-  log.fake.sim.network.resetConnections('client', 'b1')
-  await log.fake.sim.advance(2_000)
-  const left: [number, number | undefined][] = []
-  while (left.length < 15)
-    for (const { offset, leaderEpoch } of await log.fake.sim.complete(consumer.poll({ timeoutMs: 5000 })))
-      left.push([offset, leaderEpoch])
-  const of = new Map(left)
-  assert.deepEqual([...of.keys()], upTo(5, 20))
-  for (let offset = 7; offset < 20; offset++) assert.equal(of.get(offset), 2, `offset ${offset} is of the old leader`)
-  await log.fake.sim.complete(consumer.close())
-})
-
-test('a lost position is reset only after the handlers of earlier records have finished', async () => {
-  const log = await logOf(10)
-  const consumer = log.consumer({ autoOffsetReset: 'earliest' })
-  consumer.assign([topicPartition])
-  consumer.seek(topicPartition, 0)
+scenario('a lost position is reset only after the handlers of earlier records have finished', async (application) => {
+  await application.fill(A0, 10)
   const handled: number[] = []
   const stop = new AbortController()
-  const { timers } = log.fake.client.world
-  const done = consumer.run(
-    undefined,
-    async ({ offset }) => {
-      // Retention removes the records that are being read, and the next ones.
-      log.start = 100
-      log.end = 105
-      await new Promise<void>((resolve) => void timers.schedule(300, resolve))
-      handled.push(offset)
-    },
-    { signal: stop.signal }
-  )
-  await log.fake.sim.run({ until: () => handled.includes(104), maxVirtualMs: 30_000 })
-  assert.deepEqual(handled, [...upTo(0, 10), ...upTo(100, 105)])
-  stop.abort()
-  await log.fake.sim.complete(settled(done))
-  await log.fake.sim.complete(consumer.close())
-})
-
-test('a reader without acknowledgements delays the reset of a lost position for a minute only', async () => {
-  const log = await logOf(10)
-  const consumer = log.consumer({ autoOffsetReset: 'earliest' })
-  consumer.assign([topicPartition])
-  consumer.seek(topicPartition, 0)
-  const stream = consumer.stream(undefined, { ack: 'manual' })
-  const next = async () => (await log.fake.sim.complete(stream.next(), { maxVirtualMs: 120_000 })).value?.offset
-  for (const offset of upTo(0, 10)) {
-    assert.equal(await next(), offset)
-    Object.assign(log, { start: 100, end: 105 })
+  const handle = async ({ offset }: { offset: number }): Promise<void> => {
+    if (offset === 0) await overtakeConsumer(application)
+    await application.cluster.sleep(300)
+    handled.push(offset)
+    if (offset === 104) stop.abort()
   }
-  const startMs = log.fake.sim.nowMs
-  assert.equal(await next(), 100)
-  assert.ok(log.fake.sim.nowMs - startMs > 50_000)
-  await log.fake.sim.complete(consumer.close())
+
+  await assigned(application).run(undefined, handle, { signal: stop.signal })
+  assert.deepEqual(handled, [...range(0, 10), ...range(100, 105)])
 })
 
-test('a partition without a leader does not delay the first position of another', async () => {
-  const log = await logOf(10)
-  log.fake.topics.get('a')?.partitions.push({ leader: -1, epoch: 1 })
-  const consumer = log.consumer({ autoOffsetReset: 'earliest' })
-  consumer.assign([topicPartition, { topic: 'a', partition: 1 }])
-  assert.deepEqual(await take(log, consumer, 10), upTo(0, 10))
-  await log.fake.sim.complete(consumer.close())
+scenario('a reader without acknowledgements delays the reset of a lost position by a minute', async (application) => {
+  await application.fill(A0, 10)
+  const stream = assigned(application).stream(undefined, { ack: 'manual' })
+  for (const offset of range(0, 10)) assert.equal((await stream.next()).value?.offset, offset)
+
+  await overtakeConsumer(application)
+  const next = stream.next()
+  const waitedMs = await application.measureMs(next)
+  assert.equal((await next).value?.offset, 100)
+  assert.ok(waitedMs > 50_000 && waitedMs < 70_000, `${waitedMs} ms`)
+  await stream.return()
 })
 
-test('pause applies at once to fetched records, and resume returns them', async () => {
-  const log = await logOf(30)
-  const consumer = log.consumer({ autoOffsetReset: 'earliest', maxPollRecords: 3 })
-  consumer.assign([topicPartition])
-  assert.deepEqual(await take(log, consumer, 3), [0, 1, 2])
-  consumer.pause([topicPartition])
-  assert.equal((await log.fake.sim.complete(consumer.poll({ timeoutMs: 2000 }))).count, 0)
-  consumer.resume([topicPartition])
-  assert.deepEqual(await take(log, consumer, 3), [3, 4, 5])
-  await log.fake.sim.complete(consumer.close())
-})
+scenario(
+  'a partition starts at its committed offset, also at 0, and otherwise by its strategy',
+  async (application) => {
+    const { cluster } = application
+    await application.fill(A0, 90)
+    const producer = cluster.kafka.producer({ transactionalId: 'open' })
+    await producer.initTransactions()
+    producer.beginTransaction()
+    await producer.send('a', { value: 'undecided' })
+    await cluster.admin.deleteRecords([{ ...A0, beforeOffset: 10 }])
+    await cluster.sleep(5_000)
 
-test('a reader that stops keeps prefetched records within its limit', async () => {
-  const log = await logOf(1e9)
-  log.valueBytes = 1000
-  const consumer = log.consumer({ autoOffsetReset: 'earliest', maxPollRecords: 1, prefetchBytes: 100_000 })
-  consumer.assign([topicPartition])
-  await take(log, consumer, 1)
-  await log.fake.sim.advance(60_000)
-  const fetches = log.fake.count(ApiKey.FETCH)
-  assert.ok(fetches <= 12, `${fetches} fetches of 10 kB each`)
-  await log.fake.sim.complete(consumer.close())
-})
-
-test('wakeup, a signal and close end a waiting poll', async () => {
-  const log = await logOf(0)
-  const consumer = log.consumer({ autoOffsetReset: 'earliest' })
-  consumer.assign([topicPartition])
-  const woken = settled(consumer.poll({ timeoutMs: 60_000 }))
-  await log.fake.sim.advance(1000)
-  consumer.wakeup()
-  assert.equal((await log.fake.sim.complete(woken)).code, 'WAKEUP')
-  const controller = new AbortController()
-  const aborted = settled(consumer.poll({ timeoutMs: 60_000, signal: controller.signal }))
-  await log.fake.sim.advance(1000)
-  controller.abort(new Error('enough'))
-  assert.equal((await log.fake.sim.complete(aborted)).message, 'enough')
-  const closed = settled(consumer.poll({ timeoutMs: 60_000 }))
-  await log.fake.sim.advance(1000)
-  await log.fake.sim.complete(consumer.close())
-  assert.equal((await log.fake.sim.complete(closed)).value?.isEmpty, true)
-  assert.equal((await log.fake.sim.complete(settled(consumer.poll()))).code, 'CLIENT_CLOSED')
-})
-
-test('a coordinator that refuses the protocol of KIP-848 gets the classic one, unless group.protocol is set', async () => {
-  const log = await logOf(10)
-  const { handlers } = log.fake
-  handlers.set(ApiKey.CONSUMER_GROUP_HEARTBEAT, () => ({ errorCode: ErrorCode.UNSUPPORTED_VERSION }))
-  handlers.set(ApiKey.JOIN_GROUP, ({ body }) => {
-    const [{ name: protocolName, metadata }] = (body as JoinGroupRequest).protocols
-    const me = { leader: 'm', memberId: 'm', members: [{ memberId: 'm', groupInstanceId: null, metadata }] }
-    return { generationId: 1, protocolType: 'consumer', protocolName, ...me }
-  })
-  handlers.set(ApiKey.SYNC_GROUP, ({ body }) => ({ assignment: (body as SyncGroupRequest).assignments[0].assignment }))
-  handlers.set(ApiKey.HEARTBEAT, () => ({}))
-  handlers.set(ApiKey.LEAVE_GROUP, () => ({}))
-  handlers.set(ApiKey.OFFSET_FETCH, ({ body }) => ({
-    groups: (body as OffsetFetchRequest).groups.map(({ groupId }) => ({ groupId, topics: [] }))
-  }))
-  const consumer = log.consumer({ groupId: 'g', autoOffsetReset: 'earliest', enableAutoCommit: false })
-  consumer.subscribe('a')
-  assert.deepEqual(await take(log, consumer, 10), upTo(0, 10))
-  assert.equal(consumer.groupMetadata().generationId, 1)
-  assert.equal(log.fake.count(ApiKey.CONSUMER_GROUP_HEARTBEAT), 1)
-  await log.fake.sim.complete(consumer.close())
-  const strict = log.consumer({ groupId: 'g', groupProtocol: 'consumer' })
-  strict.subscribe('a')
-  const refused = await log.fake.sim.complete(strict.poll({ timeoutMs: 5000 }).catch((error: KafkaError) => error))
-  assert.ok(refused instanceof KafkaError)
-  assert.equal(refused.code, 'UNSUPPORTED_VERSION')
-  assert.match(refused.message, /set group\.protocol=classic$/)
-  await log.fake.sim.complete(strict.close())
-})
-
-test('a leader remembers the topics of other members, and assigns again when one of them gets partitions', async () => {
-  const log = await logOf(1_000_000)
-  const { fake } = log
-  fake.topics.set('other', { topicId: 'AAAAAAAAQACAAAAAAAAAAw', partitions: [{ leader: 1, epoch: 1 }] })
-  const metadata = encodeConsumerSubscription({ topics: ['other'] })
-  fake.handlers.set(ApiKey.JOIN_GROUP, ({ body }) => {
-    const [mine] = (body as JoinGroupRequest).protocols
-    const members = [
-      { memberId: 'm', groupInstanceId: null, metadata: mine.metadata },
-      { memberId: 'n', groupInstanceId: null, metadata }
-    ]
-    return { generationId: 1, protocolType: 'consumer', protocolName: mine.name, leader: 'm', memberId: 'm', members }
-  })
-  fake.handlers.set(ApiKey.SYNC_GROUP, ({ body }) => {
-    const mine = (body as SyncGroupRequest).assignments.find(({ memberId }) => memberId === 'm')
-    return { assignment: mine?.assignment ?? Buffer.alloc(0) }
-  })
-  for (const api of [ApiKey.HEARTBEAT, ApiKey.LEAVE_GROUP]) fake.handlers.set(api, () => ({}))
-  fake.handlers.set(ApiKey.OFFSET_FETCH, ({ body }) => ({
-    groups: (body as OffsetFetchRequest).groups.map(({ groupId }) => ({ groupId, topics: [] }))
-  }))
-  const options = { groupId: 'g', groupProtocol: 'classic', autoOffsetReset: 'earliest', enableAutoCommit: false }
-  const { settings, given } = resolveOptions<ConsumerSettings>('consumer', consumerConfigDefinitions, options)
-  const consumer = new Consumer({ cluster: fake.connect({ metadataMaxAgeMs: 10_000 }), settings, given })
-  consumer.subscribe('a')
-  fake.delayMs = ({ apiKey }) => (apiKey === ApiKey.FETCH ? 500 : 0)
-  const idle = async (): Promise<void> => {
-    const untilMs = fake.sim.nowMs + 15_000
-    while (fake.sim.nowMs < untilMs) await fake.sim.complete(consumer.poll({ timeoutMs: 1_000 }))
+    const cases = [
+      { autoOffsetReset: 'latest', committed: 0, position: 0 },
+      { autoOffsetReset: 'earliest', committed: 42, position: 42 },
+      { autoOffsetReset: 'earliest', position: 10 },
+      { autoOffsetReset: 'latest', position: 90 },
+      { autoOffsetReset: 'by_duration:PT1S', position: 90 }
+    ] as const
+    for (const [at, row] of cases.entries()) {
+      const groupId = `g${at}`
+      if ('committed' in row) await cluster.admin.alterConsumerGroupOffsets(groupId, [{ ...A0, offset: row.committed }])
+      const { autoOffsetReset } = row
+      const consumer = assigned(application, { groupId, autoOffsetReset, isolationLevel: 'read_committed' })
+      assert.equal(await consumer.position(A0), row.position, JSON.stringify(row))
+      await consumer.close()
+    }
   }
-  for (let times = 0; times < 3; times++) await idle()
-  assert.equal(fake.count(ApiKey.JOIN_GROUP), 1)
-  fake.topics.get('other')?.partitions.push({ leader: 1, epoch: 1 })
-  await idle()
-  assert.equal(fake.count(ApiKey.JOIN_GROUP), 2)
-  await fake.sim.complete(consumer.close())
+)
+
+scenario('the offset of an open transaction is awaited, and is not taken for a missing one', async (application) => {
+  await application.fill(A0, 50)
+  const producer = application.cluster.kafka.producer({ transactionalId: 'open' })
+  await producer.initTransactions()
+  producer.beginTransaction()
+  await producer.sendOffsetsToTransaction([{ ...A0, offset: 42 }], 'g')
+
+  const position = assigned(application, IN_GROUP).position(A0)
+  await application.cluster.sleep(1_000)
+  await producer.commitTransaction()
+  assert.equal(await position, 42)
 })
 
-test('a member of KIP-848 reads the partitions of an assignment whose answer was lost', async () => {
-  const log = await logOf(10)
-  const { handlers } = log.fake
-  let beats = 0
-  handlers.set(ApiKey.CONSUMER_GROUP_HEARTBEAT, ({ body }) => {
-    const { memberEpoch, rebalanceTimeoutMs, subscribedTopicNames, topicPartitions } =
-      body as ConsumerGroupHeartbeatRequest
-    beats++
-    // Like Apache Kafka, this coordinator sends the assignment when it changes and after a full heartbeat.
-    const isWhole =
-      memberEpoch === 0 || (rebalanceTimeoutMs !== -1 && subscribedTopicNames !== null && topicPartitions !== null)
-    if (beats === 1) return { memberEpoch: 1, heartbeatIntervalMs: 100, assignment: { topicPartitions: [] } }
-    if (beats === 3) return 'hang up'
-    return {
-      memberEpoch: memberEpoch === -1 ? -1 : 1,
-      heartbeatIntervalMs: 100,
-      assignment: beats > 3 && isWhole ? { topicPartitions: [{ topicId: ID, partitions: [0] }] } : null
-    }
-  })
-  handlers.set(ApiKey.OFFSET_FETCH, ({ body }) => ({
-    groups: (body as OffsetFetchRequest).groups.map(({ groupId }) => ({ groupId, topics: [] }))
-  }))
-  const consumer = log.consumer({
-    groupId: 'g',
-    groupProtocol: 'consumer',
-    autoOffsetReset: 'earliest',
-    enableAutoCommit: false
-  })
-  consumer.subscribe('a')
-  assert.deepEqual(await take(log, consumer, 10), upTo(0, 10))
-  assert.ok(beats > 3)
-  await log.fake.sim.complete(consumer.close())
+scenario('a recreated topic is read from its beginning, and gets no offset of the deleted one', async (application) => {
+  const { cluster } = application
+  await application.fill(A0, 10, 'old')
+  const consumer = assigned(application, { ...IN_GROUP, autoOffsetReset: 'latest' })
+  consumer.seek(A0, 0)
+  await take(consumer, 10)
+
+  await cluster.admin.deleteTopics(['a'])
+  await cluster.createTopics({ a: 1 })
+  await application.fill(A0, 20, 'new')
+  await consumer.commitSync().catch(() => {})
+  assert.notEqual(await application.committed(A0), 10)
+  assert.equal((await takeValues(consumer, 1))[0], 'new0')
 })
 
-/** One member of a classic group; a rebalance whenever `rebalances` is set, in which the first join is refused. */
-async function rejoining(protocol: 'range' | 'cooperative-sticky', options: object = {}) {
-  const log = await logOf(10)
-  const { handlers } = log.fake
-  const state = { rebalances: false, isRefused: false, joins: 0, committed: -1, commits: 0 }
-  const fetch = handlers.get(ApiKey.FETCH)
-  handlers.set(ApiKey.FETCH, (request, broker) => {
-    const response = fetch?.(request, broker)
-    return response === 'silence' ? { responses: [] } : response
-  })
-  log.fake.delayMs = ({ apiKey }, response) =>
-    apiKey === ApiKey.FETCH && (response as { responses: unknown[] }).responses.length === 0 ? 300 : 0
-  handlers.set(ApiKey.JOIN_GROUP, ({ body }) => {
-    if (state.rebalances && !state.isRefused) {
-      state.isRefused = true
-      return { errorCode: ErrorCode.UNKNOWN_MEMBER_ID }
-    }
-    state.rebalances = false
-    const [{ name: protocolName, metadata }] = (body as JoinGroupRequest).protocols
-    const me = { leader: 'm', memberId: 'm', members: [{ memberId: 'm', groupInstanceId: null, metadata }] }
-    return { generationId: ++state.joins, protocolType: 'consumer', protocolName, ...me }
-  })
-  handlers.set(ApiKey.SYNC_GROUP, ({ body }) => ({ assignment: (body as SyncGroupRequest).assignments[0].assignment }))
-  handlers.set(ApiKey.HEARTBEAT, () => ({ errorCode: state.rebalances ? ErrorCode.REBALANCE_IN_PROGRESS : 0 }))
-  handlers.set(ApiKey.LEAVE_GROUP, () => ({}))
-  handlers.set(ApiKey.OFFSET_COMMIT, ({ body }) => {
-    const { topics } = body as OffsetCommitRequest
-    state.committed = topics[0].partitions[0].committedOffset
-    state.commits++
-    return {
-      topics: topics.map(({ topicId, partitions }) => ({
-        topicId,
-        partitions: partitions.map(({ partitionIndex }) => ({ partitionIndex }))
-      }))
-    }
-  })
-  handlers.set(ApiKey.OFFSET_FETCH, ({ body }) => ({
-    groups: (body as OffsetFetchRequest).groups.map(({ groupId }) => ({ groupId, topics: [] }))
-  }))
-  const heard: string[] = []
-  const consumer = log.consumer({
+scenario(
+  'a partition without a leader does not delay the first position of another',
+  async (application) => {
+    await application.fill(A0, 10)
+    await application.cluster.stopBroker(2)
+    const consumer = application.kafka.consumer(EARLIEST)
+    consumer.assign([A0, A1])
+    assert.equal((await consumer.poll(3_000)).count, 10)
+  },
+  { brokerCount: 2, replicas: { a: [[1], [2]] } }
+)
+
+scenario(
+  'the consumer reads from the replica in its rack, and asks the leader when that one lacks its offset',
+  async (application) => {
+    const { wire } = application
+    await application.fill(A0, 10)
+    const errorCode = ErrorCode.OFFSET_OUT_OF_RANGE
+    let isFollowerBehind = false
+    wire.rewrite(FetchResponse, (response, request) => {
+      const [asked] = request.read(FetchRequest).topics
+      const respond = (partition: object) => ({ responses: [{ topicId: asked?.topicId, partitions: [partition] }] })
+      if (request.host === 'broker-1' && !isFollowerBehind) return respond({ preferredReadReplica: 2 })
+      if (request.host === 'broker-2' && isFollowerBehind) return respond({ errorCode })
+      return { ...response, sessionId: 0 }
+    })
+    const consumer = assigned(application, { clientRack: 'near' })
+    assert.deepEqual(await takeOffsets(consumer, 10), range(0, 10))
+    assert.equal(wire.sent(FetchRequest, 'broker-1')[0].rackId, 'near')
+
+    isFollowerBehind = true
+    await application.fill(A0, 10)
+    assert.deepEqual(await takeOffsets(consumer, 10), range(10, 20), 'the position is not reset')
+  },
+  { brokerCount: 2, replicas: { a: [[1, 2]] } }
+)
+
+scenario(
+  'a coordinator without KIP-848 gets the classic protocol, unless group.protocol is set',
+  async (application) => {
+    const { kafka, cluster } = application
+    await application.fill(A0, 10)
+    const refusals = cluster.inject('ConsumerGroupHeartbeat', { error: 'UNSUPPORTED_VERSION' })
+
+    const consumer = kafka.consumer(IN_GROUP)
+    consumer.subscribe('a')
+    assert.deepEqual(await takeOffsets(consumer, 10), range(0, 10))
+    assert.equal(refusals.count, 1)
+
+    const strict = kafka.consumer({ groupId: 'strict', groupProtocol: 'consumer' })
+    strict.subscribe('a')
+    await assert.rejects(strict.poll(5_000), { code: 'UNSUPPORTED_VERSION', message: /set group\.protocol=classic$/ })
+  }
+)
+
+scenario('a leader assigns again when a topic of another member grows, and only then', async (application) => {
+  const { cluster, wire } = application
+  await cluster.createTopics({ other: 1 })
+  const classic = { ...IN_GROUP, groupProtocol: 'classic', heartbeatIntervalMs: 500 } as const
+  const leader = application.kafka.consumer({ ...classic, metadataMaxAgeMs: 3_000 })
+  leader.subscribe('a')
+  await pollFor(application, leader, 1_000)
+  const member = cluster.kafka.consumer(classic)
+  member.subscribe('other')
+  const pollBoth = (ms: number) => Promise.all([leader, member].map((each) => pollFor(application, each, ms)))
+
+  await pollBoth(3_000)
+  const joinCount = wire.sent(JoinGroupRequest).length
+  await pollBoth(10_000)
+  assert.equal(wire.sent(JoinGroupRequest).length, joinCount, 'the leader does not forget the topic')
+
+  await cluster.admin.createPartitions({ other: 2 })
+  await pollBoth(5_000)
+  assert.equal(member.assignment().length, 2)
+})
+
+/** A member of a classic group that notes the calls of its listener. */
+function classicMember({ kafka }: Application, options: ConsumerOptions) {
+  const events: string[] = []
+  const consumer = kafka.consumer({
+    ...EARLIEST,
     groupId: 'g',
-    autoOffsetReset: 'earliest',
-    partitionAssignmentStrategy: protocol,
+    groupProtocol: 'classic',
+    partitionAssignmentStrategy: 'range',
     heartbeatIntervalMs: 100,
-    sessionTimeoutMs: 6_000,
     autoCommitIntervalMs: 60_000,
     ...options
   })
   consumer.subscribe('a', {
-    onAssigned: (list) => void heard.push(`assigned ${list.length}`),
-    onRevoked: (list) => void heard.push(`revoked ${list.length}`),
-    onLost: (list) => void heard.push(`lost ${list.length}`)
+    onAssigned: () => void events.push('assigned'),
+    onRevoked: () => void events.push('revoked'),
+    onLost: () => void events.push('lost')
   })
-  const poll = () => log.fake.sim.complete(consumer.poll({ timeoutMs: 1_000 }))
-  return { log, consumer, state, heard, poll }
+  return { consumer, events }
 }
 
-test('a member that the group forgot while it gave up partitions loses none of its next ones', async () => {
-  const { log, consumer, state, heard, poll } = await rejoining('range')
-  assert.deepEqual(await take(log, consumer, 10), upTo(0, 10))
-  state.rebalances = true
-  while (state.joins < 2) await poll()
-  log.end = 20
-  await take(log, consumer, 10)
-  Object.assign(state, { rebalances: true, isRefused: true, committed: -1 })
-  while (state.joins < 3) await poll()
-  assert.deepEqual(heard.slice(0, 4), ['assigned 1', 'revoked 1', 'assigned 1', 'revoked 1'])
-  assert.ok(state.committed > 0, 'finished records were committed before the partitions were revoked')
-  await log.fake.sim.complete(consumer.close())
+/** Removes the member from its group just before its next join arrives. */
+function forgetAtJoin({ cluster }: Application): void {
+  void cluster.before('JoinGroup', () => cluster.admin.removeMembersFromConsumerGroup('g'))
+}
+
+scenario('a member that the group forgot while it gave up partitions commits its next ones', async (application) => {
+  await application.fill(A0, 10)
+  const { consumer, events } = classicMember(application, {})
+  await take(consumer, 10)
+
+  forgetAtJoin(application)
+  consumer.enforceRebalance()
+  await application.fill(A0, 10)
+  await pollFor(application, consumer, 2_000)
+  consumer.enforceRebalance()
+  await pollFor(application, consumer, 2_000)
+
+  assert.deepEqual(events, ['assigned', 'revoked', 'assigned', 'revoked', 'assigned'])
+  assert.equal(await application.committed(A0), 20)
 })
 
-test('a cooperative member that the group forgot reports its partitions as lost before it gets new ones', async () => {
-  const { log, consumer, state, heard, poll } = await rejoining('cooperative-sticky')
-  assert.deepEqual(await take(log, consumer, 10), upTo(0, 10))
-  state.rebalances = true
-  while (state.joins < 2) await poll()
-  await poll()
-  assert.deepEqual(heard, ['assigned 1', 'lost 1', 'assigned 1'])
-  await log.fake.sim.complete(consumer.close())
+scenario(
+  'a cooperative member that the group forgot loses its partitions before it gets new ones',
+  async (application) => {
+    await application.fill(A0, 10)
+    const { consumer, events } = classicMember(application, { partitionAssignmentStrategy: 'cooperative-sticky' })
+    await take(consumer, 10)
+
+    forgetAtJoin(application)
+    consumer.enforceRebalance()
+    await pollFor(application, consumer, 2_000)
+    assert.deepEqual(events, ['assigned', 'lost', 'assigned'])
+  }
+)
+
+scenario('a member does not get partitions that it gained and lost again before it polled', async (application) => {
+  const { cluster } = application
+  await application.fill(A0, 10)
+  const { consumer, events } = classicMember(application, { maxPollIntervalMs: 2_000 })
+  const leaves = cluster.inject('LeaveGroup', {})
+  cluster.inject('JoinGroup', { delayMs: 200 })
+  await application.committed(A0)
+
+  await consumer.poll(100)
+  await cluster.sleep(5_000)
+  assert.equal(leaves.count, 1)
+  assert.deepEqual(await takeOffsets(consumer, 10), range(0, 10))
+  assert.deepEqual(events, ['assigned'])
 })
 
-test('a member does not get partitions that it gained and lost again before it polled', async () => {
-  const { log, consumer, state, heard } = await rejoining('range', { maxPollIntervalMs: 1_000 })
-  const delayMs = log.fake.delayMs
-  log.fake.delayMs = (request, response) =>
-    request.apiKey === ApiKey.JOIN_GROUP ? 200 : (delayMs?.(request, response) ?? 0)
-  await log.fake.sim.complete(consumer.poll({ timeoutMs: 100 }))
-  await log.fake.sim.advance(3_000)
-  assert.equal(log.fake.count(ApiKey.LEAVE_GROUP), 1)
-  assert.deepEqual(await take(log, consumer, 10), upTo(0, 10))
-  assert.deepEqual([state.joins, heard], [2, ['assigned 1']])
-  await log.fake.sim.complete(consumer.close())
+scenario('offsets are committed again for a while after a lost commit, which may arrive late', async (application) => {
+  const { cluster, wire } = application
+  await application.fill(A0, 5)
+  const { consumer } = classicMember(application, { autoCommitIntervalMs: 500 })
+  // The client gives this commit up after its request timeout, and the broker gets it after later ones.
+  const offsets: (number | undefined)[] = []
+  cluster.inject('OffsetCommit', { delayMs: 4_000, times: 1 })
+  await take(consumer, 5)
+  await pollFor(application, consumer, 1_000)
+  await application.fill(A0, 5)
+  for (let step = 0; step < 20; step++) {
+    await pollFor(application, consumer, 500)
+    offsets.push(await application.committed(A0))
+  }
+  assert.equal(offsets.at(-1), 10, `committed offsets: ${offsets}`)
+
+  const commitCount = wire.sent(OffsetCommitRequest).length
+  await pollFor(application, consumer, 2_000)
+  assert.equal(wire.sent(OffsetCommitRequest).length, commitCount, 'confirmed offsets are not committed again')
 })
 
-test('a commit without an answer may arrive late: for a while all offsets are committed again, so that the group does not fall back', async () => {
-  const { log, consumer, state, poll } = await rejoining('range', { autoCommitIntervalMs: 500 })
-  const { handlers, sim } = log.fake
-  const honest = handlers.get(ApiKey.OFFSET_COMMIT)
-  let isLost = true
-  handlers.set(ApiKey.OFFSET_COMMIT, (request, broker) => {
-    if (!isLost) return honest?.(request, broker)
-    isLost = false
-    return 'hang up'
-  })
-  assert.deepEqual(await take(log, consumer, 10), upTo(0, 10))
-  while (state.commits === 0) await poll()
-  // The lost request arrives after the later ones.
-  state.committed = 3
-  await poll()
-  await poll()
-  assert.equal(state.committed, 10)
-  const untilMs = sim.nowMs + 10_000
-  while (sim.nowMs < untilMs) await poll()
-  const { commits } = state
-  await poll()
-  await poll()
-  assert.equal(state.commits, commits, 'confirmed offsets are not committed again')
-  await sim.complete(consumer.close())
-})
-
-test('a position is found although the epoch of the member increases, or the member is fenced, during the request', async () => {
-  const log = await logOf(10)
-  const { handlers } = log.fake
-  let fetches = 0
-  let isFenced = false
-  const refusals = [ErrorCode.STALE_MEMBER_EPOCH, ErrorCode.UNKNOWN_MEMBER_ID]
-  // The second fetch is sent while the heartbeat with the fencing answer is in flight.
-  log.fake.delayMs = (_, response) =>
-    (response as { errorCode?: number }).errorCode === ErrorCode.FENCED_MEMBER_EPOCH ? 400 : 0
-  handlers.set(ApiKey.CONSUMER_GROUP_HEARTBEAT, ({ body }) => {
-    const { memberEpoch } = body as ConsumerGroupHeartbeatRequest
-    if (fetches === 1 && memberEpoch > 0 && !isFenced) {
-      isFenced = true
-      return { errorCode: ErrorCode.FENCED_MEMBER_EPOCH }
-    }
-    const assignment = memberEpoch === 0 ? { topicPartitions: [{ topicId: ID, partitions: [0] }] } : null
-    return { memberEpoch: memberEpoch + 1, heartbeatIntervalMs: 100, assignment }
-  })
-  handlers.set(ApiKey.OFFSET_FETCH, ({ body }) => ({
-    groups: (body as OffsetFetchRequest).groups.map(({ groupId }) => ({
-      groupId,
-      topics: [],
-      errorCode: refusals[fetches++] ?? ErrorCode.NONE
-    }))
-  }))
-  const consumer = log.consumer({
-    groupId: 'g',
-    groupProtocol: 'consumer',
-    autoOffsetReset: 'earliest',
-    enableAutoCommit: false
-  })
-  consumer.subscribe('a')
-  assert.deepEqual(await take(log, consumer, 10), upTo(0, 10))
-  assert.ok(fetches >= 3)
-  await log.fake.sim.complete(consumer.close())
-})
-
-test('a member of KIP-848 keeps its assignment while the names of the topics are unavailable', async () => {
-  const log = await logOf(10)
-  const { handlers, sim } = log.fake
-  handlers.set(ApiKey.CONSUMER_GROUP_HEARTBEAT, ({ body }) => {
-    const { memberEpoch } = body as ConsumerGroupHeartbeatRequest
-    const assignment = memberEpoch === 0 ? { topicPartitions: [{ topicId: ID, partitions: [0] }] } : null
-    return { memberEpoch: memberEpoch === 0 ? 1 : memberEpoch, heartbeatIntervalMs: 500, assignment }
-  })
-  handlers.set(ApiKey.OFFSET_FETCH, ({ body }) => ({
-    groups: (body as OffsetFetchRequest).groups.map(({ groupId }) => ({ groupId, topics: [] }))
-  }))
-  let isLost = true
-  handlers.set(ApiKey.METADATA, ({ body }) =>
-    isLost && (body as MetadataRequest).topics?.length === 1 ? 'hang up' : undefined
+scenario('a position is found although the epoch of the member is stale, or it is fenced', async (application) => {
+  const { cluster, kafka, wire } = application
+  await application.fill(A0, 10)
+  cluster.inject('OffsetFetch', { error: 'STALE_MEMBER_EPOCH', times: 1 })
+  const unknown = cluster.inject('OffsetFetch', { error: 'UNKNOWN_MEMBER_ID', times: 1 })
+  wire.rewriteOnce(ConsumerGroupHeartbeatResponse, () =>
+    unknown.count > 0 ? { errorCode: ErrorCode.FENCED_MEMBER_EPOCH } : undefined
   )
-  const consumer = log.consumer({
-    groupId: 'g',
-    groupProtocol: 'consumer',
-    autoOffsetReset: 'earliest',
-    enableAutoCommit: false
-  })
-  consumer.subscribe({ regex: 'a' })
-  while (sim.nowMs < 5_000) await sim.complete(consumer.poll({ timeoutMs: 500 }))
-  isLost = false
-  assert.deepEqual(await take(log, consumer, 10), upTo(0, 10))
-  await sim.complete(consumer.close())
+
+  const consumer = kafka.consumer({ ...IN_GROUP, groupProtocol: 'consumer' })
+  consumer.subscribe('a')
+  assert.deepEqual(await takeOffsets(consumer, 10), range(0, 10))
+  assert.equal(unknown.count, 1)
 })
 
-test('the consumer reads from the preferred replica, and asks the leader for records that this replica lacks', async () => {
-  const log = await logOf(20)
-  const leaderResponses = log.fake.handlers.get(ApiKey.FETCH)
-  const racks: string[] = []
-  log.fake.handlers.set(ApiKey.FETCH, (request, broker) => {
-    const { rackId, topics } = request.body as FetchRequest
-    if (topics.length === 0) return { responses: [] }
-    racks.push(`${broker.id}${rackId}`)
-    const respond = (data: object) => ({
-      responses: [{ topicId: ID, topic: 'a', partitions: [{ partitionIndex: 0, records: null, ...data }] }]
-    })
-    if (broker.id === 1) return log.end > 20 ? leaderResponses?.(request, broker) : respond({ preferredReadReplica: 2 })
-    const { fetchOffset } = topics[0].partitions[0]
-    if (fetchOffset >= 10) {
-      log.end = 30
-      return respond({ errorCode: ErrorCode.OFFSET_OUT_OF_RANGE })
-    }
-    const records = Array.from({ length: 10 }, () => ({ key: null, value: Buffer.alloc(1), timestamp: 1 }))
-    return respond({
-      highWatermark: 10,
-      records: encodeBatch({ baseOffset: fetchOffset, records, partitionLeaderEpoch: 1 })
-    })
-  })
-  const consumer = log.consumer({
-    autoOffsetReset: 'earliest',
-    clientRack: '-near',
-    maxPollRecords: 10,
-    prefetchBytes: 1
-  })
-  consumer.assign([topicPartition])
-  assert.deepEqual(await take(log, consumer, 30), upTo(0, 30))
-  assert.deepEqual(racks.slice(0, 4), ['1-near', '2-near', '2-near', '1-near'])
-  await log.fake.sim.complete(consumer.close())
-})
+scenario(
+  'a member of KIP-848 keeps its assignment while the names of its topics are unavailable',
+  async (application) => {
+    const { kafka, wire } = application
+    await application.fill(A0, 10)
+    const outage = wire.rewrite(MetadataResponse, (_, request) =>
+      request.read(MetadataRequest).topics?.length === 1 ? 'hang up' : undefined
+    )
+    const consumer = kafka.consumer({ ...IN_GROUP, groupProtocol: 'consumer' })
+    consumer.subscribe({ regex: 'a' })
+    await pollFor(application, consumer, 12_000)
 
-test('an unknown setting is an error with a suggestion', () => {
-  assert.throws(() => resolveOptions('consumer', consumerConfigDefinitions, { autoOffsetRest: 'latest' }), {
-    message: /did you mean autoOffsetReset/
-  })
-})
+    outage.remove()
+    assert.deepEqual(await takeOffsets(consumer, 10), range(0, 10))
+  }
+)

@@ -1,270 +1,199 @@
-// Cases in which a Java consumer throws, restarts or is interrupted, in virtual time against a scripted coordinator.
+// Cases in which a Java consumer throws, restarts or is interrupted, on a real broker in virtual time.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { type ConsumerSettings, consumerConfigDefinitions } from '@odradek/config'
-import {
-  ApiKey,
-  ErrorCode,
-  encodeBatch,
-  type FetchRequest,
-  type JoinGroupRequest,
-  type ListOffsetsRequest,
-  type OffsetCommitRequest,
-  type OffsetFetchRequest,
-  type SyncGroupRequest
-} from '@odradek/protocol'
-import { createSimulation } from '@odradek/world/sim'
-import { Consumer } from '../../src/consumer/consumer.ts'
-import { topicNames } from '../../src/consumer/group/subscriber.ts'
-import { resolveOptions } from '../../src/options.ts'
-import { FakeCluster, settled } from '../support/fake-cluster.ts'
+import { OffsetCommitRequest } from '@odradek/protocol'
+import type { Consumer, ConsumerOptions } from '../../src/index.ts'
+import { type Application, scenariosOn, withApplication } from '../support/application.ts'
+import { settled } from '../support/settled.ts'
 
-const ID = 'AAAAAAAAQACAAAAAAAAAAQ'
-const topicPartition = { topic: 'a', partition: 0 }
-const nowhere = { topic: 'b', partition: 0 }
+const CLUSTER = { topics: { a: 1 }, settings: { 'auto.create.topics.enable': 'false' } }
+const scenario = scenariosOn(CLUSTER)
+const A0 = { topic: 'a', partition: 0 }
+const NOWHERE = { topic: 'b', partition: 0 }
 
-interface Commit {
-  readonly memberId: string
-  readonly generation: number
-  readonly offset: number
+function createConsumer({ kafka }: Application, options: ConsumerOptions = {}): Consumer {
+  const defaults = { groupId: 'g', groupProtocol: 'classic', autoOffsetReset: 'earliest' } as const
+  return kafka.consumer({ ...defaults, enableAutoCommit: false, ...options })
 }
 
-/** A log of ten records, and a coordinator that accepts commits of the newest member only, or of none. */
-async function groupOf(onLog?: (line: string) => void) {
-  const fake = await FakeCluster.start(
-    [1],
-    createSimulation({ seed: 1, network: { delayMs: [0.1, 0.3], slowChance: 0 }, onLog })
-  )
-  fake.topics.set('a', { topicId: ID, partitions: [{ leader: 1, epoch: 1 }] })
-  const { handlers } = fake
-  const commits: Commit[] = []
-  let generation = 0
-  handlers.set(ApiKey.LIST_OFFSETS, ({ body }) => ({
-    topics: (body as ListOffsetsRequest).topics.map(({ name, partitions }) => ({
-      name,
-      partitions: partitions.map(({ partitionIndex }) => ({
-        partitionIndex,
-        offset: 0,
-        timestamp: -1,
-        leaderEpoch: -1
-      }))
-    }))
-  }))
-  handlers.set(ApiKey.FETCH, ({ body }) => {
-    const asked = (body as FetchRequest).topics.flatMap((topic) => topic.partitions)[0]
-    if (asked === undefined || asked.fetchOffset >= 10) return { responses: [] }
-    const records = Array.from({ length: 10 - asked.fetchOffset }, () => ({
-      key: null,
-      value: Buffer.from('v'),
-      timestamp: 1
-    }))
-    const batch = encodeBatch({ baseOffset: asked.fetchOffset, records, partitionLeaderEpoch: 1 })
-    return {
-      responses: [{ topicId: ID, topic: 'a', partitions: [{ partitionIndex: 0, highWatermark: 10, records: batch }] }]
-    }
-  })
-  fake.delayMs = ({ apiKey }, response) =>
-    apiKey === ApiKey.FETCH && (response as { responses: unknown[] }).responses.length === 0 ? 500 : 0
-  handlers.set(ApiKey.JOIN_GROUP, ({ body }) => {
-    const [{ name: protocolName, metadata }] = (body as JoinGroupRequest).protocols
-    const memberId = `m${++generation}`
-    const members = [{ memberId, groupInstanceId: null, metadata }]
-    return { generationId: generation, protocolType: 'consumer', protocolName, leader: memberId, memberId, members }
-  })
-  handlers.set(ApiKey.SYNC_GROUP, ({ body }) => ({ assignment: (body as SyncGroupRequest).assignments[0].assignment }))
-  for (const api of [ApiKey.HEARTBEAT, ApiKey.LEAVE_GROUP]) handlers.set(api, () => ({}))
-  handlers.set(ApiKey.OFFSET_FETCH, ({ body }) => ({
-    groups: (body as OffsetFetchRequest).groups.map(({ groupId }) => ({ groupId, topics: [] }))
-  }))
-  handlers.set(ApiKey.OFFSET_COMMIT, ({ body }) => {
-    const { memberId, generationIdOrMemberEpoch, topics } = body as OffsetCommitRequest
-    const isAnybody = memberId === '' && generationIdOrMemberEpoch === -1
-    const isMember = memberId === `m${generation}` && generationIdOrMemberEpoch === generation
-    const errorCode = isAnybody || isMember ? ErrorCode.NONE : ErrorCode.UNKNOWN_MEMBER_ID
-    if (errorCode === ErrorCode.NONE)
-      commits.push({ memberId, generation: generationIdOrMemberEpoch, offset: topics[0].partitions[0].committedOffset })
-    return {
-      topics: topics.map((topic) => ({
-        ...topic,
-        partitions: topic.partitions.map((each) => ({ ...each, errorCode }))
-      }))
-    }
-  })
-  const consumer = (options: object = {}): Consumer => {
-    const all = {
-      groupId: 'g',
-      groupProtocol: 'classic',
-      autoOffsetReset: 'earliest',
-      enableAutoCommit: false,
-      ...options
-    }
-    const { settings, given } = resolveOptions<ConsumerSettings>('consumer', consumerConfigDefinitions, all)
-    return new Consumer({ cluster: fake.connect(), settings, given })
-  }
-  return { fake, commits, consumer }
-}
+scenario('invalid offsets, times, partitions, topics and settings are refused in the call', async (application) => {
+  const consumer = createConsumer(application)
+  const refuses = (call: () => unknown) => assert.rejects(async () => call(), { code: 'INVALID_CONFIG' }, String(call))
+  consumer.assign([A0])
 
-test('negative offsets, negative times and invalid partitions are refused in the call', async () => {
-  const { fake, commits, consumer } = await groupOf()
-  const reader = consumer()
-  const refused = async (call: () => unknown): Promise<void> => {
-    const outcome = await fake.sim.complete(settled(Promise.resolve().then(call) as Promise<unknown>))
-    assert.equal((outcome as { code?: string }).code, 'INVALID_CONFIG', String(call))
-  }
-  reader.assign([topicPartition])
   for (const offset of [-1, 1.5, Number.NaN]) {
-    await refused(() => reader.commitSync([{ ...topicPartition, offset }]))
-    await refused(() => reader.commitAsync([{ ...topicPartition, offset }]))
-    await refused(() => reader.seek(topicPartition, offset))
+    await refuses(() => consumer.commitSync([{ ...A0, offset }]))
+    await refuses(() => consumer.commitAsync([{ ...A0, offset }]))
+    await refuses(() => consumer.seek(A0, offset))
   }
   // -1 on the wire is the end of a log, -2 its beginning.
-  await refused(() => reader.offsetsForTimes([{ ...topicPartition, timestamp: -1 }]))
-  await refused(() => reader.assign([{ topic: '', partition: 0 }]))
-  await refused(() => reader.assign([{ topic: 'a', partition: -1 }]))
-  for (const topics of [[], [''], [null], null, { patern: 'a' }]) await refused(() => topicNames(topics as never))
-  assert.deepEqual(reader.assignment(), [topicPartition])
-  assert.equal(commits.length, 0)
-  await fake.sim.complete(reader.close())
+  await refuses(() => consumer.offsetsForTimes([{ ...A0, timestamp: -1 }]))
+  await refuses(() => consumer.assign([{ topic: '', partition: 0 }]))
+  await refuses(() => consumer.assign([{ topic: 'a', partition: -1 }]))
+  for (const topics of [[], [''], [null], null, { patern: 'a' }]) {
+    // @ts-expect-error A program in JavaScript can pass these.
+    await refuses(() => createConsumer(application).subscribe(topics))
+  }
+  await refuses(() => createConsumer(application, { heartbeatIntervalMs: 3000, sessionTimeoutMs: 3000 }))
+  await refuses(() => createConsumer(application, { groupRemoteAssignor: 'range' }))
+
+  assert.deepEqual(consumer.assignment(), [A0])
+  assert.equal(await application.committed(A0), undefined)
 })
 
-test('a consumer with manually assigned partitions commits without a member id, whatever its protocol', async () => {
-  for (const groupProtocol of ['classic', 'consumer']) {
-    const { fake, commits, consumer } = await groupOf()
-    const reader = consumer({ groupProtocol })
-    reader.assign([topicPartition])
-    await fake.sim.complete(reader.commitSync([{ ...topicPartition, offset: 3 }]))
-    assert.deepEqual(commits, [{ memberId: '', generation: -1, offset: 3 }], groupProtocol)
-    await fake.sim.complete(reader.close())
+scenario('a consumer with manually assigned partitions commits, whatever its protocol', async (application) => {
+  for (const [offset, groupProtocol] of (['classic', 'consumer'] as const).entries()) {
+    const consumer = createConsumer(application, { groupProtocol })
+    consumer.assign([A0])
+    await consumer.commitSync([{ ...A0, offset }])
+    assert.equal(await application.committed(A0), offset, groupProtocol)
   }
 })
 
-test('a commit fails when the membership is lost on its way, and is not sent without a member id', async () => {
-  const { fake, commits, consumer } = await groupOf()
-  const reader = consumer({ maxPollIntervalMs: 5000, sessionTimeoutMs: 4000 })
-  reader.subscribe('a')
-  assert.equal((await fake.sim.complete(reader.poll({ timeoutMs: 5000 }))).count, 10)
-  await fake.sim.advance(20_000)
-  const told = Promise.withResolvers<Error | undefined>()
-  reader.commitAsync((error) => told.resolve(error))
-  // Poll reports the lost partitions before the commit is sent.
-  await fake.sim.complete(reader.poll({ timeoutMs: 1000 }))
-  assert.equal(((await fake.sim.complete(told.promise)) as { code?: string } | undefined)?.code, 'UNKNOWN_MEMBER_ID')
-  assert.equal(commits.length, 0)
-  await fake.sim.complete(reader.commitSync())
-  assert.equal(commits[0].memberId, 'm2')
-  await fake.sim.complete(reader.close())
+scenario(
+  'a repeated commit is not overtaken by a later one, which keeps its epoch and metadata',
+  async (application) => {
+    const { cluster } = application
+    const consumer = createConsumer(application)
+    consumer.assign([A0])
+    cluster.inject('OffsetCommit', { error: 'COORDINATOR_LOAD_IN_PROGRESS', times: 2 })
+
+    const last = { offset: 2, leaderEpoch: 0, metadata: 'note' }
+    await Promise.all([consumer.commitSync([{ ...A0, offset: 1 }]), consumer.commitSync([{ ...A0, ...last }])])
+    assert.partialDeepStrictEqual((await consumer.committed([A0])).get('a-0'), last)
+  }
+)
+
+scenario('a commit fails when the membership is lost, and is not sent without a member id', async (application) => {
+  await application.fill(A0, 10)
+  const consumer = createConsumer(application, { maxPollIntervalMs: 5000, sessionTimeoutMs: 4000 })
+  consumer.subscribe('a')
+  assert.equal((await consumer.poll(5000)).count, 10)
+  await application.cluster.sleep(10_000)
+
+  const reported = settled(new Promise((_, reject) => consumer.commitAsync(reject)))
+  // The poll reports the lost partitions before the commit is sent.
+  await consumer.poll(1000)
+  assert.equal((await reported).code, 'UNKNOWN_MEMBER_ID')
+  assert.deepEqual(application.wire.sent(OffsetCommitRequest), [])
+
+  await consumer.commitSync()
+  assert.equal(await application.committed(A0), 10)
 })
 
 test('the callback of a commit is called once, even when it throws', async () => {
-  const { fake, consumer } = await groupOf()
-  const reader = consumer()
-  reader.assign([topicPartition])
-  let calls = 0
-  reader.commitAsync([{ ...topicPartition, offset: 1 }], () => {
-    calls++
-    throw new Error('in the callback')
+  let callCount = 0
+  const running = withApplication(CLUSTER, async (application) => {
+    const consumer = createConsumer(application)
+    consumer.assign([A0])
+    consumer.commitAsync([{ ...A0, offset: 1 }], () => {
+      callCount++
+      throw new Error('in the callback')
+    })
+    await application.cluster.sleep(5000)
   })
+
   // The error is an unhandled rejection, which fails a simulation.
-  await assert.rejects(fake.sim.advance(1000), /in the callback/)
-  assert.equal(calls, 1)
+  await assert.rejects(running, /in the callback/)
+  assert.equal(callCount, 1)
 })
 
-test('after close nothing is committed, and no callback reports a commit', async () => {
-  const { fake, commits, consumer } = await groupOf()
-  const reader = consumer()
-  reader.subscribe('a', { onRevoked: () => reader.commitSync([{ ...topicPartition, offset: 4 }]) })
-  await fake.sim.complete(reader.poll({ timeoutMs: 5000 }))
-  await fake.sim.complete(reader.close())
-  assert.equal(commits.at(-1)?.offset, 4, 'a listener commits while the consumer closes')
-  assert.equal(((await settled(reader.commitSync())) as { code?: string }).code, 'CLIENT_CLOSED')
-  assert.throws(() => reader.commitAsync(), { code: 'CLIENT_CLOSED' })
+scenario('a listener commits while the consumer closes, and nobody afterwards', async (application) => {
+  await application.fill(A0, 10)
+  const consumer = createConsumer(application)
+  consumer.subscribe('a', { onRevoked: () => consumer.commitSync([{ ...A0, offset: 4 }]) })
+  await consumer.poll(5000)
+  await consumer.close()
+
+  await assert.rejects(consumer.commitSync(), { code: 'CLIENT_CLOSED' })
+  assert.throws(() => consumer.commitAsync(), { code: 'CLIENT_CLOSED' })
+  assert.equal(await application.committed(A0), 4)
 })
 
-test('wakeup ends the call that waits for brokers, or the next one, and nothing else', async () => {
-  const { fake, consumer } = await groupOf()
-  const reader = consumer()
-  reader.assign([topicPartition, nowhere])
-  const waiting = settled(reader.position(nowhere, { timeoutMs: 60_000 }))
-  await fake.sim.advance(1000)
-  reader.wakeup()
-  assert.equal((await fake.sim.complete(waiting)).code, 'WAKEUP')
-  assert.equal(await fake.sim.complete(reader.position(topicPartition)), 0)
-  reader.wakeup()
-  assert.equal((await fake.sim.complete(settled(reader.commitSync([{ ...topicPartition, offset: 1 }])))).code, 'WAKEUP')
-  await fake.sim.complete(reader.commitSync([{ ...topicPartition, offset: 1 }]))
-  await fake.sim.complete(reader.close())
+scenario('wakeup ends the call that waits for brokers, or the next one, and nothing else', async (application) => {
+  const consumer = createConsumer(application)
+  consumer.assign([A0, NOWHERE])
+  void application.cluster.sleep(1000).then(() => consumer.wakeup())
+  await assert.rejects(consumer.position(NOWHERE, { timeoutMs: 60_000 }), { code: 'WAKEUP' })
+  assert.equal(await consumer.position(A0), 0)
+
+  consumer.wakeup()
+  await assert.rejects(consumer.commitSync([{ ...A0, offset: 1 }]), { code: 'WAKEUP' })
+  await consumer.commitSync([{ ...A0, offset: 1 }])
 })
 
-test('a wakeup during a poll ends that poll only: its listeners still commit', async () => {
-  const { fake, commits, consumer } = await groupOf()
-  const reader = consumer()
-  reader.subscribe('a', {
+scenario('wakeup, a signal and close end a waiting poll', async (application) => {
+  const consumer = createConsumer(application)
+  consumer.assign([A0])
+  const soon = (action: () => unknown) => void application.cluster.sleep(1000).then(action)
+
+  soon(() => consumer.wakeup())
+  await assert.rejects(consumer.poll(60_000), { code: 'WAKEUP' })
+
+  const stop = new AbortController()
+  soon(() => stop.abort(new Error('enough')))
+  await assert.rejects(consumer.poll({ timeoutMs: 60_000, signal: stop.signal }), { message: 'enough' })
+
+  soon(() => consumer.close())
+  assert.ok((await application.measureMs(consumer.poll(60_000))) < 2000)
+  await assert.rejects(consumer.poll(), { code: 'CLIENT_CLOSED' })
+})
+
+scenario('a wakeup during a poll ends that poll only: its listeners still commit', async (application) => {
+  const consumer = createConsumer(application)
+  consumer.subscribe('a', {
     onAssigned: async () => {
-      reader.wakeup()
-      await reader.commitSync([{ ...topicPartition, offset: 2 }])
+      consumer.wakeup()
+      await consumer.commitSync([{ ...A0, offset: 2 }])
     }
   })
-  assert.equal((await fake.sim.complete(settled(reader.poll({ timeoutMs: 5000 })))).code, 'WAKEUP')
-  assert.equal(commits[0]?.offset, 2)
-  await fake.sim.complete(reader.close())
+  await assert.rejects(consumer.poll(5000), { code: 'WAKEUP' })
+  assert.equal(await application.committed(A0), 2)
 })
 
-test('without a committed offset and auto.offset.reset each poll fails at once', async () => {
-  const { fake, consumer } = await groupOf()
-  const reader = consumer({ autoOffsetReset: 'none' })
-  reader.assign([topicPartition])
+scenario('without a committed offset and auto.offset.reset each poll fails at once', async (application) => {
+  const { cluster } = application
+  await application.committed(A0)
+  const consumer = createConsumer(application, { autoOffsetReset: 'none' })
+  consumer.assign([A0])
   for (let times = 0; times < 3; times++) {
-    const beganMs = fake.sim.nowMs
-    const outcome = await fake.sim.complete(settled(reader.poll({ timeoutMs: 1000 })))
-    assert.equal(outcome.code, 'NO_OFFSET_FOR_PARTITION')
-    assert.ok(fake.sim.nowMs - beganMs < 50, `${fake.sim.nowMs - beganMs} ms`)
+    const tookMs = await application.measureMs(assert.rejects(consumer.poll(1000), { code: 'NO_OFFSET_FOR_PARTITION' }))
+    assert.ok(tookMs < 50, `${tookMs} ms`)
   }
-  const asked = fake.count(ApiKey.OFFSET_FETCH)
-  await fake.sim.advance(10_000)
-  assert.equal(fake.count(ApiKey.OFFSET_FETCH), asked, 'no request is sent between polls')
-  await fake.sim.complete(reader.close())
+
+  const fetches = cluster.inject('OffsetFetch', {})
+  await cluster.sleep(10_000)
+  assert.equal(fetches.count, 0, 'no request is sent between polls')
 })
 
-test('a member whose group.instance.id is taken logs it once, and joins when it is free', async () => {
-  const told: string[] = []
-  const { fake, consumer } = await groupOf((line) => void told.push(line))
-  let isTaken = true
-  fake.handlers.set(ApiKey.CONSUMER_GROUP_HEARTBEAT, ({ body }) => {
-    if (isTaken) return { errorCode: ErrorCode.UNRELEASED_INSTANCE_ID, errorMessage: 'i is taken' }
-    const { memberId } = body as { memberId: string }
-    return {
-      memberId,
-      memberEpoch: 1,
-      heartbeatIntervalMs: 1000,
-      assignment: { topicPartitions: [{ topicId: ID, partitions: [0] }] }
-    }
-  })
-  const reader = consumer({ groupProtocol: 'consumer', groupInstanceId: 'i' })
-  reader.subscribe('a')
-  assert.equal((await fake.sim.complete(reader.poll({ timeoutMs: 20_000 }))).count, 0)
-  isTaken = false
-  assert.equal((await fake.sim.complete(reader.poll({ timeoutMs: 20_000 }))).count, 10)
-  assert.equal(told.filter((line) => line.includes('until its group.instance.id is free: i is taken')).length, 1)
-  await fake.sim.complete(reader.close())
+scenario('a member whose group.instance.id is taken logs it once, and joins when it is free', async (application) => {
+  await application.fill(A0, 10)
+  const options = { groupProtocol: 'consumer', groupInstanceId: 'i' } as const
+  const [first, second] = [createConsumer(application, options), createConsumer(application, options)]
+  first.subscribe('a')
+  assert.equal((await first.poll(10_000)).count, 10)
+
+  second.subscribe('a')
+  assert.equal((await second.poll(10_000)).count, 0)
+  await first.close()
+  assert.equal((await second.poll(10_000)).count, 10)
+
+  const warnings = application.machine.warnings.filter((line) => line.includes('until its group.instance.id is free'))
+  assert.equal(warnings.length, 1)
 })
 
-test("settings that Java's consumer refuses are refused", async () => {
-  const { consumer } = await groupOf()
-  for (const options of [{ heartbeatIntervalMs: 3000, sessionTimeoutMs: 3000 }, { groupRemoteAssignor: 'range' }])
-    assert.throws(() => consumer(options), { code: 'INVALID_CONFIG' })
-})
+scenario('a subscription during an unsubscribe is an error, and one after it works', async (application) => {
+  await application.fill(A0, 10)
+  const consumer = createConsumer(application)
+  let revocationCount = 0
+  consumer.subscribe('a', { onRevoked: () => void revocationCount++ })
+  assert.equal((await consumer.poll(5000)).count, 10)
 
-test('a subscription while unsubscribe is under way is an error, and the consumer is not left without one', async () => {
-  const { fake, consumer } = await groupOf()
-  const reader = consumer()
-  const heard: string[] = []
-  reader.subscribe('a', { onRevoked: () => void heard.push('revoked') })
-  assert.equal((await fake.sim.complete(reader.poll({ timeoutMs: 5000 }))).count, 10)
-  const leaving = reader.unsubscribe()
-  assert.throws(() => reader.subscribe('a'), { code: 'ILLEGAL_STATE', message: /await it/ })
-  await fake.sim.complete(leaving)
-  assert.deepEqual(heard, ['revoked'])
-  reader.subscribe('a')
-  assert.equal((await fake.sim.complete(reader.poll({ timeoutMs: 5000 }))).count, 10)
-  await fake.sim.complete(reader.close())
+  const leaving = consumer.unsubscribe()
+  assert.throws(() => consumer.subscribe('a'), { code: 'ILLEGAL_STATE', message: /await it/ })
+  await leaving
+  assert.equal(revocationCount, 1)
+
+  consumer.subscribe('a')
+  assert.equal((await consumer.poll(5000)).count, 10)
 })

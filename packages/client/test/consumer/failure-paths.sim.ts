@@ -1,42 +1,48 @@
 // What a consumer does after each error of its coordinator and leaders, and after errors of the program.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { ApiKey, ErrorCode, type JoinGroupRequest } from '@odradek/protocol'
-import { simulate } from '@odradek/testkit'
-import { sleep } from '@odradek/world'
-import { type Consumer, type ConsumerOptions, Kafka } from '../../src/index.ts'
-import { honestCluster, TOPIC_ID } from '../hostile/honest-cluster.ts'
-import { errorLie } from '../hostile/lies.ts'
-import { type FakeCluster, settled } from '../support/fake-cluster.ts'
-
-type Api = keyof typeof ApiKey
-type Code = keyof typeof ErrorCode
+import { ApiKey, ErrorCode, FetchResponse, OffsetFetchResponse } from '@odradek/protocol'
+import type { SimulatedCluster } from '@odradek/testkit/cluster'
+import type { Consumer, ConsumerOptions } from '../../src/index.ts'
+import { type Application, withApplication } from '../support/application.ts'
+import { settled } from '../support/settled.ts'
 
 const FIRST = { topic: 't', partition: 0 }
 const OFFSETS = [{ ...FIRST, offset: 1 }]
+const CLASSIC = { groupProtocol: 'classic', heartbeatIntervalMs: 500 } as const
+const JAVA_RANGE = 'org.apache.kafka.clients.consumer.RangeAssignor'
+const CLUSTER = {
+  topics: { t: 1 },
+  settings: {
+    'auto.create.topics.enable': 'false',
+    'group.consumer.min.heartbeat.interval.ms': '500',
+    'group.consumer.heartbeat.interval.ms': '500'
+  }
+}
 const fail = (): never => {
   throw new Error('a bug')
 }
 
+/** The topic has five records. */
 class Scene {
-  readonly fake: FakeCluster
-  readonly kafka: Kafka
-  readonly warnings: string[] = []
+  readonly application: Application
+  readonly cluster: SimulatedCluster
   /** The calls of the listener and the errors of polls. */
   readonly events: string[] = []
   recordCount = 0
 
-  constructor(fake: FakeCluster) {
-    this.fake = fake
-    const logger = {
-      isEnabled: () => true,
-      log: (level: string, _: string, message: string) => void (level === 'WARN' && this.warnings.push(message))
-    }
-    this.kafka = new Kafka({ brokers: 'b1:9092', world: { ...fake.client.world, logger } })
+  constructor(application: Application) {
+    this.application = application
+    this.cluster = application.cluster
+  }
+
+  get warnings(): string[] {
+    return this.application.machine.warnings
   }
 
   consumer(options: ConsumerOptions = {}): Consumer {
-    return this.kafka.consumer({ groupId: 'g', autoOffsetReset: 'earliest', enableAutoCommit: false, ...options })
+    const defaults = { groupId: 'g', autoOffsetReset: 'earliest', enableAutoCommit: false } as const
+    return this.application.kafka.consumer({ ...defaults, ...options })
   }
 
   async member(options: ConsumerOptions = {}, throwing = ''): Promise<Consumer> {
@@ -53,7 +59,7 @@ class Scene {
   /** Polls for longer than the interval of heartbeats, and returns the events of that time. */
   async poll(consumer: Consumer): Promise<string> {
     this.events.length = 0
-    for (const endMs = this.fake.sim.nowMs + 4000; this.fake.sim.nowMs < endMs; await this.sleep(50)) {
+    for (const endMs = this.application.nowMs + 2000; this.application.nowMs < endMs; await this.cluster.sleep(50)) {
       const { value, code } = await settled(consumer.poll(500))
       this.recordCount += value?.count ?? 0
       if (code !== undefined) this.events.push(code)
@@ -61,158 +67,156 @@ class Scene {
     return this.events.join(' ')
   }
 
-  refuse(api: Api, code: Code, times = 1): void {
-    this.fake.lie = (request, ...rest) =>
-      request.apiKey === ApiKey[api] && times-- > 0 ? errorLie(ErrorCode[code])(request, ...rest) : undefined
-  }
-
-  sleep(ms: number): Promise<void> {
-    return sleep(this.fake.client.world, ms)
+  /** Refuses one request. After an error that says that the member is gone, it is gone from the group indeed. */
+  refuse(...[api, { error }]: Parameters<SimulatedCluster['inject']>): void {
+    this.cluster.inject(api, { error, times: 1 })
+    const isGone = error === 'UNKNOWN_MEMBER_ID' || error === 'FENCED_INSTANCE_ID'
+    if (isGone) void this.cluster.before(api, () => this.cluster.admin.removeMembersFromConsumerGroup('g'))
   }
 }
 
 function scenario(name: string, run: (scene: Scene) => Promise<void>): void {
-  test(name, async () => {
-    await simulate({ seed: 1, network: { delayMs: [0.1, 0.3], slowChance: 0 } }, async (sim) => {
-      const scene = new Scene(await honestCluster(sim))
-      await sim.complete(
-        run(scene).then(() => scene.kafka.close()),
-        { maxVirtualMs: 200_000 }
-      )
-      assert.equal(await scene.fake.openSockets(), 0)
+  test(name, () =>
+    withApplication(CLUSTER, async (application) => {
+      await application.fill(FIRST, 5)
+      // The first request for a group starts its coordinator.
+      await application.committed(FIRST)
+      await run(new Scene(application))
     })
+  )
+}
+
+for (const { api, error, events, hasNewId = false } of [
+  { api: 'Heartbeat', error: 'ILLEGAL_GENERATION', events: 'lost assigned' },
+  { api: 'Heartbeat', error: 'UNKNOWN_MEMBER_ID', events: 'lost assigned', hasNewId: true },
+  { api: 'Heartbeat', error: 'REBALANCE_IN_PROGRESS', events: 'revoked assigned' },
+  { api: 'Heartbeat', error: 'FENCED_INSTANCE_ID', events: 'FENCED_INSTANCE_ID lost assigned', hasNewId: true },
+  { api: 'Heartbeat', error: 'GROUP_AUTHORIZATION_FAILED', events: 'GROUP_AUTHORIZATION_FAILED' },
+  { api: 'Heartbeat', error: 'NOT_COORDINATOR', events: '' },
+  { api: 'JoinGroup', error: 'ILLEGAL_GENERATION', events: 'revoked assigned' },
+  { api: 'JoinGroup', error: 'UNKNOWN_MEMBER_ID', events: 'revoked assigned', hasNewId: true },
+  { api: 'JoinGroup', error: 'REBALANCE_IN_PROGRESS', events: 'revoked assigned' },
+  { api: 'JoinGroup', error: 'GROUP_MAX_SIZE_REACHED', events: 'revoked GROUP_MAX_SIZE_REACHED assigned' },
+  { api: 'SyncGroup', error: 'ILLEGAL_GENERATION', events: 'revoked assigned' },
+  { api: 'SyncGroup', error: 'UNKNOWN_MEMBER_ID', events: 'revoked assigned', hasNewId: true },
+  { api: 'OffsetCommit', error: 'ILLEGAL_GENERATION', events: 'lost assigned' },
+  { api: 'OffsetCommit', error: 'UNKNOWN_MEMBER_ID', events: 'lost assigned', hasNewId: true },
+  { api: 'OffsetCommit', error: 'REBALANCE_IN_PROGRESS', events: 'revoked assigned' },
+  { api: 'OffsetCommit', error: 'OFFSET_METADATA_TOO_LARGE', events: '' }
+] as const) {
+  scenario(`a classic member whose ${api} gets ${error}: ${events || 'nothing'}`, async (scene) => {
+    const consumer = await scene.member(CLASSIC)
+    const { memberId } = consumer.groupMetadata()
+
+    scene.refuse(api, { error })
+    if (api.endsWith('Group')) consumer.enforceRebalance()
+    if (api === 'OffsetCommit') consumer.commitAsync(OFFSETS)
+
+    assert.equal(await scene.poll(consumer), events)
+    assert.equal(consumer.groupMetadata().memberId !== memberId, hasNewId, 'whether the member has a new id')
+    assert.equal(scene.warnings.includes('Offsets were not committed'), api === 'OffsetCommit')
   })
 }
 
-const CLASSIC = { groupProtocol: 'classic' } as const
-
-for (const [api, code, events, memberId] of [
-  ['HEARTBEAT', 'ILLEGAL_GENERATION', 'lost assigned', 'member'],
-  ['HEARTBEAT', 'UNKNOWN_MEMBER_ID', 'lost assigned', ''],
-  ['HEARTBEAT', 'REBALANCE_IN_PROGRESS', 'revoked assigned', 'member'],
-  ['HEARTBEAT', 'FENCED_INSTANCE_ID', 'FENCED_INSTANCE_ID lost assigned', ''],
-  ['HEARTBEAT', 'GROUP_AUTHORIZATION_FAILED', 'GROUP_AUTHORIZATION_FAILED', ''],
-  ['HEARTBEAT', 'NOT_COORDINATOR', '', ''],
-  ['JOIN_GROUP', 'ILLEGAL_GENERATION', 'revoked assigned', 'member'],
-  ['JOIN_GROUP', 'UNKNOWN_MEMBER_ID', 'revoked assigned', ''],
-  ['JOIN_GROUP', 'REBALANCE_IN_PROGRESS', 'revoked assigned', 'member'],
-  ['JOIN_GROUP', 'GROUP_MAX_SIZE_REACHED', 'revoked GROUP_MAX_SIZE_REACHED assigned', 'member'],
-  ['SYNC_GROUP', 'ILLEGAL_GENERATION', 'revoked assigned', 'member'],
-  ['SYNC_GROUP', 'UNKNOWN_MEMBER_ID', 'revoked assigned', ''],
-  ['OFFSET_COMMIT', 'ILLEGAL_GENERATION', 'lost assigned', 'member'],
-  ['OFFSET_COMMIT', 'UNKNOWN_MEMBER_ID', 'lost assigned', ''],
-  ['OFFSET_COMMIT', 'REBALANCE_IN_PROGRESS', 'revoked assigned', 'member'],
-  ['OFFSET_COMMIT', 'OFFSET_METADATA_TOO_LARGE', '', '']
-] as const)
-  scenario(`a classic member whose ${api} gets ${code}: ${events || 'nothing'}`, async (scene) => {
-    // The consumer falls back to the classic protocol.
-    scene.refuse('CONSUMER_GROUP_HEARTBEAT', 'UNSUPPORTED_VERSION')
+for (const { error, events } of [
+  { error: 'FENCED_MEMBER_EPOCH', events: 'lost assigned' },
+  { error: 'UNKNOWN_MEMBER_ID', events: 'lost assigned' },
+  { error: 'COORDINATOR_LOAD_IN_PROGRESS', events: '' },
+  { error: 'GROUP_AUTHORIZATION_FAILED', events: 'GROUP_AUTHORIZATION_FAILED' }
+] as const) {
+  scenario(`a member of a consumer group whose heartbeat gets ${error}: ${events || 'nothing'}`, async (scene) => {
     const consumer = await scene.member()
-    scene.refuse(api, code)
-    if (api.endsWith('GROUP')) consumer.enforceRebalance()
-    if (api === 'OFFSET_COMMIT') consumer.commitAsync(OFFSETS)
-    assert.equal(await scene.poll(consumer), events)
-    const join = scene.fake.broker(1).asked.findLast(({ apiKey }) => apiKey === ApiKey.JOIN_GROUP) ?? assert.fail()
-    assert.equal((join.body as JoinGroupRequest).memberId, memberId)
-    assert.equal(scene.warnings.includes('Offsets were not committed'), api === 'OFFSET_COMMIT')
-  })
-
-for (const [code, events] of [
-  ['FENCED_MEMBER_EPOCH', 'lost assigned'],
-  ['UNKNOWN_MEMBER_ID', 'lost assigned'],
-  ['COORDINATOR_LOAD_IN_PROGRESS', ''],
-  ['GROUP_AUTHORIZATION_FAILED', 'GROUP_AUTHORIZATION_FAILED']
-] as const)
-  scenario(`a member of a consumer group whose heartbeat gets ${code}: ${events || 'nothing'}`, async (scene) => {
-    const consumer = await scene.member()
-    scene.refuse('CONSUMER_GROUP_HEARTBEAT', code)
+    scene.cluster.inject('ConsumerGroupHeartbeat', { error, times: 1 })
     assert.equal(await scene.poll(consumer), events)
   })
+}
 
-for (const event of ['assigned', 'revoked', 'lost'])
+for (const event of ['assigned', 'revoked', 'lost']) {
   scenario(`a listener that throws when partitions are ${event} fails one poll, and reading goes on`, async (scene) => {
     const consumer = await scene.member(CLASSIC, event)
-    scene.refuse('HEARTBEAT', event === 'lost' ? 'UNKNOWN_MEMBER_ID' : 'REBALANCE_IN_PROGRESS')
+    scene.refuse('Heartbeat', { error: event === 'lost' ? 'UNKNOWN_MEMBER_ID' : 'REBALANCE_IN_PROGRESS' })
     assert.equal((await scene.poll(consumer)).match(/REBALANCE_LISTENER_FAILED/g)?.length, 1)
-    assert.equal(scene.recordCount, 20)
+    assert.equal(scene.recordCount, 10, 'the records are read under each assignment')
+
     await consumer.close()
-    assert.equal(scene.fake.count(ApiKey.LEAVE_GROUP), 1)
+    const [{ members }] = (await scene.cluster.admin.describeClassicGroups(['g'])).values()
+    assert.deepEqual(members, [])
     assert.equal(/listener threw while the consumer left/.test(scene.warnings.join()), event === 'revoked')
   })
+}
 
-for (const [groupProtocol, code, times, isCommitted] of [
-  ['consumer', 'STALE_MEMBER_EPOCH', 1, true],
-  ['classic', 'STALE_MEMBER_EPOCH', 1, false],
-  ['classic', 'REBALANCE_IN_PROGRESS', 1, true],
-  ['classic', 'FENCED_INSTANCE_ID', 1, false],
-  ['consumer', 'NOT_COORDINATOR', 1, true],
-  ['consumer', 'UNKNOWN_TOPIC_ID', 1, true],
-  ['consumer', 'UNKNOWN_TOPIC_ID', Infinity, false]
-] as const)
-  scenario(
-    `a ${groupProtocol} commit that gets ${code} ${times} times ${isCommitted ? 'is repeated' : 'fails'}`,
-    async (scene) => {
-      const consumer = await scene.member({ groupProtocol })
-      scene.refuse('OFFSET_COMMIT', code, times)
-      assert.equal((await settled(consumer.commitSync(OFFSETS))).code, isCommitted ? undefined : code)
-      if (times === 1) assert.equal(scene.fake.count(ApiKey.OFFSET_COMMIT), isCommitted ? 2 : 1)
-    }
-  )
+for (const { groupProtocol, error, times, isCommitted } of [
+  { groupProtocol: 'consumer', error: 'STALE_MEMBER_EPOCH', times: 1, isCommitted: true },
+  { groupProtocol: 'classic', error: 'STALE_MEMBER_EPOCH', times: 1, isCommitted: false },
+  { groupProtocol: 'classic', error: 'REBALANCE_IN_PROGRESS', times: 1, isCommitted: true },
+  { groupProtocol: 'classic', error: 'FENCED_INSTANCE_ID', times: 1, isCommitted: false },
+  { groupProtocol: 'consumer', error: 'NOT_COORDINATOR', times: 1, isCommitted: true },
+  { groupProtocol: 'consumer', error: 'UNKNOWN_TOPIC_ID', times: 1, isCommitted: true },
+  { groupProtocol: 'consumer', error: 'UNKNOWN_TOPIC_ID', times: 1000, isCommitted: false }
+] as const) {
+  const result = isCommitted ? 'is repeated' : 'fails'
+  scenario(`a ${groupProtocol} commit that gets ${error} ${times} times ${result}`, async (scene) => {
+    const consumer = await scene.member({ groupProtocol })
+    scene.cluster.inject('OffsetCommit', { error, times })
+
+    assert.equal((await settled(consumer.commitSync(OFFSETS))).code, isCommitted ? undefined : error)
+    assert.equal(await scene.application.committed(FIRST), isCommitted ? 1 : undefined)
+  })
+}
 
 scenario('a deleted topic fails a commit of the program, and not an automatic one', async (scene) => {
   const consumer = await scene.member({ enableAutoCommit: true, autoCommitIntervalMs: 100_000 })
-  scene.fake.topics.delete('t')
-  scene.refuse('OFFSET_COMMIT', 'UNKNOWN_TOPIC_OR_PARTITION', Infinity)
+  await scene.cluster.admin.deleteTopics(['t'])
+
   await consumer.unsubscribe()
-  assert.deepEqual([scene.fake.count(ApiKey.OFFSET_COMMIT), scene.warnings], [1, []])
+  assert.deepEqual(scene.warnings, [])
   await assert.rejects(consumer.commitSync(OFFSETS), { code: 'UNKNOWN_TOPIC_OR_PARTITION' })
 })
 
 scenario('a response without the group is not taken for a group without offsets', async (scene) => {
-  scene.fake.handlers.set(ApiKey.OFFSET_FETCH, () => ({ groups: [] }))
+  scene.application.wire.rewrite(OffsetFetchResponse, () => ({ groups: [] }))
   await assert.rejects(scene.consumer().committed([FIRST]), { code: 'PROTOCOL_VIOLATION' })
 })
 
-for (const [code, events] of [
-  ['UNKNOWN_SERVER_ERROR', ''],
-  ['UNKNOWN_LEADER_EPOCH', ''],
-  ['TOPIC_AUTHORIZATION_FAILED', 'TOPIC_AUTHORIZATION_FAILED']
-] as const)
-  scenario(`a fetch that gets ${code} is repeated`, async (scene) => {
-    const refusals = [
-      { responses: [{ topicId: TOPIC_ID, partitions: [{ partitionIndex: 0, errorCode: ErrorCode[code] }] }] }
-    ]
-    scene.fake.lie = ({ apiKey }) => (apiKey === ApiKey.FETCH ? refusals.pop() : undefined)
+for (const { error, events } of [
+  { error: 'UNKNOWN_SERVER_ERROR', events: '' },
+  { error: 'UNKNOWN_LEADER_EPOCH', events: '' },
+  { error: 'TOPIC_AUTHORIZATION_FAILED', events: 'TOPIC_AUTHORIZATION_FAILED' }
+] as const) {
+  scenario(`a fetch that gets ${error} is repeated`, async (scene) => {
+    scene.application.wire.rewriteOnce(FetchResponse, ({ responses: [{ topicId }] }) => ({
+      responses: [{ topicId, partitions: [{ partitionIndex: 0, errorCode: ErrorCode[error] }] }]
+    }))
     const consumer = scene.consumer()
     consumer.assign([FIRST])
-    assert.deepEqual([await scene.poll(consumer), scene.recordCount], [events, 5])
-  })
 
-for (const [api, events, count] of [
-  ['FETCH', /^UNSUPPORTED_VERSION/, 0],
-  ['OFFSET_FOR_LEADER_EPOCH', /^$/, 3]
-] as const)
-  scenario(`a broker without ${api} delivers ${count} records after a seek`, async (scene) => {
-    scene.fake.lie = ({ apiKey }, honest) =>
-      apiKey === ApiKey.API_VERSIONS
-        ? {
-            apiKeys: (honest as { apiKeys: { apiKey: number }[] }).apiKeys.filter((each) => each.apiKey !== ApiKey[api])
-          }
-        : undefined
+    assert.equal(await scene.poll(consumer), events)
+    assert.equal(scene.recordCount, 5)
+  })
+}
+
+for (const { api, events, recordCount } of [
+  { api: 'FETCH', events: /^UNSUPPORTED_VERSION/, recordCount: 0 },
+  { api: 'OFFSET_FOR_LEADER_EPOCH', events: /^$/, recordCount: 3 }
+] as const) {
+  scenario(`a broker without ${api} delivers ${recordCount} records after a seek`, async (scene) => {
+    scene.application.wire.limitVersions({ [ApiKey[api]]: -1 })
     const consumer = scene.consumer()
     consumer.assign([FIRST])
     consumer.seek(FIRST, { offset: 2, leaderEpoch: api === 'FETCH' ? -1 : 0 })
-    assert.match(await scene.poll(consumer), events)
-    assert.equal(scene.recordCount, count)
-  })
 
-for (const [code, thrown] of [
-  ['GROUP_AUTHORIZATION_FAILED', 'GROUP_AUTHORIZATION_FAILED'],
-  ['UNKNOWN_MEMBER_ID', undefined]
+    assert.match(await scene.poll(consumer), events)
+    assert.equal(scene.recordCount, recordCount)
+  })
+}
+
+for (const { code, thrown } of [
+  { code: 'GROUP_AUTHORIZATION_FAILED', thrown: 'GROUP_AUTHORIZATION_FAILED' },
+  { code: 'UNKNOWN_MEMBER_ID', thrown: undefined }
 ] as const)
   scenario(`a run whose last commit gets ${code} ${thrown ? 'fails' : 'warns'}`, async (scene) => {
     const stop = new AbortController()
-    scene.refuse('OFFSET_COMMIT', code, Infinity)
+    scene.cluster.inject('OffsetCommit', { error: code })
     const consumer = scene.consumer({ enableAutoCommit: true })
     assert.equal((await settled(consumer.run('t', () => stop.abort(), { signal: stop.signal }))).code, thrown)
     assert.equal(/came too late/.test(scene.warnings.join()), thrown === undefined)
@@ -222,7 +226,7 @@ for (const [code, thrown] of [
 scenario('a run and a stream end with the error of their poll, and free the consumer', async (scene) => {
   const consumer = scene.consumer()
   const code = 'GROUP_AUTHORIZATION_FAILED'
-  scene.refuse('OFFSET_FETCH', code, Infinity)
+  scene.cluster.inject('OffsetFetch', { error: code })
   await assert.rejects(consumer.stream('t').next(), { code })
   assert.deepEqual(consumer.assignment(), [])
   await assert.rejects(consumer.run('t', fail), { code })
@@ -235,22 +239,22 @@ scenario('a handler that outlasts the end of its run is aborted, and its record 
   const running = scene
     .consumer({ enableAutoCommit: true })
     .run('t', (_, { signal }) => new Promise(() => signals.push(signal)), { signal: stop.signal })
-  await scene.sleep(1000)
+  await scene.cluster.sleep(1000)
   stop.abort()
   await assert.rejects(running, /handlers that still run/)
   assert.deepEqual(new Set(signals.map(({ aborted }) => aborted)), new Set([true]))
-  assert.doesNotMatch(JSON.stringify(scene.fake.broker(1).asked), /"committedOffset":[1-9]/)
+  assert.equal((await scene.application.committed(FIRST)) ?? 0, 0)
 })
 
 scenario('a member that polls too late survives a refusal to leave', async (scene) => {
   const consumer = await scene.member({ ...CLASSIC, maxPollIntervalMs: 2000 })
-  scene.fake.handlers.set(ApiKey.LEAVE_GROUP, () => 'hang up')
-  await scene.sleep(10_000)
+  scene.cluster.inject('LeaveGroup', { close: 'after' })
+  await scene.cluster.sleep(10_000)
   assert.equal(await scene.poll(consumer), 'lost assigned')
 })
 
 scenario('calls and settings that do not fit the consumer are refused', async (scene) => {
-  const { kafka } = scene
+  const { kafka } = scene.application
   const [alone, manual, closed, member] = [kafka.consumer(), scene.consumer(), scene.consumer(), await scene.member()]
   manual.assign([FIRST])
   await closed.close()
@@ -267,14 +271,8 @@ scenario('calls and settings that do not fit the consumer are refused', async (s
     [() => closed.committed([FIRST]), /is closed/],
     [() => kafka.consumer({ enableAutoCommit: true }), /needs a group.id/],
     [() => scene.consumer({ groupProtocol: 'consumer', sessionTimeoutMs: 9000 }), /the brokers decide/],
-    [
-      () =>
-        scene.consumer({
-          partitionAssignmentStrategy: ['range', 'org.apache.kafka.clients.consumer.RangeAssignor' as never]
-        }),
-      /twice/
-    ],
-    [() => scene.consumer({ partitionAssignmentStrategy: ['fair' as never] }), /is none of/],
+    [() => scene.consumer({ partitionAssignmentStrategy: ['range', JAVA_RANGE] }), /twice/],
+    [() => scene.consumer({ partitionAssignmentStrategy: ['fair'] }), /is none of/],
     [() => kafka.transaction(scene.consumer({ enableAutoCommit: true }), fail), /enable.auto.commit=false/]
   ]
   for (const [attempt, expected] of refusals) await assert.rejects(async () => attempt(), expected)

@@ -1,89 +1,83 @@
 import assert from 'node:assert/strict'
 import { getEventListeners } from 'node:events'
 import { type TestContext, test } from 'node:test'
-import { ApiKey, HeartbeatRequest, HeartbeatResponse } from '@odradek/protocol'
+import { HeartbeatRequest, HeartbeatResponse } from '@odradek/protocol'
 import type { ClientConnectionOptions } from '@odradek/transport'
-import type { ConnectOptions, StandIn, World } from '@odradek/world'
+import type { ConnectOptions, StandIn, StandInListener } from '@odradek/world'
 import { HeartbeatStandIn } from '../../src/group/heartbeat-stand-in.ts'
-import { FakeCluster } from '../support/fake-cluster.ts'
+import type { Cluster } from '../../src/network/cluster.ts'
+import { scenariosOn } from '../support/application.ts'
 import { ScriptedBrokers, watch } from '../support/scripted-brokers.ts'
 import { ScriptedThread, TLS } from '../support/scripted-member.ts'
 
-test('the heartbeat thread follows the address at which the coordinator responds, and checks its name', async () => {
-  const fake = await FakeCluster.start([1])
-  fake.handlers.set(ApiKey.HEARTBEAT, () => ({}))
-  const routes: string[] = []
-  const thread: Partial<StandIn> = {
-    setRoute: async ({ host, tls }) => void routes.push(`${tls?.servername} at ${host}`),
-    setHeartbeat() {},
-    allowFor() {},
-    close() {}
-  }
-  let address = ''
-  const { network } = fake.client.world
-  const connect = async ({ host, port }: ConnectOptions) =>
-    Object.defineProperty(await network.connect({ host, port }), 'remoteAddress', { value: address })
-  const world: World = {
-    ...fake.client.world,
-    network: { ...network, connect },
-    heartbeatThread: { open: () => thread as StandIn }
-  }
-  const cluster = fake.connect({ world, security: { tls: async () => ({}) } })
-  const standIn = new HeartbeatStandIn({
-    cluster,
-    groupId: 'g',
-    maxPollIntervalMs: 1000,
-    response: HeartbeatResponse,
-    onResponse() {}
-  })
-  for (address of ['127.0.0.2', '127.0.0.2', '127.0.0.3']) {
-    await fake.sim.complete(cluster.call({ coordinator: 'g', type: 'group' }, HeartbeatRequest, HeartbeatResponse, {}))
-    standIn.update(HeartbeatRequest, {}, 100)
-    cluster.peekCoordinator('group', 'g')?.close()
-    await fake.sim.advance(100)
-  }
-  cluster.close()
-  assert.deepEqual(routes, ['b1 at 127.0.0.2', 'b1 at 127.0.0.3'])
-})
+const scenario = scenariosOn({})
+const COORDINATOR = { coordinator: 'g', type: 'group' } as const
 
-for (const [failure, expected] of [
-  ['cannot start', 'open WARN later'],
-  ['ends', 'open route close WARN later open route close DEBUG'],
-  ['gets no route', 'open route WARN later route DEBUG close']
-])
-  test(`a heartbeat thread that ${failure} causes one warning, and is not tried again at once`, async () => {
-    const fake = await FakeCluster.start([1])
-    fake.handlers.set(ApiKey.HEARTBEAT, () => ({}))
-    const events: string[] = []
-    const open = ({ onFailure }: { onFailure(): void }): Partial<StandIn> => {
-      events.push('open')
-      if (failure === 'cannot start') throw new Error(failure)
-      const setRoute = async () => {
-        events.push('route')
+function idleThread(members: Partial<StandIn>): StandIn {
+  const ignore = (): void => {}
+  const connect = () => assert.fail('a route without a login needs no connection')
+  const idle = { setHeartbeat: ignore, allowFor: ignore, receive: ignore, close: ignore }
+  return { isSending: false, setRoute: async () => {}, connect, ...idle, ...members }
+}
+
+const createStandIn = (cluster: Cluster) =>
+  new HeartbeatStandIn({ cluster, groupId: 'g', maxPollIntervalMs: 1000, response: HeartbeatResponse, onResponse() {} })
+
+scenario(
+  'the thread follows the address at which the coordinator responds, and checks its name',
+  async (application) => {
+    const routes: string[] = []
+    const thread = idleThread({ setRoute: async ({ host, tls }) => void routes.push(`${tls?.servername} at ${host}`) })
+    let remoteAddress = ''
+    const { network } = application.wire.world
+    const connect = async ({ host, port }: ConnectOptions) =>
+      Object.assign(await network.connect({ host, port }), { remoteAddress })
+    const world = {
+      ...application.wire.world,
+      network: { ...network, connect },
+      heartbeatThread: { open: () => thread }
+    }
+    const cluster = application.network({ world, security: { tls: async () => ({}) } })
+    const standIn = createStandIn(cluster)
+
+    for (remoteAddress of ['127.0.0.2', '127.0.0.2', '127.0.0.3']) {
+      await cluster.call(COORDINATOR, HeartbeatRequest, HeartbeatResponse, {})
+      standIn.update(HeartbeatRequest, {}, 100)
+      cluster.peekCoordinator('group', 'g')?.close()
+      await application.cluster.sleep(100)
+    }
+    assert.deepEqual(routes, ['broker-1 at 127.0.0.2', 'broker-1 at 127.0.0.3'])
+  }
+)
+
+for (const failure of ['cannot start', 'ends', 'gets no route']) {
+  scenario(`a thread that ${failure} causes one warning, and is not tried again at once`, async (application) => {
+    let attemptCount = 0
+    const open = ({ onFailure }: StandInListener): StandIn => {
+      const fail = (): never => {
+        attemptCount++
         if (failure === 'ends') onFailure()
         throw new Error(failure)
       }
-      return { setRoute, setHeartbeat() {}, allowFor() {}, close: () => void events.push('close') }
+      return failure === 'cannot start' ? fail() : idleThread({ setRoute: async () => fail() })
     }
-    const log = (level: string, _: string, message: string) => /No thread/.test(message) && events.push(level)
-    const world = { ...fake.client.world, heartbeatThread: { open }, logger: { isEnabled: () => true, log } }
-    const cluster = fake.connect({ world: world as never })
-    const standIn = new HeartbeatStandIn({
-      cluster,
-      groupId: 'g',
-      maxPollIntervalMs: 1000,
-      response: HeartbeatResponse,
-      onResponse() {}
-    })
-    await fake.sim.complete(cluster.call({ coordinator: 'g', type: 'group' }, HeartbeatRequest, HeartbeatResponse, {}))
-    for (const pauseMs of [1, 120_000, 1]) {
+    const cluster = application.network({ world: { ...application.wire.world, heartbeatThread: { open } } })
+    const standIn = createStandIn(cluster)
+    await cluster.call(COORDINATOR, HeartbeatRequest, HeartbeatResponse, {})
+    const updateAndWait = (ms: number) => {
       standIn.update(HeartbeatRequest, {}, 100)
-      await fake.sim.advance(pauseMs)
-      if (pauseMs > 1) events.push('later')
+      return application.cluster.sleep(ms)
     }
-    cluster.close()
-    assert.equal(events.join(' '), expected)
+
+    await updateAndWait(1)
+    await updateAndWait(120_000)
+    assert.equal(attemptCount, 1)
+
+    await updateAndWait(1)
+    assert.equal(attemptCount, failure === 'cannot start' ? 1 : 2)
+    assert.equal(application.machine.warnings.filter((line) => line.includes('No thread')).length, 1)
   })
+}
 
 const SASL = { security: { sasl: {} as never } }
 

@@ -1,5 +1,5 @@
 // Repeated use of a client leaves nothing behind: no listener on a signal of the user, no heap that grows with the
-// number of calls or of broken connections.
+// number of calls or of broken connections. The servers are canned, because the heap of a real broker grows with its log.
 import assert from 'node:assert/strict'
 import { getEventListeners } from 'node:events'
 import { test } from 'node:test'
@@ -8,8 +8,7 @@ import { runInNewContext } from 'node:vm'
 import { simulate } from '@odradek/testkit'
 import type { Simulation } from '@odradek/world/sim'
 import { Kafka } from '../../src/index.ts'
-import type { FakeCluster } from '../support/fake-cluster.ts'
-import { honestCluster } from './honest-cluster.ts'
+import { CannedServers } from './canned-servers.ts'
 
 // Compiled code and type feedback are part of the heap, and grow by about 1,000 bytes a round at times that depend on
 // other threads.
@@ -32,22 +31,20 @@ function heapBytes(): number {
 
 async function used(
   rounds: number,
-  body: (kafka: Kafka, sim: Simulation, fake: FakeCluster) => (round: number) => Promise<unknown>
+  body: (kafka: Kafka, sim: Simulation) => (round: number) => Promise<unknown>
 ): Promise<void> {
   await simulate({ seed: 1, network: { delayMs: [0.1, 0.3], slowChance: 0 } }, async (sim) => {
-    const fake = await honestCluster(sim)
+    const servers = await CannedServers.start(sim)
     const kafka = new Kafka({
       brokers: 'b1:9092',
-      world: fake.client.world,
+      world: servers.client.world,
       reconnectBackoffMs: 1,
       reconnectBackoffMaxMs: 5
     })
-    const round = body(kafka, sim, fake)
+    const round = body(kafka, sim)
     const sizes: number[] = []
     for (let at = 0; at < 4 * rounds; at++) {
       await sim.complete(round(at))
-      // Data that the fake brokers keep for the tests.
-      for (const broker of fake.brokers.values()) broker.asked.length = 0
       if (at % rounds < rounds - 1) continue
       // The simulated world keeps timers that were cancelled until their time has come.
       await sim.advance(700_000)

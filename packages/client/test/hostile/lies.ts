@@ -1,44 +1,31 @@
-// The wrong responses of brokers: each entry changes the response of an honest broker.
+// The wrong responses of brokers: each entry changes a canned response.
 import {
   ApiKey,
   ApiVersionsResponse,
   apiKeys,
   ErrorCode,
-  encodeResponseFrame,
-  type FetchRequest,
+  FetchRequest,
   type Input,
   MetadataResponse,
-  type ProduceRequest
+  ProduceRequest
 } from '@odradek/protocol'
-import { CutOff, type FakeRequest, type FakeResponse, type Lie } from '../support/fake-cluster.ts'
-import { honestBatch, TOPIC_ID } from './honest-cluster.ts'
+import { CutOff, type Reply, type WireRequest } from '../support/frames.ts'
+import { honestBatch, type Lie, TOPIC_ID } from './canned-servers.ts'
 
 const MANY = 0x7fffffff
 
-/** Encodes a correct response, which the caller then damages. */
-function frame(request: FakeRequest, response: FakeResponse): Buffer {
-  const api = apiKeys.get(request.apiKey)
-  if (api === undefined || typeof response === 'string') throw new Error('no answer to spoil')
-  return Buffer.concat(encodeResponseFrame(api.response, request, response as never))
-}
-
+/** Damages the frames of all responses after ApiVersions. */
 const spoilt =
-  (spoil: (bytes: Buffer, request: FakeRequest) => FakeResponse, only?: (request: FakeRequest) => boolean): Lie =>
+  (spoil: (bytes: Buffer, request: WireRequest) => Reply): Lie =>
   (request, honest) =>
-    only === undefined
-      ? request.apiKey === ApiKey.API_VERSIONS
-        ? undefined
-        : spoil(frame(request, honest), request)
-      : only(request)
-        ? spoil(frame(request, honest), request)
-        : undefined
+    request.apiKey === ApiKey.API_VERSIONS ? undefined : spoil(request.encodeResponse(honest), request)
 
 const only =
   (apiKey: number, lie: Lie): Lie =>
-  (request, honest, broker) =>
-    request.apiKey === apiKey ? lie(request, honest, broker) : undefined
+  (request, honest) =>
+    request.apiKey === apiKey ? lie(request, honest) : undefined
 
-const says = (apiKey: number, body: object): Lie => only(apiKey, (_, honest) => ({ ...(honest as object), ...body }))
+const says = (apiKey: number, body: object): Lie => only(apiKey, (_, honest) => ({ ...honest, ...body }))
 
 /** Replaces every field with this name, at any depth. */
 function withField(value: unknown, field: string, lie: unknown): unknown {
@@ -55,19 +42,18 @@ function withField(value: unknown, field: string, lie: unknown): unknown {
 const everywhere =
   (field: string, value: unknown): Lie =>
   (request, honest) => {
-    if (request.apiKey === ApiKey.API_VERSIONS || typeof honest === 'string') return undefined
-    const codec = apiKeys.get(request.apiKey)?.response
-    return withField(codec?.create(honest as never), field, value) as object
+    if (request.apiKey === ApiKey.API_VERSIONS) return undefined
+    return withField(request.responseCodec.create(honest), field, value) ?? undefined
   }
 
 const metadata = (change: (body: Input<MetadataResponse>) => Input<MetadataResponse>): Lie =>
-  only(ApiKey.METADATA, (_, honest) => change(MetadataResponse.create(honest as never)))
+  only(ApiKey.METADATA, (_, honest) => change(MetadataResponse.create(honest)))
 
 type Fetched = { partitionIndex: number; [name: string]: unknown }
 
 const fetched = (change: (partition: number, offset: number) => object): Lie =>
-  only(ApiKey.FETCH, ({ body }) => ({
-    responses: (body as FetchRequest).topics.map(({ topic, topicId, partitions }) => ({
+  only(ApiKey.FETCH, (request) => ({
+    responses: request.read(FetchRequest).topics.map(({ topic, topicId, partitions }) => ({
       topic,
       topicId,
       partitions: partitions.map(
@@ -90,12 +76,12 @@ const batchWith = (change: (batch: Buffer) => void): Lie =>
 
 let leaderEpoch = 1
 /** Each broker names the other, with an epoch that is always newer. */
-const leaderLoop: Lie = (request, _, broker) => {
-  const currentLeader = { leaderId: 3 - broker.id, leaderEpoch: ++leaderEpoch }
+const leaderLoop: Lie = (request) => {
+  const currentLeader = { leaderId: request.host === 'b1' ? 2 : 1, leaderEpoch: ++leaderEpoch }
   const nodeEndpoints = [1, 2].map((nodeId) => ({ nodeId, host: `b${nodeId}`, port: 9092 }))
   const errorCode = ErrorCode.NOT_LEADER_OR_FOLLOWER
   if (request.apiKey === ApiKey.PRODUCE) {
-    const responses = (request.body as ProduceRequest).topicData.map(({ name, topicId, partitionData }) => ({
+    const responses = request.read(ProduceRequest).topicData.map(({ name, topicId, partitionData }) => ({
       name,
       topicId,
       partitionResponses: partitionData.map(({ index }) => ({ index, errorCode, baseOffset: -1, currentLeader }))
@@ -103,7 +89,7 @@ const leaderLoop: Lie = (request, _, broker) => {
     return { responses, nodeEndpoints }
   }
   if (request.apiKey !== ApiKey.FETCH) return undefined
-  const responses = (request.body as FetchRequest).topics.map(({ topic, topicId, partitions }) => ({
+  const responses = request.read(FetchRequest).topics.map(({ topic, topicId, partitions }) => ({
     topic,
     topicId,
     partitions: partitions.map(({ partition }) => ({ partitionIndex: partition, errorCode, currentLeader }))
@@ -242,9 +228,7 @@ export const lies: readonly (readonly [name: string, lie: Lie])[] = [
   [
     'a coordinator that is always another one',
     (request) =>
-      groupApis.has(request.apiKey)
-        ? (everywhere('errorCode', ErrorCode.NOT_COORDINATOR)(request, {}, undefined as never) as object)
-        : undefined
+      groupApis.has(request.apiKey) ? everywhere('errorCode', ErrorCode.NOT_COORDINATOR)(request, {}) : undefined
   ],
   [
     'a coordinator on a host that does not exist',
@@ -261,9 +245,7 @@ export const lies: readonly (readonly [name: string, lie: Lie])[] = [
   [
     'members that are never known',
     (request) =>
-      groupApis.has(request.apiKey)
-        ? (everywhere('errorCode', ErrorCode.UNKNOWN_MEMBER_ID)(request, {}, undefined as never) as object)
-        : undefined
+      groupApis.has(request.apiKey) ? everywhere('errorCode', ErrorCode.UNKNOWN_MEMBER_ID)(request, {}) : undefined
   ],
   [
     'a member that is fenced again and again',
@@ -292,7 +274,7 @@ export const lies: readonly (readonly [name: string, lie: Lie])[] = [
   [
     'another assignment at every heartbeat',
     only(ApiKey.CONSUMER_GROUP_HEARTBEAT, (_, honest) => ({
-      ...(honest as object),
+      ...honest,
       assignment: { topicPartitions: [{ topicId: TOPIC_ID, partitions: [++leaderEpoch % 2] }] }
     }))
   ],
@@ -323,16 +305,9 @@ export const lies: readonly (readonly [name: string, lie: Lie])[] = [
   ['producer ids of minus one', says(ApiKey.INIT_PRODUCER_ID, { producerId: -1, producerEpoch: -1 })],
   [
     'sequences that are never right',
-    only(ApiKey.PRODUCE, (request, honest, broker) =>
-      everywhere('errorCode', ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER)(request, honest, broker)
-    )
+    only(ApiKey.PRODUCE, everywhere('errorCode', ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER))
   ],
-  [
-    'batches that are always too large',
-    only(ApiKey.PRODUCE, (request, honest, broker) =>
-      everywhere('errorCode', ErrorCode.MESSAGE_TOO_LARGE)(request, honest, broker)
-    )
-  ],
+  ['batches that are always too large', only(ApiKey.PRODUCE, everywhere('errorCode', ErrorCode.MESSAGE_TOO_LARGE))],
   ['a rebootstrap without end', metadata((body) => ({ ...body, errorCode: ErrorCode.REBOOTSTRAP_REQUIRED }))]
 ]
 

@@ -7,8 +7,7 @@ import { apiKeys, errorTable } from '@odradek/protocol'
 import { simulate } from '@odradek/testkit'
 import type { Simulation } from '@odradek/world/sim'
 import { Kafka, KafkaError } from '../../src/index.ts'
-import type { Lie } from '../support/fake-cluster.ts'
-import { honestCluster } from './honest-cluster.ts'
+import { CannedServers, type Lie } from './canned-servers.ts'
 import { errorLie, lies } from './lies.ts'
 
 const API_TIMEOUT_MS = 8_000
@@ -85,11 +84,10 @@ function checkError(error: unknown): void {
 
 async function lieTo(use: Use, lie: Lie): Promise<void> {
   await simulate({ seed: 1, network: { delayMs: [0.1, 0.3], slowChance: 0 } }, async (sim) => {
-    const fake = await honestCluster(sim)
-    fake.lie = lie
+    const servers = await CannedServers.start(sim, lie)
     const kafka = new Kafka({
       brokers: 'b1:9092,b2:9092',
-      world: fake.client.world,
+      world: servers.client.world,
       requestTimeoutMs: 3_000,
       defaultApiTimeoutMs: API_TIMEOUT_MS
     })
@@ -97,16 +95,14 @@ async function lieTo(use: Use, lie: Lie): Promise<void> {
     await sim.complete(use(kafka, sim).catch(checkError), { maxVirtualMs: BOUND_MS, maxEvents: 200_000 })
     await sim.complete(kafka.close(), { maxVirtualMs: 2 * BOUND_MS, maxEvents: 200_000 })
     const seconds = (sim.nowMs - startMs) / 1_000
-    const asked = [...fake.brokers.values()].flatMap((broker) => broker.asked)
-    const counts = [...Map.groupBy(asked, ({ apiKey }) => apiKey)].map(
-      ([key, list]) => `${apiKeys.get(key)?.name} ${list.length}`
-    )
-    const isPaced = asked.length <= REQUESTS_AT_ONCE + REQUESTS_PER_SECOND * seconds
-    assert.ok(isPaced, `${asked.length} requests in ${seconds.toFixed(1)} s: ${counts.join(', ')}`)
+    const total = servers.requestCounts.values().reduce((sum, count) => sum + count, 0)
+    const counts = [...servers.requestCounts].map(([key, count]) => `${apiKeys.get(key)?.name} ${count}`)
+    const isPaced = total <= REQUESTS_AT_ONCE + REQUESTS_PER_SECOND * seconds
+    assert.ok(isPaced, `${total} requests in ${seconds.toFixed(1)} s: ${counts.join(', ')}`)
     const closedMs = sim.nowMs
     await sim.run({ maxEvents: 10_000 })
     assert.ok(sim.nowMs - closedMs <= 1_500, `something went on for ${sim.nowMs - closedMs} ms after close`)
-    assert.equal(fake.client.host.sockets.size, 0)
+    assert.equal(servers.client.host.sockets.size, 0)
   })
 }
 

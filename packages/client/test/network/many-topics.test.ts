@@ -1,19 +1,21 @@
-// The work of a client grows with its topics, and not with their square. Work is counted as look-ups in maps.
+// The work of a client grows with its topics, and not with their square. Work is counted as look-ups in maps. The
+// brokers are scripted, because the look-ups of real ones would count too.
 import assert from 'node:assert/strict'
-import { test } from 'node:test'
-import { ApiKey, ErrorCode, type FetchRequest } from '@odradek/protocol'
+import { type TestContext, test } from 'node:test'
+import type { FetchRequest, ProduceRequest } from '@odradek/protocol'
 import { createSimulation } from '@odradek/world/sim'
 import { Alarms } from '../../src/consumer/fetch/alarms.ts'
-import { Kafka } from '../../src/index.ts'
-import { ProduceCluster } from '../support/produce-log.ts'
+import { refusal, ScriptedBrokers, watch } from '../support/scripted-brokers.ts'
 
-type Use = (cluster: ProduceCluster, names: readonly string[]) => Promise<unknown>
+type Use = (brokers: ScriptedBrokers, names: readonly string[]) => Promise<unknown>
 
-async function lookUps(topics: number, use: Use): Promise<number> {
-  const cluster = await ProduceCluster.start(1)
-  const names = Array.from({ length: topics }, (_, at) => `t${at}`)
-  for (const name of names) cluster.addTopic(name, 1)
-  // The fake broker searches its topics by iteration, which does not count.
+async function countLookUps(t: TestContext, topicCount: number, use: Use): Promise<number> {
+  const brokers = new ScriptedBrokers(t)
+  const names = Array.from({ length: topicCount }, (_, at) => `t${at}`)
+  for (const name of names) {
+    brokers.topics[name] = { topicId: Buffer.from(name.padEnd(16, '.')).toString('base64url'), leaders: [1], epoch: 1 }
+  }
+
   const { get } = Map.prototype
   let count = 0
   Map.prototype.get = function (key) {
@@ -21,7 +23,9 @@ async function lookUps(topics: number, use: Use): Promise<number> {
     return get.call(this, key)
   }
   try {
-    await cluster.fake.sim.complete(use(cluster, names))
+    const using = watch(use(brokers, names))
+    await brokers.advance(2_000)
+    assert.equal(using.state, 'done')
   } finally {
     Map.prototype.get = get
   }
@@ -29,29 +33,32 @@ async function lookUps(topics: number, use: Use): Promise<number> {
 }
 
 const uses: Record<string, Use> = {
-  'a producer that sends to each topic': async (cluster, names) => {
-    await using producer = cluster.producer()
+  'a producer that sends to each topic': async (brokers, names) => {
+    brokers.handlers.InitProducerId = () => ({ producerId: 1, producerEpoch: 0 })
+    brokers.handlers.Produce = ({ topicData }: ProduceRequest) => ({
+      responses: topicData.map(({ name, topicId }) => ({ name, topicId, partitionResponses: [{ index: 0 }] }))
+    })
+    await using producer = brokers.kafka().producer()
     await Promise.all(names.map((topic) => producer.send(topic, { value: 'v' })))
   },
-  'a consumer that seeks in each topic, and whose fetches fail for each': async ({ fake }, names) => {
-    fake.handlers.set(ApiKey.FETCH, ({ body }) => ({
-      responses: (body as FetchRequest).topics.map(({ topicId }) => ({
-        topicId,
-        partitions: [{ partitionIndex: 0, errorCode: ErrorCode.UNKNOWN_LEADER_EPOCH }]
-      }))
-    }))
-    await using consumer = new Kafka({ brokers: 'b1:9092', world: fake.client.world }).consumer()
+  'a consumer that seeks in each topic, and whose fetches fail for each': async (brokers, names) => {
+    const partitions = [{ partitionIndex: 0, ...refusal('UNKNOWN_LEADER_EPOCH') }]
+    brokers.handlers.Fetch = ({ topics }: FetchRequest) => ({
+      responses: topics.map(({ topicId }) => ({ topicId, partitions }))
+    })
+    await using consumer = brokers.kafka().consumer()
     consumer.assign(names.map((topic) => ({ topic, partition: 0 })))
     for (const topic of names) consumer.seek({ topic, partition: 0 }, 0)
     await consumer.poll(300)
   }
 }
 
-for (const [name, use] of Object.entries(uses))
-  test(`${name} does about four times the work for four times the topics`, async () => {
-    const factor = (await lookUps(400, use)) / (await lookUps(100, use))
+for (const [name, use] of Object.entries(uses)) {
+  test(`${name} does about four times the work for four times the topics`, async (t) => {
+    const factor = (await countLookUps(t, 400, use)) / (await countLookUps(t, 100, use))
     assert.ok(factor < 8, `${factor} times the work`)
   })
+}
 
 test('the back-offs of many partitions share a few timers, none of which is early', async () => {
   const sim = createSimulation({ seed: 1 })

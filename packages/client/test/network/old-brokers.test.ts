@@ -1,67 +1,38 @@
-// Requests to brokers before Kafka 3.1 and their responses, in virtual time.
+// A client of brokers before Kafka 3.1: real brokers that offer only the versions of that time.
 import assert from 'node:assert/strict'
-import { test } from 'node:test'
-import { ApiKey, ApiVersionsResponse, apiKeys } from '@odradek/protocol'
-import { Admin } from '../../src/admin/admin.ts'
-import { FakeCluster, type FakeHandler } from '../support/fake-cluster.ts'
-import { reading } from '../support/reading.ts'
+import { ApiKey } from '@odradek/protocol'
+import { scenariosOn } from '../support/application.ts'
 
-/** A broker with at most these versions; -1: without the request. */
-const versions =
-  (most: Readonly<Record<number, number>>): FakeHandler =>
-  () =>
-    ApiVersionsResponse.create({
-      apiKeys: [...apiKeys.values()].flatMap(({ key, min, max }) => {
-        const maxVersion = Math.min(max, most[key] ?? max)
-        return maxVersion < min ? [] : [{ apiKey: key, minVersion: min, maxVersion }]
-      })
-    })
+const scenario = scenariosOn({ topics: { a: 1 } })
+const A0 = { topic: 'a', partition: 0 }
 
-test('records are read from a broker that has topic ids but answers fetches with names (Kafka 2.8 to 3.0)', async () => {
-  const { fake, consumer } = await reading(3)
-  fake.handlers.set(ApiKey.API_VERSIONS, versions({ [ApiKey.FETCH]: 12 }))
-  fake.lie = ({ apiKey }, honest) => {
-    const { responses = [] } = honest as { responses?: object[] }
-    return apiKey === ApiKey.FETCH && honest !== 'silence'
-      ? { responses: responses.map((each) => ({ ...each, topicId: undefined })) }
-      : undefined
-  }
-  assert.equal((await fake.sim.complete(consumer.poll())).count, 3)
-  await fake.sim.complete(consumer.close())
+scenario('records are read where topics have ids, and fetches have names (Kafka 2.8 to 3.0)', async (application) => {
+  await application.fill(A0, 3)
+  application.wire.limitVersions({ [ApiKey.FETCH]: 12 })
+  const consumer = application.kafka.consumer({ autoOffsetReset: 'earliest' })
+  consumer.assign([A0])
+  assert.equal((await consumer.poll(5_000)).count, 3)
 })
 
-test('brokers without the current requests describe the cluster and list the offsets of groups (Kafka 2.1)', async () => {
-  const fake = await FakeCluster.start([1, 2])
-  fake.handlers.set(
-    ApiKey.API_VERSIONS,
-    versions({ [ApiKey.DESCRIBE_CLUSTER]: -1, [ApiKey.METADATA]: 7, [ApiKey.OFFSET_FETCH]: 5 })
-  )
-  fake.handlers.set(ApiKey.OFFSET_FETCH, ({ body }) => {
-    const { groupId } = body as { groupId: string }
-    const partitions = [{ partitionIndex: 0, committedOffset: groupId.length, committedLeaderEpoch: -1, metadata: '' }]
-    return { topics: [{ name: 'a', partitions }] }
-  })
-  const admin = new Admin(fake.connect())
-  const { clusterId, controller, nodes } = await fake.sim.complete(admin.describeCluster())
-  assert.deepEqual([clusterId, controller?.id, nodes.map(({ id }) => id)], ['fake', 1, [1, 2]])
-  const groups = await fake.sim.complete(admin.listConsumerGroupOffsets(['g', 'gg']).then())
-  assert.deepEqual(
-    [...groups.values()].map(({ groupId, offsets }) => [groupId, offsets.get('a-0')?.offset]),
-    [
-      ['g', 1],
-      ['gg', 2]
-    ]
-  )
-  await admin.close()
-})
+scenario(
+  'the cluster and the offsets of groups are read without the current requests (Kafka 2.1)',
+  async ({ kafka, cluster, wire }) => {
+    await cluster.admin.alterConsumerGroupOffsets('g', [{ ...A0, offset: 1 }])
+    await cluster.admin.alterConsumerGroupOffsets('h', [{ ...A0, offset: 2 }])
+    wire.limitVersions({ [ApiKey.DESCRIBE_CLUSTER]: -1, [ApiKey.METADATA]: 7, [ApiKey.OFFSET_FETCH]: 5 })
+    const admin = kafka.admin()
 
-test('a consumer finds its committed offset at a broker without stable offset fetches (before Kafka 2.5)', async () => {
-  const { fake, consumer } = await reading(5)
-  fake.handlers.set(ApiKey.API_VERSIONS, versions({ [ApiKey.OFFSET_FETCH]: 5 }))
-  fake.handlers.set(ApiKey.OFFSET_FETCH, () => ({
-    topics: [{ name: 'a', partitions: [{ partitionIndex: 0, committedOffset: 4 }] }]
-  }))
-  const committed = await fake.sim.complete(consumer.committed([{ topic: 'a', partition: 0 }]))
-  assert.equal(committed.get('a-0')?.offset, 4)
-  await fake.sim.complete(consumer.close())
-})
+    const { clusterId, controller, nodes } = await admin.describeCluster()
+    assert.equal(clusterId, (await cluster.admin.describeCluster()).clusterId)
+    assert.deepEqual(nodes.map(({ id }) => id).sort(), [1, 2])
+    assert.ok(nodes.some(({ id }) => id === controller?.id))
+
+    const groups = await admin.listConsumerGroupOffsets(['g', 'h'])
+    assert.equal(groups.get('g')?.offsets.get('a-0')?.offset, 1)
+    assert.equal(groups.get('h')?.offsets.get('a-0')?.offset, 2)
+
+    const committed = await kafka.consumer({ groupId: 'h' }).committed([A0])
+    assert.equal(committed.get('a-0')?.offset, 2, 'a consumer does without stable offsets, which came with Kafka 2.5')
+  },
+  { brokerCount: 2 }
+)

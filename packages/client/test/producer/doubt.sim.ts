@@ -1,303 +1,190 @@
-// The state of a producer after a broker did not answer or answered late.
+// The state of a transaction after a broker did not respond, or responded late. On a real broker in virtual time.
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
-import {
-  AddOffsetsToTxnResponse,
-  AddPartitionsToTxnResponse,
-  ApiKey,
-  EndTxnResponse,
-  ErrorCode,
-  MetadataRequest,
-  TxnOffsetCommitResponse
-} from '@odradek/protocol'
-import { type FakeHandler, settled } from '../support/fake-cluster.ts'
-import { type Fault, ProduceCluster } from '../support/produce-log.ts'
+import { AddPartitionsToTxnResponse, ApiVersionsResponse, ErrorCode, InitProducerIdRequest } from '@odradek/protocol'
+import type { Producer } from '../../src/index.ts'
+import { type Application, scenariosOn, withApplication } from '../support/application.ts'
 
-/** Applies the faults to the first Produce requests; later ones succeed. */
-function faultsOf(cluster: ProduceCluster, faults: Fault[]): void {
-  cluster.fault = () => faults.shift()
+const CLUSTER = { topics: { t: 1 } }
+const T0 = { topic: 't', partition: 0 }
+const SOON = { timeoutMs: 3_000 }
+const TIMED_OUT = { code: 'REQUEST_TIMED_OUT' }
+
+/** Returns the committed values, after the markers of ended transactions are written. */
+async function committedValues({ cluster }: Application): Promise<string[]> {
+  await cluster.sleep(100)
+  return cluster.values('t')
 }
 
-describe('a record without an answer', () => {
-  test('keeps its sequence numbers when a retry is refused: the next record is not mistaken for its copy', async () => {
-    const cluster = await ProduceCluster.start(1)
-    const producer = cluster.producer({ lingerMs: 0 })
-    await cluster.fake.sim.complete(producer.send('t', { value: 'a' }))
-    faultsOf(cluster, [{ drop: 'hang up', after: true }, { errorCode: ErrorCode.TOPIC_AUTHORIZATION_FAILED }])
-    const refused = await cluster.fake.sim.complete(settled(producer.send('t', { value: 'b' })))
-    assert.equal(refused.code, 'TOPIC_AUTHORIZATION_FAILED')
-    await cluster.fake.sim.complete(producer.send('t', { value: 'c' }))
-    assert.deepEqual(cluster.log(0).values, ['a', 'b', 'c'])
-    await cluster.fake.sim.complete(producer.close())
-  })
-
-  test('is acknowledged by an answer with a topic id that the cluster has lost meanwhile', async () => {
-    const cluster = await ProduceCluster.start(1)
-    const producer = cluster.producer({ lingerMs: 0, enableIdempotence: false })
-    await cluster.fake.sim.complete(producer.send('t', { value: 'a' }))
-    // Answers come in order: first that the topic is unknown, then where the record went.
-    const { handlers, topics } = cluster.fake
-    const known = topics.get('t')
-    cluster.fake.delayMs = ({ apiKey }) => (apiKey === ApiKey.METADATA ? 200 : 0)
-    cluster.addTopic('u', 1)
-    handlers.set(ApiKey.METADATA, () => {
-      topics.delete('t')
-      const response = cluster.fake.metadata(MetadataRequest.create({ topics: [{ name: 't' }, { name: 'u' }] }))
-      if (known !== undefined) topics.set('t', known)
-      handlers.delete(ApiKey.METADATA)
-      return response
+for (const version of [1, 2]) {
+  /** The scenario begins in an open transaction. */
+  const scenario = (name: string, run: (producer: Producer, application: Application) => Promise<void>): void =>
+    scenariosOn(CLUSTER)(name, async (application) => {
+      if (version === 1) {
+        const downgrade = { maxVersionLevel: 1, upgradeType: 'SAFE_DOWNGRADE' } as const
+        await application.cluster.admin.updateFeatures({ 'transaction.version': downgrade })
+      }
+      const producer = application.kafka.producer({ transactionalId: 'x', lingerMs: 0, deliveryTimeoutMs: 4_000 })
+      await producer.initTransactions()
+      producer.beginTransaction()
+      await run(producer, application)
     })
-    const found = producer.partitionsFor('u')
-    await cluster.fake.sim.advance(100)
-    const sent = producer.send('t', { value: 'b' })
-    await cluster.fake.sim.complete(found)
-    assert.equal((await cluster.fake.sim.complete(sent)).offset, 1)
-    assert.deepEqual(cluster.log(0).values, ['a', 'b'])
-    await cluster.fake.sim.complete(producer.close())
-  })
-})
 
-test('a transactional producer initializes although the connection that asks for the transaction version breaks', async () => {
-  const cluster = await ProduceCluster.start(1, [1, 2])
-  const { fake } = cluster
-  fake.coordinatorId = 2
-  let breaks = 0
-  fake.lie = ({ apiKey }) =>
-    apiKey === ApiKey.API_VERSIONS && fake.count(ApiKey.INIT_PRODUCER_ID) > 0 && breaks++ < 2 ? 'hang up' : undefined
-  const producer = cluster.producer({ transactionalId: 'x' })
-  assert.equal((await fake.sim.complete(settled(producer.initTransactions()))).code, undefined)
-  assert.ok(breaks > 2)
-  assert.equal(fake.count(ApiKey.INIT_PRODUCER_ID), 1)
-  await fake.sim.complete(producer.close())
-})
+  describe(`a transaction of version ${version}`, () => {
+    scenario(
+      'accepts no more records after a commit without a response, which can be repeated',
+      async (producer, application) => {
+        await producer.send('t', { value: 'a' })
+        const outage = application.cluster.inject('EndTxn', { close: 'after' })
+        await assert.rejects(producer.commitTransaction(SOON), TIMED_OUT)
+        await assert.rejects(producer.send('t', { value: 'b' }), /commit again, or abort/)
 
-describe('a transaction with a request that got no answer', () => {
-  async function start(endTxn: FakeHandler, addPartitions?: FakeHandler) {
-    const cluster = await ProduceCluster.start(1)
-    cluster.fake.handlers.set(ApiKey.END_TXN, endTxn)
-    cluster.fake.handlers.set(
-      ApiKey.ADD_PARTITIONS_TO_TXN,
-      addPartitions ?? (() => AddPartitionsToTxnResponse.create({ resultsByTopicV3AndBelow: [] }))
+        outage.remove()
+        await producer.commitTransaction()
+        await producer.transaction(({ send }) => send('t', { value: 'c' }))
+        assert.deepEqual(await committedValues(application), ['a', 'c'])
+      }
     )
-    const producer = cluster.producer({ transactionalId: 'x', lingerMs: 0 })
-    await cluster.fake.sim.complete(producer.initTransactions())
-    producer.beginTransaction()
-    return { cluster, producer, complete: <T>(promise: Promise<T>) => cluster.fake.sim.complete(settled(promise)) }
-  }
-  const ok: FakeHandler = () => EndTxnResponse.create({})
 
-  test('fails its records at once when it cannot add a partition, and is aborted', async () => {
-    const { cluster, producer, complete } = await start(ok, () =>
-      AddPartitionsToTxnResponse.create({
-        resultsByTopicV3AndBelow: [
-          {
-            name: 't',
-            resultsByPartition: [{ partitionIndex: 0, partitionErrorCode: ErrorCode.TOPIC_AUTHORIZATION_FAILED }]
-          }
-        ]
-      })
-    )
-    const sent = settled(producer.send('t', { value: 'a' }))
-    const beganMs = cluster.fake.sim.nowMs
-    assert.equal((await complete(producer.commitTransaction())).code, 'TOPIC_AUTHORIZATION_FAILED')
-    assert.equal((await sent).code, 'TOPIC_AUTHORIZATION_FAILED')
-    assert.ok(cluster.fake.sim.nowMs - beganMs < 1_000, `${cluster.fake.sim.nowMs - beganMs} ms`)
-    assert.equal((await complete(producer.abortTransaction())).code, undefined)
-    await complete(producer.close())
-  })
+    scenario('cannot be aborted when it was committed without a response', async (producer, application) => {
+      await producer.send('t', { value: 'a' })
+      const outage = application.cluster.inject('EndTxn', { close: 'after' })
+      await assert.rejects(producer.commitTransaction(SOON), TIMED_OUT)
 
-  test('fails all its records at once when its producer is fenced', async () => {
-    const { cluster, producer, complete } = await start(ok)
-    cluster.fault = () => ({ errorCode: ErrorCode.PRODUCER_FENCED })
-    const sends = ['a', 'b', 'c'].map((value) =>
-      settled(producer.send('t', { partition: 0, value: value.repeat(10_000) }))
-    )
-    const beganMs = cluster.fake.sim.nowMs
-    const codes = (await cluster.fake.sim.complete(Promise.all(sends))).map(({ code }) => code)
-    assert.deepEqual(codes, ['PRODUCER_FENCED', 'PRODUCER_FENCED', 'PRODUCER_FENCED'])
-    assert.ok(cluster.fake.sim.nowMs - beganMs < 1_000)
-    assert.equal((await complete(producer.commitTransaction())).code, 'PRODUCER_FENCED')
-    await complete(producer.close())
-    assert.ok(cluster.fake.sim.nowMs - beganMs < 2_000)
-  })
-
-  test('accepts no more records after a commit without an answer; the commit is repeated', async () => {
-    let isLost = true
-    const { producer, complete } = await start((...args) => (isLost ? 'silence' : ok(...args)))
-    assert.equal((await complete(producer.send('t', { value: 'a' }))).code, undefined)
-    assert.equal((await complete(producer.commitTransaction({ timeoutMs: 5_000 }))).code, 'REQUEST_TIMED_OUT')
-    assert.match((await complete(producer.send('t', { value: 'b' }))).message ?? '', /commit again, or abort/)
-    isLost = false
-    assert.equal((await complete(producer.commitTransaction())).code, undefined)
-    producer.beginTransaction()
-    assert.equal((await complete(producer.send('t', { value: 'c' }))).code, undefined)
-    assert.equal((await complete(producer.commitTransaction())).code, undefined)
-    await complete(producer.close())
-  })
-
-  test('cannot be aborted when it was committed without an answer: the producer is unusable, and reports why the commit failed', async () => {
-    const { producer, complete } = await start(({ body }) =>
-      (body as { committed: boolean }).committed
-        ? 'silence'
-        : EndTxnResponse.create({ errorCode: ErrorCode.INVALID_TXN_STATE })
-    )
-    const first = producer.send('t', { value: 'a' })
-    assert.equal((await complete(first)).code, undefined)
-    assert.equal((await complete(producer.commitTransaction({ timeoutMs: 5_000 }))).code, 'REQUEST_TIMED_OUT')
-    assert.equal((await complete(producer.abortTransaction())).code, 'INVALID_TXN_STATE')
-    const next = await settled(Promise.resolve().then(() => producer.beginTransaction()))
-    assert.equal(next.code, 'INVALID_TXN_STATE')
-    await complete(producer.close())
-  })
-
-  test('is aborted even when its signal has ended it, and the next one begins', async () => {
-    const ends: boolean[] = []
-    const { producer, complete } = await start((request, broker) => {
-      ends.push((request.body as { committed: boolean }).committed)
-      return ok(request, broker)
+      outage.remove()
+      await assert.rejects(producer.abortTransaction(), { code: 'INVALID_TXN_STATE' })
+      assert.throws(() => producer.beginTransaction(), { code: 'INVALID_TXN_STATE' })
+      assert.deepEqual(await committedValues(application), ['a'])
     })
-    assert.equal((await complete(producer.abortTransaction())).code, undefined)
-    const controller = new AbortController()
-    const first = producer.transaction(
-      async ({ send }) => {
-        await send('t', { value: 'a' })
-        controller.abort(new Error('enough'))
-      },
-      { signal: controller.signal }
+
+    scenario(
+      'is aborted by the next call of `transaction` when its own abort was lost',
+      async (producer, application) => {
+        await producer.abortTransaction()
+        const run = (value: string, then = () => {}) =>
+          producer.transaction(({ send }) => send('t', { value }).then(then), SOON)
+
+        const outage = application.cluster.inject('EndTxn', { close: 'before' })
+        await assert.rejects(
+          run('a', () => assert.fail('planned')),
+          { message: 'planned' }
+        )
+        await assert.rejects(run('b'), TIMED_OUT)
+
+        outage.remove()
+        await run('c')
+        assert.deepEqual(await committedValues(application), ['c'])
+      }
     )
-    assert.equal((await complete(first)).message, 'enough')
-    assert.deepEqual(ends, [false])
-    const next = await complete(producer.transaction(async ({ send }) => send('t', { value: 'b' })))
-    assert.equal(next.code, undefined)
-    assert.deepEqual(ends, [false, true])
-    await complete(producer.close())
-  })
 
-  test('is aborted by the next call of `transaction` when its own abort got no answer', async () => {
-    let isLost = false
-    const ends = new Set<string>()
-    const { producer, complete } = await start((request, broker) => {
-      if (isLost) return 'silence'
-      const { committed, producerEpoch } = request.body as { committed: boolean; producerEpoch: number }
-      ends.add(`${committed ? 'commit' : 'abort'} in epoch ${producerEpoch}`)
-      return ok(request, broker)
+    scenario('that is aborted with a lost record does not delay the next one', async (producer, application) => {
+      const { cluster } = application
+      await producer.send('t', { value: 'a' })
+      const outage = cluster.inject('Produce', { close: 'before' })
+      const lost = assert.rejects(producer.send('t', { value: 'lost' }))
+      await cluster.until(() => outage.count > 0)
+
+      await Promise.all([producer.abortTransaction(), lost.then(() => outage.remove())])
+      const tookMs = await application.measureMs(producer.transaction(({ send }) => send('t', { value: 'b' })))
+      assert.ok(tookMs < 1_500, `${tookMs} ms`)
+      assert.deepEqual(await committedValues(application), ['b'])
     })
-    await complete(producer.abortTransaction())
-    isLost = true
-    const run = (body: () => void = () => {}) =>
-      complete(producer.transaction(({ send }) => send('t', { value: 'a' }).then(body), { timeoutMs: 5_000 }))
-    assert.equal((await run(() => assert.fail('planned'))).message, 'planned')
-    assert.equal((await run()).code, 'REQUEST_TIMED_OUT')
-    isLost = false
-    assert.equal((await run()).code, undefined)
-    assert.deepEqual([...ends], ['abort in epoch 0', 'commit in epoch 1'])
-    await complete(producer.close())
-  })
 
-  test('gives the next one a new epoch when it is aborted', async () => {
-    const { cluster, producer, complete } = await start(ok)
-    assert.equal((await complete(producer.send('t', { value: 'a' }))).code, undefined)
-    cluster.fault = () => ({ drop: 'silence' })
-    const lost = settled(producer.send('t', { value: 'lost' }))
-    await cluster.fake.sim.advance(100)
-    const aborted = settled(producer.abortTransaction())
-    assert.equal((await cluster.fake.sim.complete(lost)).code, 'REQUEST_TIMED_OUT')
-    cluster.fault = () => undefined
-    assert.equal((await cluster.fake.sim.complete(aborted)).code, undefined)
-    producer.beginTransaction()
-    const beganMs = cluster.fake.sim.nowMs
-    assert.equal((await complete(producer.send('t', { value: 'b' }))).code, undefined)
-    assert.ok(cluster.fake.sim.nowMs - beganMs < 1_000, `${cluster.fake.sim.nowMs - beganMs} ms`)
-    assert.deepEqual(cluster.log(0).values, ['a', 'b'])
-    assert.equal((await complete(producer.commitTransaction())).code, undefined)
-    await complete(producer.close())
-  })
+    scenario('ends after its offsets, even when no caller awaits them', async (producer, application) => {
+      const { cluster } = application
+      cluster.inject('TxnOffsetCommit', { delayMs: 500 })
+      void producer.sendOffsetsToTransaction([{ ...T0, offset: 1 }], 'g')
+      await producer.commitTransaction()
+      await cluster.sleep(100)
+      assert.equal(await application.committed(T0), 1)
 
-  test('accepts no record once its commit has begun, and is not harmed by a late one', async () => {
-    const { cluster, producer, complete } = await start(ok)
-    const first = producer.send('t', { value: 'a' })
-    const committing = producer.commitTransaction()
-    const late = await settled(producer.send('t', { value: 'b' }))
-    assert.equal(late.code, 'INVALID_TXN_STATE')
-    assert.equal((await complete(committing)).code, undefined)
-    assert.equal((await complete(first)).code, undefined)
-    assert.deepEqual(cluster.log(0).values, ['a'])
-    producer.beginTransaction()
-    assert.equal((await complete(producer.send('t', { value: 'c' }))).code, undefined)
-    assert.equal((await complete(producer.commitTransaction())).code, undefined)
-    await complete(producer.close())
-  })
+      producer.beginTransaction()
+      void producer.sendOffsetsToTransaction([{ ...T0, offset: 2 }], 'g')
+      await producer.abortTransaction()
+      await producer.transaction(({ send }) => cluster.sleep(1_000).then(() => send('t', { value: 'a' })))
+      await cluster.sleep(100)
+      assert.equal(await application.committed(T0), 1, 'aborted offsets do not reach the next transaction')
+    })
 
-  test('continues when its commit is cancelled before the request is sent', async () => {
-    const { cluster, producer, complete } = await start(ok)
-    cluster.fault = () => ({ drop: 'silence' })
-    const sent = settled(producer.send('t', { value: 'a' }))
-    const given = await complete(producer.commitTransaction({ signal: AbortSignal.abort(new Error('enough')) }))
-    assert.equal(given.message, 'enough')
-    cluster.fault = () => undefined
-    assert.equal((await complete(producer.send('t', { partition: 0, value: 'b' }))).code, undefined)
-    assert.equal((await cluster.fake.sim.complete(sent)).code, undefined)
-    assert.equal((await complete(producer.commitTransaction())).code, undefined)
-    await complete(producer.close())
-  })
+    if (version === 1) {
+      scenario('fails its records at once when it cannot add a partition', async (producer, application) => {
+        const code = 'TOPIC_AUTHORIZATION_FAILED'
+        const resultsByPartition = [{ partitionIndex: 0, partitionErrorCode: ErrorCode[code] }]
+        application.wire.rewrite(AddPartitionsToTxnResponse, () => ({
+          resultsByTopicV3AndBelow: [{ name: 't', resultsByPartition }]
+        }))
 
-  test('ends after its offsets, even when no caller awaits them', async () => {
-    for (const end of ['commitTransaction', 'abortTransaction'] as const) {
-      const order: string[] = []
-      const { cluster, producer, complete } = await start((...args) => {
-        order.push('end')
-        return ok(...args)
+        const calls = [producer.send('t', { value: 'a' }), producer.commitTransaction()]
+        const refusals = Promise.all(calls.map((call) => assert.rejects(call, { code })))
+        assert.ok((await application.measureMs(refusals)) < 1_000)
+        await producer.abortTransaction()
       })
-      const { fake } = cluster
-      fake.handlers.set(ApiKey.ADD_OFFSETS_TO_TXN, () => AddOffsetsToTxnResponse.create({}))
-      fake.handlers.set(ApiKey.TXN_OFFSET_COMMIT, () => {
-        order.push('offsets')
-        return TxnOffsetCommitResponse.create({})
-      })
-      fake.delayMs = ({ apiKey }) => (apiKey === ApiKey.ADD_OFFSETS_TO_TXN ? 500 : 0)
-      assert.equal((await complete(producer.send('t', { value: 'a' }))).code, undefined)
-      void producer.sendOffsetsToTransaction([{ topic: 't', partition: 0, offset: 1 }], 'g')
-      assert.equal((await complete(producer[end]())).code, undefined)
-      assert.deepEqual(order, ['offsets', 'end'], end)
-      await complete(producer.close())
+      return
     }
-  })
 
-  test('is committed before its producer closes', async () => {
-    const ends: boolean[] = []
-    const { producer, complete } = await start((request, broker) => {
-      ends.push((request.body as { committed: boolean }).committed)
-      return ok(request, broker)
+    scenario('fails all its records at once when its producer is fenced', async (producer, application) => {
+      application.cluster.inject('Produce', { error: 'PRODUCER_FENCED' })
+      const sends = ['a', 'b', 'c'].map((value) => producer.send('t', { value: value.repeat(10_000) }))
+      const refusals = Promise.all(sends.map((send) => assert.rejects(send, { code: 'PRODUCER_FENCED' })))
+
+      assert.ok((await application.measureMs(refusals)) < 1_000)
+      await assert.rejects(producer.commitTransaction(), { code: 'PRODUCER_FENCED' })
+      assert.ok((await application.measureMs(producer.close())) < 1_000)
     })
-    producer.send('t', { value: 'a' })
-    const committing = settled(producer.commitTransaction())
-    assert.equal((await complete(producer.close())).code, undefined)
-    assert.equal((await committing).code, undefined)
-    assert.deepEqual(ends, [true])
-  })
 
-  test('refuses negative offsets in the call', async () => {
-    const { producer, complete } = await start(ok)
-    const refused = await complete(producer.sendOffsetsToTransaction([{ topic: 't', partition: 0, offset: -1 }], 'g'))
-    assert.equal(refused.code, 'INVALID_CONFIG')
-    assert.equal((await complete(producer.commitTransaction())).code, undefined)
-    await complete(producer.close())
-  })
+    scenario('is aborted even when its signal has ended it, and the next one begins', async (producer, application) => {
+      const dropped = assert.rejects(producer.send('t', { value: 'unsent' }), { code: 'TRANSACTION_ABORTED' })
+      await Promise.all([producer.abortTransaction(), dropped])
 
-  test('rejects the records that an abort drops', async () => {
-    const { producer, complete } = await start(ok)
-    const dropped = settled(producer.send('t', { value: 'a' }))
-    assert.equal((await complete(producer.abortTransaction())).code, undefined)
-    const { code } = await dropped
-    assert.equal(code, 'TRANSACTION_ABORTED')
-    await complete(producer.close())
+      const stop = new AbortController()
+      const first = producer.transaction(
+        ({ send }) => send('t', { value: 'a' }).then(() => stop.abort(new Error('enough'))),
+        { signal: stop.signal }
+      )
+      await assert.rejects(first, { message: 'enough' })
+      await producer.transaction(({ send }) => send('t', { value: 'b' }))
+      assert.deepEqual(await committedValues(application), ['b'])
+    })
+
+    scenario(
+      'is not harmed by refused calls, and is committed before its producer closes',
+      async (producer, application) => {
+        const first = producer.send('t', { value: 'a' })
+        await assert.rejects(producer.commitTransaction({ signal: AbortSignal.abort(new Error('enough')) }), /enough/)
+        await assert.rejects(producer.sendOffsetsToTransaction([{ ...T0, offset: -1 }], 'g'), {
+          code: 'INVALID_CONFIG'
+        })
+
+        const second = producer.send('t', { value: 'b' })
+        const committing = producer.commitTransaction()
+        await assert.rejects(producer.send('t', { value: 'late' }), { code: 'INVALID_TXN_STATE' })
+        await Promise.all([first, second, committing, producer.close()])
+        assert.deepEqual(await committedValues(application), ['a', 'b'])
+      }
+    )
   })
-})
+}
+
+test('a producer initializes although the connection that asks for the transaction version breaks', () =>
+  withApplication({ brokerCount: 2 }, async ({ cluster, kafka, wire }) => {
+    // The first request for a transactional id creates the topic of the coordinators.
+    await cluster.kafka.producer({ transactionalId: 'first' }).initTransactions()
+    let breakCount = 0
+    void cluster.before('InitProducerId', () => {
+      wire.rewrite(ApiVersionsResponse, () => (breakCount++ < 2 ? 'hang up' : undefined))
+    })
+    await kafka.producer({ transactionalId: 'x' }).initTransactions()
+    assert.ok(breakCount > 2, `${breakCount}`)
+    assert.equal(wire.sent(InitProducerIdRequest).length, 1)
+  }))
 
 test('a failed send outside a transaction is reported even when no caller awaits it', async () => {
-  const cluster = await ProduceCluster.start(1)
-  const producer = cluster.producer({ transactionalId: 'x' })
-  await cluster.fake.sim.complete(producer.initTransactions())
-  void producer.send('t', { value: 'a' })
-  await assert.rejects(cluster.fake.sim.advance(1), /begin one first/)
+  const running = withApplication(CLUSTER, async ({ cluster, kafka }) => {
+    const producer = kafka.producer({ transactionalId: 'x' })
+    await producer.initTransactions()
+    void producer.send('t', { value: 'a' })
+    await cluster.sleep(1)
+  })
+  // The error is an unhandled rejection, which fails a simulation.
+  await assert.rejects(running, /begin one first/)
 })

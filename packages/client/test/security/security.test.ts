@@ -3,22 +3,32 @@ import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import { inspect } from 'node:util'
 import { adminConfigDefinitions } from '@odradek/config'
-import { ApiKey, SaslAuthenticateResponse, SaslHandshakeResponse } from '@odradek/protocol'
+import { ErrorCode, SaslAuthenticateRequest, SaslAuthenticateResponse } from '@odradek/protocol'
 import { assertFields } from '@odradek/testkit/assert-fields'
 import { CachedToken, unsecuredJwt } from '@odradek/transport'
 import type { HttpRequest, HttpResponse } from '@odradek/world'
 import { createSimulation } from '@odradek/world/sim'
 import { Kafka } from '../../src/kafka.ts'
-import type { Cluster } from '../../src/network/cluster.ts'
 import type { SaslSettings } from '../../src/security/sasl.ts'
 import { checkedTokenFetcher } from '../../src/security/sasl.ts'
 import { clientSecurity, type SecuritySettings, type TypedSecurity } from '../../src/security/security.ts'
-import { FakeCluster, settled } from '../support/fake-cluster.ts'
+import { type Application, scenariosOn } from '../support/application.ts'
+import { settled } from '../support/settled.ts'
 
 const defaults = Object.fromEntries(
   [...adminConfigDefinitions.values()].map(({ name, default: value }) => [name, value ?? null])
 )
 const login = 'org.apache.kafka.common.security'
+const scenario = scenariosOn({
+  topics: { t: 1 },
+  settings: {
+    listeners: 'PLAINTEXT://broker-1:9092,CONTROLLER://broker-1:9093,SASL_PLAINTEXT://broker-1:9094',
+    'listener.security.protocol.map': 'PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SASL_PLAINTEXT:SASL_PLAINTEXT',
+    'sasl.enabled.mechanisms': 'PLAIN,OAUTHBEARER',
+    'listener.name.sasl_plaintext.plain.sasl.jaas.config': `${login}.plain.PlainLoginModule required user_alice="the-secret";`,
+    'listener.name.sasl_plaintext.oauthbearer.sasl.jaas.config': `${login}.oauthbearer.OAuthBearerLoginModule required unsecuredLoginStringClaim_sub="broker";`
+  }
+})
 
 function securityOf(
   given: Record<string, unknown>,
@@ -97,97 +107,63 @@ describe('security settings', () => {
 })
 
 describe('a cluster with security', () => {
-  const refuse = (fake: FakeCluster) => {
-    fake.handlers.set(ApiKey.SASL_HANDSHAKE, () => SaslHandshakeResponse.create({ mechanisms: ['PLAIN'] }))
-    fake.handlers.set(ApiKey.SASL_AUTHENTICATE, () =>
-      SaslAuthenticateResponse.create({ errorCode: 58, errorMessage: 'no such user' })
-    )
-  }
-  const plain = { sasl: { mechanism: 'PLAIN', username: 'alice', password: 'the-secret' } } as const
+  const plain = { mechanism: 'PLAIN', username: 'alice', password: 'the-secret' } as const
+  const refusal = { errorCode: ErrorCode.SASL_AUTHENTICATION_FAILED, errorMessage: 'no such user' }
+  const loginCount = ({ wire }: Application) => wire.sent(SaslAuthenticateRequest).length
 
-  test('fails at once with wrong credentials, however many brokers there are, and sends them to no other broker', async () => {
-    const fake = await FakeCluster.start([1, 2, 3])
-    refuse(fake)
-    const { world } = fake.client
-    const cluster = fake.connect({
-      brokers: 'b1:9092,b2:9092,b3:9092,nowhere:9092',
-      security: securityOf({}, plain, world)
+  scenario('fails at once with wrong credentials, and sends them to no other address', async (application) => {
+    application.cluster.sim.node('broker-1').host.aliases = ['second', 'third']
+    const cluster = application.network({
+      brokers: 'broker-1:9094,second:9094,third:9094,nowhere:9094',
+      security: securityOf({}, { sasl: { ...plain, username: 'bob' } }, application.wire.world)
     })
-    const outcome = await fake.sim.complete(settled(cluster.metadata([])))
-    assert.equal(outcome.code, 'SASL_AUTHENTICATION_FAILED')
-    assert.match(outcome.message ?? '', /no such user/)
-    await fake.sim.advance(120_000)
-    assert.equal(fake.count(ApiKey.SASL_AUTHENTICATE), 1)
+
+    await assert.rejects(cluster.metadata([]), { code: 'SASL_AUTHENTICATION_FAILED', message: /Invalid username/ })
+    await application.cluster.sleep(20_000)
+    assert.equal(loginCount(application), 1)
     assert.doesNotMatch(inspect(cluster, { depth: 12, showHidden: true }), /the-secret/)
-    cluster.close()
-    assert.equal(await fake.openSockets(), 0)
   })
 
-  test('makes producers and consumers fail without endless retries when their credentials are or become wrong', async () => {
-    const fake = await FakeCluster.start([1])
-    fake.topics.set('t', { topicId: 'AAAAAAAAQACAAAAAAAAAAQ', partitions: [{ leader: 1, epoch: 0 }] })
-    refuse(fake)
-    const kafka = new Kafka({ world: fake.client.world, brokers: 'b1:9092', ...plain })
-    const { sim } = fake
+  scenario('fails calls without endless retries when credentials are or become wrong', async (application) => {
+    const { cluster, wire } = application
+    const code = 'SASL_AUTHENTICATION_FAILED'
+    await using kafka = new Kafka({ world: wire.world, brokers: 'broker-1:9094', sasl: plain })
+    const refusing = wire.rewrite(SaslAuthenticateResponse, () => refusal)
+
     const producer = kafka.producer({ enableIdempotence: false, deliveryTimeoutMs: 40_000 })
-    assert.equal((await sim.complete(settled(producer.send('t', { value: 'x' })))).code, 'SASL_AUTHENTICATION_FAILED')
+    await assert.rejects(producer.send('t', { value: 'x' }), { code })
     const consumer = kafka.consumer({ groupId: 'g', groupProtocol: 'classic' })
     consumer.subscribe(['t'])
-    assert.equal((await sim.complete(settled(consumer.poll({ timeoutMs: 5_000 })))).code, 'SASL_AUTHENTICATION_FAILED')
-    await sim.complete(consumer.close())
-    await sim.advance(60_000)
-    assert.ok(fake.count(ApiKey.SASL_AUTHENTICATE) < 10, `${fake.count(ApiKey.SASL_AUTHENTICATE)} tries`)
+    await assert.rejects(consumer.poll(5_000), { code })
+    await consumer.close()
+    await cluster.sleep(60_000)
+    assert.ok(loginCount(application) < 10, `${loginCount(application)} logins`)
 
-    fake.handlers.set(ApiKey.SASL_AUTHENTICATE, () => SaslAuthenticateResponse.create({ sessionLifetimeMs: 3_600_000 }))
-    assert.equal((await sim.complete(producer.partitionsFor('t'))).length, 1)
-    refuse(fake)
-    sim.network.resetConnections('client', 'b1')
-    const before = fake.count(ApiKey.SASL_AUTHENTICATE)
-    const outcome = await sim.complete(settled(producer.send('t', { value: 'y' })))
-    assert.equal(outcome.code, 'SASL_AUTHENTICATION_FAILED')
-    assert.ok(fake.count(ApiKey.SASL_AUTHENTICATE) - before < 5)
-    await sim.complete(kafka.close())
+    refusing.remove()
+    await producer.send('t', { value: 'y' })
+
+    wire.rewrite(SaslAuthenticateResponse, () => refusal)
+    cluster.sim.network.resetConnections('application', 'broker-1')
+    const before = loginCount(application)
+    await assert.rejects(producer.send('t', { value: 'z' }), { code })
+    assert.ok(loginCount(application) - before < 5)
   })
 
-  test('waits longer and longer between connection attempts', async () => {
-    const fake = await FakeCluster.start([1])
-    fake.sim.network.refuseConnections('b1')
-    const cluster = fake.connect({
-      reconnectBackoffMs: 50,
-      reconnectBackoffMaxMs: 1_000,
-      retryBackoffMs: 1,
-      retryBackoffMaxMs: 1,
-      apiTimeoutMs: 20_000
-    })
-    let tries = 0
-    const { failed } = cluster.networkMetrics
-    cluster.networkMetrics.failed = (...args) => {
-      tries++
-      failed.apply(cluster.networkMetrics, args)
-    }
-    await fake.sim.complete(settled(cluster.metadata([])))
-    assert.ok(tries >= 15 && tries <= 32, `${tries} tries in 20 s`)
-    cluster.close()
-  })
-
-  test('finds its brokers by the canonical names of a bootstrap name, which the certificates have', async () => {
-    const fake = await FakeCluster.start([1, 2])
-    for (const id of [1, 2]) {
-      const { host } = fake.broker(id).node
-      host.aliases = [`b${id}.example`, 'kafka.example']
-      host.certificate = { names: [`b${id}.example`, `b${id}`], issuer: 'root' }
-    }
-    const find = (usesCanonicalNames: boolean): Promise<Awaited<ReturnType<Cluster['metadata']>>> => {
+  scenario(
+    'finds its brokers by the canonical name of a bootstrap name, as in the certificate',
+    async (application) => {
+      const { host } = application.cluster.sim.node('broker-1')
+      host.aliases = ['broker-1.example', 'kafka.example']
+      host.certificate = { names: ['broker-1.example', 'broker-1'], issuer: 'root' }
       const security = { tls: async () => ({ ca: ['root'] }) }
-      return fake
-        .connect({ brokers: 'kafka.example:9092', usesCanonicalNames, security, apiTimeoutMs: 2_000 })
-        .metadata([])
+      const find = (brokers: string, usesCanonicalNames: boolean) =>
+        application.network({ brokers, usesCanonicalNames, security, apiTimeoutMs: 2_000 }).metadata([])
+
+      assert.equal((await find('kafka.example:9092', true)).nodes.size, 1)
+      await assert.rejects(find('kafka.example:9092', false), { code: 'SSL_AUTHENTICATION_FAILED' })
+      await assert.rejects(find('nowhere.example:9092', true), { code: 'NO_RESOLVABLE_BOOTSTRAP' })
     }
-    assert.equal((await fake.sim.complete(find(true))).nodes.size, 2)
-    assert.equal((await fake.sim.complete(settled(find(false)))).code, 'SSL_AUTHENTICATION_FAILED')
-    const nowhere = fake.connect({ brokers: 'nowhere.example:9092', usesCanonicalNames: true })
-    assert.equal((await fake.sim.complete(settled(nowhere.metadata([])))).code, 'NO_RESOLVABLE_BOOTSTRAP')
-  })
+  )
 })
 
 describe('tokens', () => {
@@ -239,24 +215,20 @@ describe('tokens', () => {
     assert.notEqual((await sim.complete(opaque.token())).value, (await sim.complete(opaque.token())).value)
   })
 
-  test('are an error in bounded time when their function never answers, and are requested again', async () => {
-    const fake = await FakeCluster.start([1])
-    fake.handlers.set(ApiKey.SASL_HANDSHAKE, () => SaslHandshakeResponse.create({ mechanisms: ['OAUTHBEARER'] }))
-    fake.handlers.set(ApiKey.SASL_AUTHENTICATE, () => SaslAuthenticateResponse.create({ sessionLifetimeMs: 3_600_000 }))
+  scenario('are an error in bounded time when their function hangs, and are requested again', async ({ wire }) => {
+    const { world } = wire
     let hangs = true
-    const token = (): Promise<string> => (hangs ? new Promise<string>(() => {}) : Promise.resolve('opaque'))
-    const kafka = new Kafka({ world: fake.client.world, brokers: 'b1:9092', sasl: { mechanism: 'oauthbearer', token } })
-    const { sim } = fake
-    const first = await sim.complete(settled(kafka.admin().describeCluster({ timeoutMs: 120_000 })))
-    assert.equal(first.code, 'SASL_LOGIN_FAILED')
-    assert.match(first.message ?? '', /within 30000 ms/)
+    const token = async (): Promise<string> => {
+      if (hangs) await new Promise(() => {})
+      const now = world.clock.now() / 1000
+      return unsecuredJwt({ sub: 'alice', iat: now, exp: now + 3_600 })
+    }
+    await using kafka = new Kafka({ world, brokers: 'broker-1:9094', sasl: { mechanism: 'oauthbearer', token } })
+
+    const describing = kafka.admin().describeCluster({ timeoutMs: 120_000 })
+    await assert.rejects(describing, { code: 'SASL_LOGIN_FAILED', message: /within 30000 ms/ })
     hangs = false
-    fake.handlers.set(ApiKey.DESCRIBE_CLUSTER, () => ({
-      brokers: [{ brokerId: 1, host: 'b1', port: 9092 }],
-      controllerId: 1
-    }))
-    assert.equal((await sim.complete(kafka.admin().describeCluster())).nodes.length, 1)
-    await sim.complete(kafka.close())
+    assert.equal((await kafka.admin().describeCluster()).nodes.length, 1)
   })
 
   const endpoint = {

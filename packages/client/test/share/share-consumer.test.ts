@@ -1,330 +1,207 @@
-// The share consumer in virtual time against scripted brokers: one partition whose leader may lose sessions, move, send
-// wrong responses or close connections.
+// The share consumer on real brokers in virtual time: one partition whose leader may lose sessions, move, send wrong
+// responses or close connections.
 import assert from 'node:assert/strict'
-import { test } from 'node:test'
-import { type ShareConsumerSettings, shareConsumerConfigDefinitions } from '@odradek/config'
-import { ApiKey, ErrorCode, encodeBatch, type ShareAcknowledgeRequest, type ShareFetchRequest } from '@odradek/protocol'
-import type { ConsumerRecord } from '../../src/consumer/record.ts'
-import { resolveOptions } from '../../src/options.ts'
-import { ShareConsumer } from '../../src/share/share-consumer.ts'
-import { type FakeBroker, FakeCluster, type FakeResponse, settled } from '../support/fake-cluster.ts'
+import {
+  ErrorCode,
+  ShareAcknowledgeRequest,
+  ShareAcknowledgeResponse,
+  ShareFetchRequest,
+  ShareFetchResponse,
+  ShareGroupHeartbeatRequest
+} from '@odradek/protocol'
+import type { ConsumerRecord, ShareConsumer } from '../../src/index.ts'
+import { type ApplicationOptions, type Scenario, scenariosOn } from '../support/application.ts'
+import { settled } from '../support/settled.ts'
+import { countUnfinished, joinShareGroup, SHARE_SETTINGS, startAtEarliest } from '../support/sharing.ts'
 
-const ID = 'AAAAAAAAQACAAAAAAAAAAQ'
+const A0 = { topic: 'a', partition: 0 }
+const TEN = { maxPollRecords: 10, shareAcquireMode: 'record_limit' } as const
+const EXPLICIT = { ...TEN, shareAcknowledgementMode: 'explicit' } as const
 
-interface Asked {
-  readonly node: number
-  readonly kind: 'fetch' | 'acknowledge'
-  readonly epoch: number
-  /** first-last:type */
-  readonly runs: string[]
-  readonly body: ShareFetchRequest | ShareAcknowledgeRequest
+/** The partition has 40 records. */
+function scenario(name: string, run: Scenario, options?: ApplicationOptions): void {
+  const prepareAndRun: Scenario = async (application) => {
+    await startAtEarliest(application)
+    await application.fill(A0, 40)
+    await run(application)
+  }
+  scenariosOn({ replicas: { a: [[1]] }, settings: SHARE_SETTINGS })(name, prepareAndRun, options)
 }
 
-class Group {
-  readonly fake: FakeCluster
-  readonly asked: Asked[] = []
-  next = 0
-  end = 100
-  perFetch = 10
-  /** Scripted responses that replace the normal ones. */
-  answers: ((asked: Asked, broker: FakeBroker) => FakeResponse | undefined)[] = []
-
-  constructor(fake: FakeCluster) {
-    this.fake = fake
-    fake.topics.set('a', { topicId: ID, partitions: [{ leader: 1, epoch: 1 }] })
-    fake.handlers.set(ApiKey.SHARE_GROUP_HEARTBEAT, ({ body }) => ({
-      memberId: (body as { memberId: string }).memberId,
-      memberEpoch: 1,
-      heartbeatIntervalMs: 1000,
-      assignment: { topicPartitions: [{ topicId: ID, partitions: [0] }] }
-    }))
-    fake.handlers.set(ApiKey.DESCRIBE_CONFIGS, () => ({ results: [{ resourceType: 32, resourceName: 'g' }] }))
-    fake.handlers.set(ApiKey.DESCRIBE_SHARE_GROUP_OFFSETS, () => ({ groups: [{ groupId: 'g' }] }))
-    fake.handlers.set(ApiKey.SHARE_FETCH, ({ body }, broker) => this.#respond('fetch', body, broker))
-    fake.handlers.set(ApiKey.SHARE_ACKNOWLEDGE, ({ body }, broker) => this.#respond('acknowledge', body, broker))
-  }
-
-  static async start(): Promise<Group> {
-    return new Group(await FakeCluster.start([1, 2]))
-  }
-
-  consumer(options: object = {}): ShareConsumer {
-    const { settings } = resolveOptions<ShareConsumerSettings>('share consumer', shareConsumerConfigDefinitions, {
-      groupId: 'g',
-      ...options
-    })
-    const consumer = new ShareConsumer({ cluster: this.fake.connect(), settings })
-    consumer.subscribe('a')
-    return consumer
-  }
-
-  take(consumer: ShareConsumer): Promise<ConsumerRecord[]> {
-    return this.fake.sim.complete(consumer.poll({ timeoutMs: 5000 }).then((records) => records.toArray()))
-  }
-
-  runs(): string[] {
-    return this.asked.flatMap(({ runs }) => runs)
-  }
-
-  #respond(kind: Asked['kind'], body: ShareFetchRequest | ShareAcknowledgeRequest, broker: FakeBroker): FakeResponse {
-    const partitions = (body as ShareFetchRequest).topics.flatMap((topic) => topic.partitions)
-    const batches = partitions.flatMap(({ acknowledgementBatches }) => acknowledgementBatches)
-    const runs = batches.map(
-      ({ firstOffset, lastOffset, acknowledgeTypes }) => `${firstOffset}-${lastOffset}:${acknowledgeTypes}`
-    )
-    const asked: Asked = { node: broker.id, kind, epoch: body.shareSessionEpoch, runs, body }
-    this.asked.push(asked)
-    const own = this.answers.shift()?.(asked, broker)
-    if (own !== undefined) return own
-    if (kind === 'acknowledge')
-      return { acquisitionLockTimeoutMs: 30_000, responses: [{ topicId: ID, partitions: [{ partitionIndex: 0 }] }] }
-    if (broker.id !== this.fake.topics.get('a')?.partitions[0].leader)
-      return this.records(0, {
-        errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER,
-        acknowledgeErrorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER
-      })
-    const count = Math.min(this.perFetch, this.end - this.next)
-    if (count === 0) return runs.length > 0 ? this.records(0) : 'silence'
-    const response = this.records(count)
-    this.next += count
-    return response
-  }
-
-  records(count: number, changes: object = {}): object {
-    const records = Array.from({ length: count }, () => ({ key: null, value: Buffer.from('v'), timestamp: 1 }))
-    const data = {
-      partitionIndex: 0,
-      records: count === 0 ? Buffer.alloc(0) : encodeBatch({ baseOffset: this.next, records }),
-      acquiredRecords:
-        count === 0 ? [] : [{ firstOffset: this.next, lastOffset: this.next + count - 1, deliveryCount: 1 }],
-      ...changes
-    }
-    return { acquisitionLockTimeoutMs: 30_000, responses: [{ topicId: ID, partitions: [data] }] }
-  }
-}
-
-test('returned records are accepted with the next fetch of the session', async () => {
-  const group = await Group.start()
-  const consumer = group.consumer({ maxPollRecords: 10 })
-  for (let round = 0; round < 3; round++) assert.equal((await group.take(consumer)).length, 10)
-  assert.deepEqual(
-    group.asked.map(({ kind, epoch, runs }) => [kind, epoch, ...runs]),
-    [
-      ['fetch', 0],
-      ['fetch', 1, '0-9:1'],
-      ['fetch', 2, '10-19:1']
-    ]
-  )
-  await group.fake.sim.complete(consumer.close())
-  const { kind, epoch, runs } = group.asked[3]
-  assert.deepEqual([kind, epoch, ...runs], ['acknowledge', -1, '20-29:1'])
-  assert.equal(group.asked.length, 4)
-  assert.equal(await group.fake.openSockets(), 0)
-})
-
-test('a lost session fails the acknowledgements that waited for it, and a new one begins', async () => {
-  for (const lose of [ErrorCode.SHARE_SESSION_NOT_FOUND, 'hang up'] as const) {
-    const group = await Group.start()
-    const consumer = group.consumer()
-    const responses: [number, string | undefined][] = []
-    consumer.setAcknowledgementCommitCallback(({ offsets }, error) => responses.push([offsets.length, error?.code]))
-    await group.take(consumer)
-    group.answers = [() => (lose === 'hang up' ? lose : { errorCode: lose, responses: [] })]
-    assert.deepEqual((await group.take(consumer)).at(0)?.offset, 10)
-    assert.deepEqual(responses, [[10, lose === 'hang up' ? 'NETWORK_EXCEPTION' : 'SHARE_SESSION_NOT_FOUND']])
-    assert.deepEqual(
-      group.asked.map(({ epoch }) => epoch),
-      [0, 1, 0]
-    )
-    await group.fake.sim.complete(consumer.close())
-  }
-})
-
-test('a partition that moved is read from its new leader; acknowledgements to the old one have failed', async () => {
-  const group = await Group.start()
-  const consumer = group.consumer({ shareAcknowledgementMode: 'explicit' })
-  for (const record of await group.take(consumer)) record.ack()
-  group.fake.topics.set('a', { topicId: ID, partitions: [{ leader: 2, epoch: 2 }] })
-  const errorCode = ErrorCode.NOT_LEADER_OR_FOLLOWER
-  group.answers = [() => ({ responses: [{ topicId: ID, partitions: [{ partitionIndex: 0, errorCode }] }] })]
-  const errors = await group.fake.sim.complete(consumer.commitSync())
-  assert.equal(errors.get('a-0')?.code, 'NOT_LEADER_OR_FOLLOWER')
-  assert.equal((await group.take(consumer)).length, 10)
-  assert.equal(group.asked.at(-1)?.node, 2)
-  await group.fake.sim.complete(consumer.close())
-})
-
-test('transient errors are retried until the deadline', async () => {
-  const group = await Group.start()
-  const consumer = group.consumer({ shareAcknowledgementMode: 'explicit' })
-  const errorCode = ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
-  const loading = () => ({ responses: [{ topicId: ID, partitions: [{ partitionIndex: 0, errorCode }] }] })
-  for (const record of await group.take(consumer)) record.ack()
-  group.answers = [loading, loading]
-  assert.deepEqual(await group.fake.sim.complete(consumer.commitSync()), new Map([['a-0', undefined]]))
-  assert.deepEqual(group.runs(), ['0-9:1', '0-9:1', '0-9:1'])
-  for (const record of await group.take(consumer)) record.ack()
-  group.answers = Array.from({ length: 100 }, () => loading)
-  const outcome = await group.fake.sim.complete(settled(consumer.commitSync({ timeoutMs: 2000 })))
-  assert.equal(outcome.code ?? outcome.value?.get('a-0')?.code, 'REQUEST_TIMED_OUT')
-  group.answers = []
-  await group.fake.sim.complete(consumer.close())
-})
-
-test('a fetch is sent only while a poll waits, and its bytes are bounded', async () => {
-  const group = await Group.start()
-  const consumer = group.consumer({ fetchMaxBytes: 1000, maxPollRecords: 7, shareAcquireMode: 'record_limit' })
-  assert.equal((await group.take(consumer)).length, 7)
-  assert.equal((await group.take(consumer)).length, 3)
-  await group.fake.sim.advance(60_000)
-  const fetches = group.asked.filter(({ kind }) => kind === 'fetch')
-  assert.equal(fetches.length, 1)
-  const { maxBytes, maxRecords, shareAcquireMode } = fetches[0].body as ShareFetchRequest
-  assert.deepEqual([maxBytes, maxRecords, shareAcquireMode], [1000, 7, 1])
-  await group.fake.sim.complete(consumer.close())
-})
-
-test('a member that is fenced, or that does not poll for max.poll.interval.ms, joins again', async () => {
-  const group = await Group.start()
-  const consumer = group.consumer({ maxPollIntervalMs: 10_000 })
-  await group.take(consumer)
-  const respond = group.fake.handlers.get(ApiKey.SHARE_GROUP_HEARTBEAT)
-  const epochs: number[] = []
-  let isFenced = false
-  group.fake.handlers.set(ApiKey.SHARE_GROUP_HEARTBEAT, (request, broker) => {
-    epochs.push((request.body as { memberEpoch: number }).memberEpoch)
-    if (!isFenced) {
-      isFenced = true
-      return { errorCode: ErrorCode.UNKNOWN_MEMBER_ID }
-    }
-    return respond?.(request, broker)
-  })
-  await group.take(consumer)
-  await group.fake.sim.advance(3000)
-  assert.deepEqual(epochs.slice(0, 3), [1, 0, 1])
-  await group.fake.sim.advance(20_000)
-  assert.equal(epochs.at(-1), -1)
-  assert.equal((await group.take(consumer)).length, 10)
-  assert.equal(
-    epochs.findLast((epoch) => epoch <= 0),
-    0
-  )
-  await group.fake.sim.complete(consumer.close())
-})
-
-test('a wrong answer of a broker is a typed error, or is ignored', async () => {
-  const lies: [string, (group: Group) => object, RegExp | undefined][] = [
-    ['an unknown error code', () => ({ errorCode: 9999, responses: [] }), /UNKNOWN_SERVER_ERROR/],
-    [
-      'a group that may not be read',
-      () => ({ errorCode: ErrorCode.GROUP_AUTHORIZATION_FAILED, responses: [] }),
-      /GROUP_AUTHORIZATION_FAILED/
-    ],
-    [
-      'partitions that were not requested',
-      () => ({
-        responses: [
-          {
-            topicId: 'BBBBBBBBQACAAAAAAAAAAQ',
-            partitions: [{ partitionIndex: 7, records: Buffer.alloc(0), acquiredRecords: [] }]
-          }
-        ]
-      }),
-      undefined
-    ],
-    [
-      'records that are no batches',
-      (group) => group.records(1, { records: Buffer.alloc(200, 7) }),
-      /CORRUPT_MESSAGE|INVALID_RECORD|UNSUPPORTED/
-    ],
-    [
-      'acquired records without bytes',
-      (group) =>
-        group.records(1, {
-          records: Buffer.alloc(0),
-          acquiredRecords: [{ firstOffset: 0, lastOffset: Number.MAX_SAFE_INTEGER - 1, deliveryCount: 1 }]
-        }),
-      undefined
-    ]
-  ]
-  for (const [what, lie, expected] of lies) {
-    const group = await Group.start()
-    const consumer = group.consumer()
-    group.answers = [() => lie(group)]
-    const { code, value } = await group.fake.sim.complete(settled(consumer.poll({ timeoutMs: 5000 })))
-    if (expected === undefined) assert.equal(value?.count, 10, what)
-    else assert.match(String(code), expected, what)
-    await group.fake.sim.complete(consumer.close())
-    assert.equal(await group.fake.openSockets(), 0, what)
-  }
-})
-
+const take = async (consumer: ShareConsumer): Promise<ConsumerRecord[]> => (await consumer.poll(10_000)).toArray()
 const fail = (): never => {
   throw new Error('a bug')
 }
-const DENIED = { errorCode: ErrorCode.TOPIC_AUTHORIZATION_FAILED }
 
-for (const [api, response] of [
-  ['SHARE_GROUP_HEARTBEAT', DENIED],
-  ['FIND_COORDINATOR', { coordinators: [{ key: 'g', ...DENIED }] }],
-  ['SHARE_FETCH', { responses: [{ topicId: ID, partitions: [{ ...DENIED, records: Buffer.alloc(0) }] }] }]
-] as const)
-  test(`a run ends with a final error of ${api}`, async () => {
-    const group = await Group.start()
-    group.fake.handlers.set(ApiKey[api], () => response)
-    const { code } = await group.fake.sim.complete(settled(group.consumer().run(undefined, fail)), {
-      maxVirtualMs: 20_000
+scenario('returned records are accepted with the next fetch, and the last ones by the close', async (application) => {
+  const consumer = joinShareGroup(application, TEN)
+  for (const first of [0, 10, 20]) assert.equal((await take(consumer))[0].offset, first)
+  assert.equal(await countUnfinished(application), 20)
+  assert.deepEqual(application.wire.sent(ShareAcknowledgeRequest), [])
+
+  await consumer.close()
+  assert.equal(await countUnfinished(application), 10)
+})
+
+for (const { fault, code } of [
+  { fault: { error: 'SHARE_SESSION_NOT_FOUND' }, code: 'SHARE_SESSION_NOT_FOUND' },
+  { fault: { close: 'before' }, code: 'NETWORK_EXCEPTION' }
+] as const) {
+  scenario(
+    `acknowledgements fail with ${code} when their session is lost, and a new one begins`,
+    async (application) => {
+      const consumer = joinShareGroup(application, TEN)
+      const results: object[] = []
+      consumer.setAcknowledgementCommitCallback(({ offsets }, error) =>
+        results.push({ count: offsets.length, code: error?.code })
+      )
+      await take(consumer)
+
+      application.cluster.inject('ShareFetch', { ...fault, times: 1 })
+      assert.equal((await take(consumer)).length, 10)
+      assert.deepEqual(results, [{ count: 10, code }])
+    }
+  )
+}
+
+scenario(
+  'a partition that moved is read from its new leader, and acknowledgements to the old one fail',
+  async (application) => {
+    const consumer = joinShareGroup(application, EXPLICIT)
+    for (const record of await take(consumer)) record.ack()
+    await application.moveLeader(A0, 2)
+
+    assert.equal((await consumer.commitSync()).get('a-0')?.code, 'NOT_LEADER_OR_FOLLOWER')
+    assert.equal((await take(consumer))[0].offset, 0)
+  },
+  { brokerCount: 2, replicas: { a: [[1, 2]] } }
+)
+
+scenario('an acknowledgement with a transient error is repeated until its deadline', async (application) => {
+  const consumer = joinShareGroup(application, EXPLICIT)
+  for (const record of await take(consumer)) record.ack()
+  const partitions = [{ partitionIndex: 0, errorCode: ErrorCode.COORDINATOR_LOAD_IN_PROGRESS }]
+  application.wire.rewrite(ShareAcknowledgeResponse, ({ responses }) => ({
+    responses: responses.map(({ topicId }) => ({ topicId, partitions }))
+  }))
+
+  const { code, value } = await settled(consumer.commitSync({ timeoutMs: 2000 }))
+  assert.equal(code ?? value?.get('a-0')?.code, 'REQUEST_TIMED_OUT')
+  assert.ok(application.wire.sent(ShareAcknowledgeRequest).length > 2)
+})
+
+scenario('a fetch is sent only while a poll waits, and has the limits of the settings', async (application) => {
+  const { cluster, wire } = application
+  const consumer = joinShareGroup(application, { ...TEN, fetchMaxBytes: 1000, maxPollRecords: 7 })
+  assert.equal((await take(consumer)).length, 7)
+  assert.equal(wire.sent(ShareFetchRequest)[0].maxBytes, 1000)
+
+  const fetches = cluster.inject('ShareFetch', {})
+  await cluster.sleep(10_000)
+  assert.equal(fetches.count, 0)
+})
+
+scenario(
+  'a member that is fenced, or that does not poll for max.poll.interval.ms, joins again',
+  async (application) => {
+    const { cluster, wire } = application
+    const countMembers = async () => (await cluster.admin.describeShareGroups(['g'])).get('g')?.members.length
+    const consumer = joinShareGroup(application, { ...TEN, maxPollIntervalMs: 5_000 })
+    await take(consumer)
+
+    cluster.inject('ShareGroupHeartbeat', { error: 'UNKNOWN_MEMBER_ID', times: 1 })
+    await cluster.sleep(2_000)
+    assert.equal(wire.sent(ShareGroupHeartbeatRequest).filter(({ memberEpoch }) => memberEpoch === 0).length, 2)
+    assert.equal((await take(consumer)).length, 10)
+
+    await cluster.sleep(6_000)
+    assert.equal(await countMembers(), 0)
+    assert.equal((await take(consumer)).length, 10)
+  }
+)
+
+type Partition = ShareFetchResponse['responses'][number]['partitions'][number]
+
+const lies: { what: string; whole?: object; partition?: Partial<Partition>; code?: RegExp }[] = [
+  { what: 'an unknown error code', whole: { errorCode: 9999 }, code: /UNKNOWN_SERVER_ERROR/ },
+  { what: 'a partition that was not requested', partition: { partitionIndex: 7 } },
+  {
+    what: 'records that are no batches',
+    partition: { records: Buffer.alloc(200, 7) },
+    code: /CORRUPT_MESSAGE|INVALID_RECORD|UNSUPPORTED/
+  },
+  {
+    what: 'acquired records without bytes',
+    partition: {
+      records: Buffer.alloc(0),
+      acquiredRecords: [{ firstOffset: 0, lastOffset: Number.MAX_SAFE_INTEGER - 1, deliveryCount: 1 }]
+    }
+  }
+]
+for (const { what, whole, partition, code } of lies) {
+  scenario(`a response with ${what} is ${code ? 'a typed error' : 'ignored'}`, async (application) => {
+    application.wire.rewriteOnce(ShareFetchResponse, (response) => {
+      const honest = response.responses.at(0)?.partitions.at(0)
+      if (!honest?.acquiredRecords.length) return undefined
+      Object.assign(honest, partition)
+      return { ...response, ...whole }
     })
-    assert.equal(code, 'TOPIC_AUTHORIZATION_FAILED')
-  })
+    const outcome = await settled(take(joinShareGroup(application, TEN)))
 
-for (const [name, handler, onError, type] of [
-  ['throws is released', fail, undefined, 2],
-  ['throws is left to onError', fail, () => 'reject' as const, 3],
-  ['releases it is released', () => 'release' as const, undefined, 2],
-  ['rejects it is rejected', () => 'reject' as const, undefined, 3]
-] as const)
-  test(`a record whose handler ${name}`, async () => {
-    const group = await Group.start()
-    group.end = 1
+    if (code === undefined) assert.equal(outcome.value?.length, 10)
+    else assert.match(String(outcome.code), code)
+  })
+}
+
+for (const api of ['FindCoordinator', 'ShareGroupHeartbeat', 'ShareFetch'] as const) {
+  scenario(`a run ends with a final error of ${api}`, async (application) => {
+    application.cluster.inject(api, { error: 'GROUP_AUTHORIZATION_FAILED' })
+    await assert.rejects(joinShareGroup(application).run(undefined, fail), { code: 'GROUP_AUTHORIZATION_FAILED' })
+  })
+}
+
+for (const { what, handler, onError, comesAgain } of [
+  { what: 'throws', handler: fail, comesAgain: true },
+  { what: 'throws, and that onError rejects,', handler: fail, onError: () => 'reject' as const, comesAgain: false },
+  { what: 'releases it', handler: () => 'release' as const, comesAgain: true },
+  { what: 'rejects it', handler: () => 'reject' as const, comesAgain: false }
+]) {
+  scenario(`a record whose handler ${what} is ${comesAgain ? '' : 'not '}delivered again`, async (application) => {
     const stop = new AbortController()
-    const running = group.consumer().run(
-      undefined,
-      () => {
-        stop.abort()
-        return handler()
-      },
-      { onError, signal: stop.signal }
-    )
-    await group.fake.sim.complete(running)
-    assert.deepEqual(group.runs(), [`0-0:${type}`])
-  })
+    const handle = () => {
+      stop.abort()
+      return handler()
+    }
+    await joinShareGroup(application).run(undefined, handle, { onError, concurrency: 1, signal: stop.signal })
 
-test('the callback learns of acknowledgements that are refused at the close, and its own error fails a poll', async () => {
-  const group = await Group.start()
-  const consumer = group.consumer({ shareAcknowledgementMode: 'explicit' })
+    const [next] = await take(joinShareGroup(application, TEN))
+    assert.equal(next.offset, comesAgain ? 0 : 1)
+  })
+}
+
+scenario('the callback learns of a refusal at the close, and its own error fails a poll', async (application) => {
+  const consumer = joinShareGroup(application, EXPLICIT)
   consumer.setAcknowledgementCommitCallback(fail)
-  for (const record of await group.take(consumer)) consumer.acknowledge(record)
-  await group.fake.sim.complete(consumer.commitSync())
+  for (const record of await take(consumer)) consumer.acknowledge(record)
+  await consumer.commitSync()
   await assert.rejects(consumer.poll(0), /a bug/)
+
   const codes: unknown[] = []
   consumer.setAcknowledgementCommitCallback((_, error) => void codes.push(error?.code))
-  for (const record of await group.take(consumer)) consumer.acknowledge(record)
-  group.answers.push(() => DENIED)
-  await group.fake.sim.complete(consumer.close())
+  for (const record of await take(consumer)) consumer.acknowledge(record)
+  application.cluster.inject('ShareAcknowledge', { error: 'TOPIC_AUTHORIZATION_FAILED' })
+  await consumer.close()
   assert.deepEqual(codes, ['TOPIC_AUTHORIZATION_FAILED'])
   await assert.rejects(consumer.poll(0), { code: 'CLIENT_CLOSED' })
 })
 
-test('calls that would acknowledge the wrong records are refused', async () => {
-  const group = await Group.start()
-  const [implicit, explicit, running] = [{}, { shareAcknowledgementMode: 'explicit' }, {}].map((options) =>
-    group.consumer(options)
-  )
-  const [record] = await group.take(implicit)
-  await group.take(explicit)
-  void running.run(undefined, () => new Promise(() => {}))
-  await group.fake.sim.advance(500)
+scenario('calls that would acknowledge the wrong records are refused', async (application) => {
+  const [implicit, explicit, running] = [TEN, EXPLICIT, TEN].map((options) => joinShareGroup(application, options))
+  const [record] = await take(implicit)
+  await take(explicit)
+  const run = running.run(undefined, () => application.cluster.sleep(1_000))
+  await application.cluster.sleep(500)
+
   const refusals: [() => unknown, RegExp][] = [
     [() => implicit.acknowledge(record), /is implicit here/],
     [() => explicit.acknowledge(record), /not held/],
@@ -334,7 +211,7 @@ test('calls that would acknowledge the wrong records are refused', async () => {
     [() => Promise.all([implicit.poll(0), implicit.poll(0)]), /Another poll/],
     [() => explicit.run(undefined, fail, { concurrency: 0 }), /concurrency is 0/]
   ]
-  for (const [attempt, expected] of refusals)
-    await group.fake.sim.complete(assert.rejects(async () => attempt(), expected))
+  for (const [attempt, expected] of refusals) await assert.rejects(async () => attempt(), expected)
   assert.deepEqual(running.subscription(), implicit.subscription())
+  await Promise.all([running.close(), run])
 })

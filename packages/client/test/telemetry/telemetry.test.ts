@@ -1,183 +1,158 @@
-// KIP-714 in virtual time: when a client requests its subscription, when it pushes, and its reaction to each response.
+// KIP-714 on a real broker: when a client requests its subscription, when it pushes, and its reaction to each response.
 import assert from 'node:assert/strict'
-import { describe, test } from 'node:test'
 import {
   ApiKey,
-  ErrorCode,
+  GetTelemetrySubscriptionsRequest,
   GetTelemetrySubscriptionsResponse,
-  type PushTelemetryRequest,
-  PushTelemetryResponse
+  PushTelemetryRequest
 } from '@odradek/protocol'
 import type { Cluster } from '../../src/network/cluster.ts'
 import { startTelemetry } from '../../src/telemetry/telemetry.ts'
-import { FakeCluster } from '../support/fake-cluster.ts'
+import { type Application, scenariosOn } from '../support/application.ts'
 
-const INTERVAL_MS = 10_000
-const instanceId = 'AAAAAAAAQACAAAAAAAAAAQ'
+const INTERVAL_MS = 2_000
+const scenario = scenariosOn({ settings: { 'odradek.metrics.listener': 'broker-1:9404' } })
 
-class Scene {
-  readonly fake: FakeCluster
-  readonly asked: number[] = []
-  readonly pushed: { atMs: number; body: PushTelemetryRequest }[] = []
-  prefixes = ['*']
-  subscriptionId = 1
-  errors: number[] = []
-  maxBytes = 1_000_000
+const pushes = ({ wire }: Application) => wire.sent(PushTelemetryRequest)
+const subscriptionCount = ({ wire }: Application) => wire.sent(GetTelemetrySubscriptionsRequest).length
 
-  constructor(fake: FakeCluster) {
-    this.fake = fake
-    fake.handlers.set(ApiKey.GET_TELEMETRY_SUBSCRIPTIONS, () => {
-      this.asked.push(fake.sim.nowMs)
-      return GetTelemetrySubscriptionsResponse.create({
-        clientInstanceId: instanceId,
-        subscriptionId: this.subscriptionId,
-        acceptedCompressionTypes: [],
-        pushIntervalMs: INTERVAL_MS,
-        telemetryMaxBytes: this.maxBytes,
-        deltaTemporality: true,
-        requestedMetrics: this.prefixes
-      })
-    })
-    fake.handlers.set(ApiKey.PUSH_TELEMETRY, ({ body }) => {
-      this.pushed.push({ atMs: fake.sim.nowMs, body })
-      return PushTelemetryResponse.create({ errorCode: this.errors.shift() ?? 0 })
-    })
-  }
-
-  static async start(seed = 1): Promise<Scene> {
-    return new Scene(await FakeCluster.start([1], seed))
-  }
-
-  async connected(isPushing = true): Promise<Cluster> {
-    const cluster = this.fake.connect({ kind: 'producer', clientId: 'c' })
-    startTelemetry(cluster, { 'enable.metrics.push': isPushing })
-    await this.fake.sim.complete(cluster.metadata([]))
-    return cluster
-  }
+async function subscribe({ cluster }: Application, metrics: string): Promise<void> {
+  const ops = [
+    { name: 'interval.ms', value: INTERVAL_MS },
+    { name: 'metrics', value: metrics }
+  ]
+  await cluster.admin.incrementalAlterConfigs([{ type: 'CLIENT_METRICS', name: 'all', ops }])
 }
 
-describe('pushing client metrics', () => {
-  test('begins with the first connection, at a random part of the interval, repeats with the interval and ends with a last push', async () => {
-    const firsts = new Set<number>()
-    for (let seed = 1; seed <= 8; seed++) {
-      const scene = await Scene.start(seed)
-      const cluster = await scene.connected()
-      await scene.fake.sim.advance(60_000)
-      assert.equal(scene.asked.length, 1)
-      const times = scene.pushed.map(({ atMs }) => atMs)
-      assert.ok(times[0] - scene.asked[0] >= 0.5 * INTERVAL_MS && times[0] - scene.asked[0] <= 1.5 * INTERVAL_MS + 10)
-      firsts.add(Math.round(times[0]))
-      for (const [index, atMs] of times.slice(1).entries()) assert.ok(Math.abs(atMs - times[index] - INTERVAL_MS) < 10)
+/** The client pushes without compression, so that the test can read its metrics. */
+async function connect(application: Application, isPushing = true): Promise<Cluster> {
+  application.wire.rewrite(GetTelemetrySubscriptionsResponse, (response) => ({
+    ...response,
+    acceptedCompressionTypes: []
+  }))
+  const network = application.network({ kind: 'producer', clientId: 'c' })
+  startTelemetry(network, { 'enable.metrics.push': isPushing })
+  await network.metadata([])
+  return network
+}
+
+async function nextPush(application: Application): Promise<PushTelemetryRequest> {
+  const count = pushes(application).length
+  await application.cluster.until(() => pushes(application).length > count)
+  return pushes(application)[count]
+}
+
+scenario(
+  'pushes begin at a random part of the interval, repeat with it, and end with a last one',
+  async (application) => {
+    const { cluster } = application
+    await subscribe(application, '*')
+    const firstDelays = new Set<number>()
+
+    for (let client = 0; client < 6; client++) {
+      const network = await connect(application)
+      const firstMs = await application.measureMs(nextPush(application))
       assert.ok(
-        scene.pushed.every(
-          ({ body }) => body.clientInstanceId === instanceId && !body.terminating && body.metrics.length > 100
-        )
+        firstMs >= 0.5 * INTERVAL_MS && firstMs <= 1.5 * INTERVAL_MS + 110,
+        `the first push after ${firstMs} ms`
       )
-      const before = scene.pushed.length
-      cluster.close()
-      await scene.fake.sim.advance(60_000)
-      assert.deepEqual(
-        scene.pushed.slice(before).map(({ body }) => body.terminating),
-        [true]
-      )
+      firstDelays.add(Math.round(firstMs))
+
+      const second = nextPush(application)
+      assert.ok(Math.abs((await application.measureMs(second)) - INTERVAL_MS) <= 110)
+      assert.partialDeepStrictEqual(await second, { clientInstanceId: network.clientInstanceId, terminating: false })
+
+      const count = pushes(application).length
+      network.close()
+      await cluster.sleep(2 * INTERVAL_MS)
+      assert.equal(pushes(application).length, count + 1)
+      assert.equal(pushes(application)[count].terminating, true)
     }
-    assert.ok(firsts.size > 5, 'not all at once')
-  })
+    assert.equal(subscriptionCount(application), 6, 'each client subscribes once')
+    assert.ok(firstDelays.size > 3, 'clients do not push all at once')
+  }
+)
 
-  test('asks again, and pushes under the new id, when the subscription has changed', async () => {
-    const scene = await Scene.start()
-    scene.errors = [ErrorCode.UNKNOWN_SUBSCRIPTION_ID]
-    const cluster = await scene.connected()
-    await scene.fake.sim.run({ until: () => scene.pushed.length === 1 })
-    scene.subscriptionId = 2
-    await scene.fake.sim.run({ until: () => scene.pushed.length === 2 })
-    assert.equal(scene.asked.length, 2)
-    assert.equal(scene.pushed[1].body.subscriptionId, 2)
-    cluster.close()
-  })
+scenario('a client pushes only wanted metrics, and follows each change of its subscription', async (application) => {
+  await subscribe(application, '')
+  await connect(application)
+  await application.cluster.sleep(2.5 * INTERVAL_MS)
+  assert.deepEqual(pushes(application), [])
 
-  test('reports a counter that restarts with its count since then, not with a negative one', async () => {
-    const scene = await Scene.start()
-    const cluster = await scene.connected()
-    const at = (value: number): Buffer => {
-      const bytes = Buffer.alloc(8)
-      bytes.writeDoubleLE(value)
-      return bytes
-    }
-    for (const [value, delta, wrong] of [
-      [1_000, 1_000, 1],
-      [1_004, 4, 1_004],
-      [7, 7, -997]
-    ]) {
-      cluster.metrics.register({ name: 'mine', group: 'g', isCounter: true, read: () => value })
-      const before = scene.pushed.length
-      await scene.fake.sim.run({ until: () => scene.pushed.length > before })
-      const { metrics } = scene.pushed[before].body
-      const own = metrics.subarray(metrics.indexOf('mine'))
-      assert.ok(own.includes(at(delta)), `${value}`)
-      assert.ok(!own.includes(at(wrong)), `${value}`)
-    }
-    cluster.close()
-  })
+  await subscribe(application, 'org.apache.kafka.producer.connection.')
+  const some = (await nextPush(application)).metrics.toString('latin1')
+  assert.match(some, /org\.apache\.kafka\.producer\.connection\.creation\.total/)
+  assert.doesNotMatch(some, /request\.total/)
 
-  test('ends permanently when a broker calls it invalid', async () => {
-    const scene = await Scene.start()
-    scene.errors = [ErrorCode.INVALID_RECORD]
-    const cluster = await scene.connected()
-    await scene.fake.sim.advance(600_000)
-    cluster.close()
-    await scene.fake.sim.advance(1_000)
-    assert.deepEqual([scene.asked.length, scene.pushed.length], [1, 1])
-  })
-
-  test('sends no unwanted metrics, and no more than the broker accepts, and asks again after the interval', async () => {
-    const scene = await Scene.start()
-    scene.prefixes = []
-    const cluster = await scene.connected()
-    await scene.fake.sim.advance(25_000)
-    assert.equal(scene.asked.length, 3)
-    scene.prefixes = ['org.apache.kafka.producer.connection.']
-    await scene.fake.sim.run({ until: () => scene.pushed.length > 0 })
-    const text = scene.pushed[0].body.metrics.toString('latin1')
-    assert.match(text, /org\.apache\.kafka\.producer\.connection\.creation\.total/)
-    assert.doesNotMatch(text, /request\.total/)
-    cluster.close()
-
-    const small = await Scene.start(2)
-    small.maxBytes = 50
-    const other = await small.connected()
-    await small.fake.sim.advance(60_000)
-    other.close()
-    await small.fake.sim.advance(1_000)
-    assert.equal(small.pushed.length, 0)
-  })
-
-  test('is off when enable.metrics.push is false, and survives a broker that is gone', async () => {
-    const scene = await Scene.start()
-    const silent = await scene.connected(false)
-    await scene.fake.sim.advance(60_000)
-    assert.equal(scene.asked.length, 0)
-    silent.close()
-    const cluster = await scene.connected()
-    await scene.fake.sim.run({ until: () => scene.pushed.length === 1 })
-    scene.fake.broker(1).node.losePower()
-    await scene.fake.sim.advance(600_000)
-    assert.equal(cluster.isClosed, false)
-    cluster.close()
-    await scene.fake.sim.advance(1_000)
-  })
+  await subscribe(application, '*')
+  await nextPush(application)
+  assert.match((await nextPush(application)).metrics.toString('latin1'), /request\.total/)
 })
 
-for (const [code, count] of [
-  ['INVALID_REQUEST', 1],
-  ['THROTTLING_QUOTA_EXCEEDED', 3]
-] as const)
-  test(`a subscription that gets ${code} is requested ${count} times in three intervals, without a push`, async () => {
-    const scene = await Scene.start()
-    scene.fake.lie = ({ apiKey }, honest) =>
-      apiKey === ApiKey.GET_TELEMETRY_SUBSCRIPTIONS ? { ...(honest as object), errorCode: ErrorCode[code] } : undefined
-    const cluster = await scene.connected()
-    await scene.fake.sim.advance(2.9 * INTERVAL_MS)
-    assert.deepEqual([scene.asked.length, scene.pushed], [count, []])
-    cluster.close()
-  })
+scenario('a counter that restarts is reported with its count since then, not a negative one', async (application) => {
+  await subscribe(application, '*')
+  const network = await connect(application)
+  const encode = (value: number) => Buffer.from(Float64Array.of(value).buffer)
+
+  for (const { value, delta, wrong } of [
+    { value: 1_000, delta: 1_000, wrong: 1 },
+    { value: 1_004, delta: 4, wrong: 1_004 },
+    { value: 7, delta: 7, wrong: -997 }
+  ]) {
+    network.metrics.register({ name: 'mine', group: 'g', isCounter: true, read: () => value })
+    const { metrics } = await nextPush(application)
+    const own = metrics.subarray(metrics.indexOf('mine'))
+    assert.ok(own.includes(encode(delta)) && !own.includes(encode(wrong)), `at ${value}`)
+  }
+})
+
+for (const { api, error, subscriptions, pushCount } of [
+  { api: 'PushTelemetry', error: 'INVALID_RECORD', subscriptions: 1, pushCount: 1 },
+  { api: 'GetTelemetrySubscriptions', error: 'INVALID_REQUEST', subscriptions: 1, pushCount: 0 },
+  { api: 'GetTelemetrySubscriptions', error: 'THROTTLING_QUOTA_EXCEEDED', subscriptions: 2, pushCount: 0 }
+] as const) {
+  scenario(
+    `after ${error} for ${api} a client ${subscriptions > 1 ? 'asks again' : 'gives up'}`,
+    async (application) => {
+      await subscribe(application, '*')
+      application.cluster.inject(api, { error })
+      const network = await connect(application)
+      // Without a subscription, the interval is five minutes.
+      await application.cluster.sleep(api === 'PushTelemetry' ? 5 * INTERVAL_MS : 310_000)
+      network.close()
+
+      assert.equal(subscriptionCount(application), subscriptions)
+      assert.equal(pushes(application).length, pushCount)
+    }
+  )
+}
+
+scenario(
+  'a client pushes no more than the broker accepts',
+  async (application) => {
+    await subscribe(application, '*')
+    await connect(application)
+    await application.cluster.sleep(3 * INTERVAL_MS)
+    assert.ok(subscriptionCount(application) > 0)
+    assert.deepEqual(pushes(application), [])
+  },
+  { settings: { 'telemetry.max.bytes': '50' } }
+)
+
+scenario('enable.metrics.push=false turns it off, and an outage does not end the client', async (application) => {
+  const { cluster, wire } = application
+  await subscribe(application, '*')
+  await connect(application, false)
+  await cluster.sleep(2 * INTERVAL_MS)
+  assert.ok(wire.requests.every(({ apiKey }) => apiKey !== ApiKey.GET_TELEMETRY_SUBSCRIPTIONS))
+
+  const network = await connect(application)
+  await nextPush(application)
+  const outage = cluster.cutOff('application')
+  await cluster.sleep(10 * INTERVAL_MS)
+  outage[Symbol.dispose]()
+  await network.metadata([], { refresh: true })
+  // After a failure, the client waits five minutes.
+  await cluster.sleep(300_000)
+  await nextPush(application)
+})

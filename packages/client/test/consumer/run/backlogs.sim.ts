@@ -1,54 +1,58 @@
 // `run` with large, uneven backlogs, of which some wait behind a record that keeps failing.
 import assert from 'node:assert/strict'
-import { test } from 'node:test'
-import { type ConsumerSettings, consumerConfigDefinitions } from '@odradek/config'
-import { ApiKey, encodeBatch, type FetchRequest } from '@odradek/protocol'
-import { Consumer } from '../../../src/consumer/consumer.ts'
-import type { ConsumerRecord } from '../../../src/consumer/record.ts'
-import { resolveOptions } from '../../../src/options.ts'
-import { FakeCluster } from '../../support/fake-cluster.ts'
+import { FetchResponse, iterateBatches } from '@odradek/protocol'
+import type { ConsumerRecord } from '../../../src/index.ts'
+import { type Application, scenariosOn } from '../../support/application.ts'
 
-const topicId = 'AAAAAAAAQACAAAAAAAAAAQ'
 const POLL_RECORDS = 50
 const BATCH_RECORDS = 40
 const BATCH_BYTES = 4000
-/** Far longer than a fetch, so that a handler which waits for one is rare. */
-const WORK_MS = 2000
+const FETCH_WAIT_MS = 100
+/** Longer than a fetch, so that a handler which waits for one is rare. */
+const WORK_MS = 200
 
-/** Returns the offsets that were fetched. A response has one batch for each partition, as far as its size allows. */
-function serve(fake: FakeCluster, logs: readonly string[][]): number[] {
-  const fetched = logs.map(() => 0)
-  fake.topics.set('a', { topicId, partitions: logs.map(() => ({ leader: 1, epoch: 1 })) })
-  fake.handlers.set(ApiKey.FETCH, ({ body }) => {
-    const { topics, maxBytes } = body as FetchRequest
-    const partitions = (topics[0]?.partitions ?? [])
-      .filter(({ partition, fetchOffset }) => fetchOffset < logs[partition].length)
-      .slice(0, Math.ceil(maxBytes / BATCH_BYTES))
-      .map(({ partition, fetchOffset }) => {
-        const keys = logs[partition].slice(fetchOffset, fetchOffset + BATCH_RECORDS)
-        const records = keys.map((key) => ({ key: Buffer.from(key), value: Buffer.alloc(100), timestamp: 1 }))
-        fetched[partition] = fetchOffset + keys.length
-        return { partitionIndex: partition, records: encodeBatch({ baseOffset: fetchOffset, records }) }
-      })
-    return { responses: [{ topicId, topic: 'a', partitions }] }
+/** Writes records with these keys, in batches of which a fetch takes one for each partition. */
+async function write({ cluster }: Application, logs: readonly string[][]): Promise<void> {
+  await cluster.createTopics({ a: logs.length })
+  const producer = cluster.kafka.producer()
+  for (const [partition, keys] of logs.entries()) {
+    const records = keys.map((key) => ({ partition, key, value: Buffer.alloc(80) }))
+    while (records.length > 0) await producer.sendBatch('a', records.splice(0, BATCH_RECORDS))
+  }
+}
+
+/** Returns the offsets up to which each partition has been fetched. */
+function watchFetches({ wire }: Application, partitionCount: number): number[] {
+  const fetched = new Array<number>(partitionCount).fill(0)
+  wire.rewrite(FetchResponse, ({ responses }) => {
+    for (const { partitionIndex, records } of responses.flatMap(({ partitions }) => partitions)) {
+      for (const batch of iterateBatches(records ?? Buffer.alloc(0))) fetched[partitionIndex] = batch.lastOffset + 1
+    }
+    return undefined
   })
   return fetched
 }
 
-async function workOff(seed: number): Promise<void> {
-  const fake = await FakeCluster.start([1])
-  const { sim } = fake
+async function workOff(application: Application, seed: number): Promise<void> {
+  const { cluster } = application
+  const { sim } = cluster
   const random = sim.prng.fork(`backlogs ${seed}`)
-  const [by, stuckCount] = [seed % 2 === 0 ? 'key' : 'partition', seed % 3] as const
+  const by = seed % 2 === 0 ? 'key' : 'partition'
+  const stuckCount = seed % 3
   const max = stuckCount + 2 + random.below(5)
   const logs = Array.from({ length: 4 + random.below(6) }, (_, partition) => {
     const [length, keyCount] = partition < stuckCount ? [400, 1] : [random.pick([3, 90, 400]), random.pick([1, 30])]
     return Array.from({ length }, () => `k${random.below(keyCount)}`)
   })
-  const fetched = serve(fake, logs)
-  const given = { autoOffsetReset: 'none', maxPollRecords: POLL_RECORDS, maxPartitionFetchBytes: BATCH_BYTES }
-  const resolved = resolveOptions<ConsumerSettings>('consumer', consumerConfigDefinitions, given)
-  const consumer = new Consumer({ cluster: fake.connect(), ...resolved, prefetchBytes: 2 * BATCH_BYTES })
+  await write(application, logs)
+  const fetched = watchFetches(application, logs.length)
+  const consumer = application.kafka.consumer({
+    autoOffsetReset: 'none',
+    maxPollRecords: POLL_RECORDS,
+    maxPartitionFetchBytes: BATCH_BYTES,
+    prefetchBytes: 2 * BATCH_BYTES,
+    fetchMaxWaitMs: FETCH_WAIT_MS
+  })
   consumer.assign(logs.map((_, partition) => ({ topic: 'a', partition })))
   for (const partition of consumer.assignment()) consumer.seek(partition, 0)
 
@@ -62,14 +66,14 @@ async function workOff(seed: number): Promise<void> {
     if (attempt === 1) busy[partition]++
     if (partition < stuckCount && left.slice(stuckCount).some(({ size }) => size > 0)) throw new Error('not now')
     const workMs = partition < stuckCount ? 1 : random.below(WORK_MS)
-    await new Promise<void>((resolve) => void sim.at(workMs, 'work', resolve))
+    await cluster.sleep(workMs)
     busy[partition]--
     left[partition].delete(offset)
   }
   const stop = new AbortController()
-  const retry = { retries: 1000, delayMs: () => 20_000 }
+  const retry = { retries: 1000, delayMs: () => 10 * WORK_MS }
   const run = consumer.run(undefined, handle, { concurrency: { by, max }, retry, signal: stop.signal })
-  for (let idleCount = 0; left.some(({ size }) => size > 0); await sim.advance(WORK_MS / 2)) {
+  for (let idleCount = 0; left.some(({ size }) => size > 0); await cluster.sleep(WORK_MS / 2)) {
     const running = busy.reduce((sum, count) => sum + count)
     idleCount = running < max && left.some(({ size }, at) => size > 0 && busy[at] === 0) ? idleCount + 1 : 0
     assert.ok(running <= max && idleCount < 4, `${running} of ${max} handlers run: ${busy}`)
@@ -81,8 +85,12 @@ async function workOff(seed: number): Promise<void> {
     }
   }
   stop.abort()
-  await sim.complete(run.finally(() => consumer.close()))
+  await run
 }
 
-for (let seed = 1; seed <= 6; seed++)
-  test(`no handler idles while another partition has a record for it (seed ${seed})`, () => workOff(seed))
+const scenario = scenariosOn({})
+for (let seed = 1; seed <= 6; seed++) {
+  scenario(`no handler idles while another partition has a record for it (seed ${seed})`, (application) =>
+    workOff(application, seed)
+  )
+}
