@@ -71,10 +71,12 @@ test('a partition that resumes leaves another one waiting behind its refused rec
   refusals.listener = ({ resume }) => resumes.push(resume)
   const records = [0, 1].map((id) => ({ partition: { id }, offset: {}, value: null }))
   for (const record of records) refusals.add(record, undefined)
+
   resumes[0]()
+  refusals.beginGroup()
   assert.deepEqual(
-    records.map((record) => refusals.drops(record)),
-    [false, true]
+    records.filter((record) => refusals.drops(record)),
+    [records[1]]
   )
 })
 
