@@ -194,7 +194,11 @@ test('an update without its old row is refused if the key is not the primary one
 })
 
 test('the setting of a field goes with it when a new field takes its name, and not to one that takes its number', async () => {
-  const settings = { 'iceberg.tables.upsert-mode-enabled': 'false', 'iceberg.tables.column.email': 'omit' }
+  const settings = {
+    'iceberg.tables.upsert-mode-enabled': 'false',
+    'iceberg.tables.column.email': 'omit',
+    'iceberg.tables.column.city': 'auto'
+  }
   const record = (version: number, ...texts: { name: string; aliases?: string[]; tag?: string }[]): GivenRecord => {
     const declared = texts.map(({ name, aliases, tag }) => {
       const schema: Schema = { type: 'STRING', optional: true, parameters: tag ? { [TAG]: tag } : undefined }
@@ -210,7 +214,10 @@ test('the setting of a field goes with it when a new field takes its name, and n
     [[record(1, { name: 'email' }), aliased], { id: 2 }],
     [[aliased, aliased], { id: 2, hidden: 'hidden' }],
     [[record(1, email), record(2, { name: 'hidden', tag: '2' }, { name: 'email', tag: '3' })], { id: 2 }],
-    [[record(1, email), record(2), record(3, { name: 'phone', tag: '2' })], { id: 3, phone: 'phone' }]
+    [
+      [record(1, email), record(2), record(3, { name: 'phone', tag: '2' }, { name: 'city', tag: '3' })],
+      { id: 3, phone: 'phone', city: 'city' }
+    ]
   ]
 
   for (const [records, last] of cases) {
@@ -259,6 +266,71 @@ test('a field that is left out under its new name stays out when an older produc
 
   const { rows } = await copy.run(plain({ id: 2, pin: 2 }), { ...settings, 'iceberg.tables.column.code': 'omit' })
   assert.deepEqual(rows, [{ id: 1, code: 1 }, { id: 2 }])
+})
+
+test('no new column takes the place of a left-out field before the user has decided', async () => {
+  const rule = (path: string, text: string) => ({ [`iceberg.tables.column.${path}`]: text })
+  const withSchema = (row: ConnectObject) => put('id', row)
+  const withoutSchema = (row: ConnectObject) => ({ ...put('id', row), valueSchema: null })
+
+  for (const change of [withSchema, withoutSchema]) {
+    const copy = new Copy()
+    await copy.run([change({ id: 1 })], rule('pw', 'omit'))
+    await copy.run([change({ id: 1, a: 1 }), change({ id: 1, a: 1, pw: 'x' })])
+
+    const renamed = change({ id: 1, a: 1, password: 'x' })
+    await assert.rejects(copy.run([renamed]), /lack the left-out field pw.*: password\. .*column.password=omit/)
+    await copy.run([], rule('password', 'omit'))
+    await copy.run([change({ id: 1, a: 1, password: 'x', b: 1 })])
+
+    const dropped = change({ id: 1, a: 1, b: 1 })
+    await assert.rejects(copy.run([dropped, change({ id: 1, a: 1, b: 1, c: 1 })]), /If none has them, .*column.c=auto/)
+    await copy.run([], rule('c', 'auto'))
+    const { rows } = await copy.run([change({ id: 1, a: 1, b: 1, c: 1, d: 1 })])
+    assert.deepEqual(rows, [{ id: 1, a: 1, b: 1, c: 1, d: 1 }])
+  }
+})
+
+test('a left-out field that moves into a struct, or that older records have under another name, stops the sink', async () => {
+  const omit = { 'iceberg.tables.upsert-mode-enabled': 'false', 'iceberg.tables.column.pw': 'omit' }
+  const typed = (row: ConnectObject): GivenRecord => ({ valueSchema: struct(row), value: row })
+  const auth = { name: 'auth', schema: struct({ token: '', pw: '' }) }
+  const moved: GivenRecord = {
+    valueSchema: { type: 'STRUCT', fields: [...(struct({ id: 1 }).fields ?? []), auth] },
+    value: { id: 1, auth: { token: null, pw: 'x' } }
+  }
+  const [present, older] = [typed({ id: 1, pw: 'x' }), typed({ id: 1, pass: 'x' })]
+
+  await assert.rejects(new Copy().run([present, moved], omit), /: auth.token, auth.pw\. .*column.auth.pw=omit/)
+  await assert.rejects(new Copy().run([older, present], omit), /values: pass\. /)
+
+  const { rows } = await new Copy().run([older, present], { ...omit, 'iceberg.tables.column.pass': 'omit' })
+  assert.deepEqual(rows, [{ id: 1 }, { id: 1 }])
+})
+
+test("no column gets the name of another column's partition field, since Java could not load the table", async () => {
+  const copy = new Copy()
+  const settings = { ...keyOf('id'), 'iceberg.tables.default-partition-by': 'bucket(id, 4), region' }
+  const rename = (from: string, to: string) => ({ ...settings, [`iceberg.tables.rename.${from}`]: to })
+  await copy.run(plain({ id: 1, region: 'a' }), settings)
+
+  await copy.run(plain({ id: 1, zone: 'a', id_bucket: 'b' }), rename('region', 'zone'))
+  const { rows } = await copy.run(plain({ id: 1, zone: 'a', id_bucket: 'c' }), settings)
+  assert.deepEqual(rows, [{ id: 1, zone: 'a', id_bucket_2: 'c' }])
+})
+
+test('a new table takes the settings for the present name of a field, if older records have another', async () => {
+  const record = (name: string, aliases: string[]): GivenRecord => ({
+    valueSchema: { type: 'STRUCT', fields: [{ name, aliases, schema: { type: 'INT64' } }] },
+    value: { [name]: 1_700_000_000_000 }
+  })
+  const settings: Settings[] = [{ 'iceberg.tables.column.at': 'timestamptz' }, { 'iceberg.tables.default-partition-by': 'day(at)' }]
+
+  for (const setting of settings) {
+    const appends = { ...setting, 'iceberg.tables.upsert-mode-enabled': 'false' }
+    const { rows } = await new Copy().run([record('ts', []), record('at', ['ts'])], appends)
+    assert.deepEqual(rows, Array(2).fill({ at: 1_700_000_000_000_000 }))
+  }
 })
 
 test('a field that is renamed twice keeps its last setting', async () => {

@@ -2,9 +2,9 @@
 
 import { ConfigError, DataError, isObject } from '@odradek/connect'
 import { type RowChange, type TableRecord, toChange } from './changes.ts'
-import { itemsOf, membersOf } from './columns/members.ts'
-import { childPath, type SourceRow } from './columns/options.ts'
+import { hasField } from './columns/members.ts'
 import type { Plan } from './columns/plan.ts'
+import { type Advise, COLUMN_SETTING } from './columns/rules.ts'
 import { parsePartitionSpec } from './data/partitions.ts'
 import { hasAnyId, mapFields, requireColumn } from './data/schema.ts'
 import type { TableSchema } from './data/types.ts'
@@ -91,12 +91,20 @@ export function planTable(lake: Lake, columns: TableColumns, cause: Cause, base 
   const keyPaths = isNew && lake.settings.upserts ? columns.wantedKey(record) : []
   const { schema, notes } = columns.plan(rows, { base, keyPaths })
 
+  // In Connect a setting may be meant for another table.
+  const changes = sources.map(({ change }) => change)
+  columns.omitted.checkNewColumns(changes, {
+    before: columns.schema,
+    after: schema,
+    expectsOne: isNew && lake.context.hasOneTable === true
+  })
+
   // A mistyped name would otherwise go unnoticed, and a field that should stay out would be written.
   const isUsed = (path: string) => sources.some((each) => hasField(each.change, path) || hasField(each.row, path))
   const unused = columns.newRules.filter((path) => columns.options.rules?.has(path) && !isUsed(path))
   const warnings = unused.map((path) => `None of the next records has the field ${path}, which a setting names`)
   const allNotes = [...notes, ...columns.ruleNotes, ...warnings]
-  return { schema: keyPaths.length > 0 ? withKey(schema, keyPaths) : schema, notes: allNotes }
+  return { schema: keyPaths.length > 0 ? withKey(schema, keyPaths, lake.advise) : schema, notes: allNotes }
 }
 
 /** A delete changes the table only if it is the first record with a renamed column of the key. */
@@ -132,29 +140,22 @@ function* laterRows(lake: Lake, columns: TableColumns, { record: first, change, 
   }
 }
 
-function hasField({ schema, value }: SourceRow, path: string, parent = ''): boolean {
-  if (Array.isArray(value)) return itemsOf(schema, value).some((item) => hasField(item, path, parent))
-
-  return membersOf(schema, value).some((member) => {
-    const own = schema?.type === 'MAP' ? parent : childPath(parent, member.name)
-    return own === path || (path.startsWith(`${own}.`) && hasField(member, path, own))
-  })
-}
-
 function withoutKey(schema: TableSchema): TableSchema {
   const ids = schema['identifier-field-ids'] ?? []
   const optional = mapFields(schema, (field) => (hasAnyId(field, ids) ? { ...field, required: false } : field))
   return { ...optional, 'identifier-field-ids': [] }
 }
 
-function withKey(schema: TableSchema, paths: readonly string[]): TableSchema {
+function withKey(schema: TableSchema, paths: readonly string[], advise: Advise): TableSchema {
   const known = columnIds(schema)
   const ids = paths.map((path) => {
     const id = known.get(path)
     const type = id === undefined ? undefined : requireColumn(schema, id).field.type
     const isNested = schema.fields.some((field) => field.name === path && typeof field.type !== 'string')
     if (type === 'float' || type === 'double' || isNested)
-      throw new ConfigError(`The id column ${path} must have a primitive type other than float and double`)
+      throw new ConfigError(
+        `The id column ${path} must have a primitive type other than float and double. To keep it as text, ${advise([COLUMN_SETTING + path, 'string'])}`
+      )
     if (id === undefined) throw new DataError(`Field ${path} is an id column, and has no value`)
     return id
   })

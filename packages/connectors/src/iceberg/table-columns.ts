@@ -15,6 +15,7 @@ import {
 import { CarriedRules, type RuledFields } from './columns/carried-rules.ts'
 import { fieldNames } from './columns/field-history.ts'
 import { takesField } from './columns/matching.ts'
+import { OmittedFields } from './columns/omitted-fields.ts'
 import { type ColumnOptions, childPath, type SourceRow } from './columns/options.ts'
 import { type Plan, planSchema } from './columns/plan.ts'
 import { RowMaker } from './columns/record-columns.ts'
@@ -34,6 +35,7 @@ interface Stored {
   readonly version: number
   readonly rules?: Settings | undefined
   readonly ruledFields?: RuledFields | undefined
+  readonly omitted?: readonly string[] | undefined
   readonly origins?: Record<number, Origin> | undefined
   /** The key after a change, since Iceberg's identifier fields would have to be required in all files. */
   readonly keyIds?: readonly number[] | undefined
@@ -68,6 +70,7 @@ export class TableColumns {
   readonly ownKeyIds: readonly number[]
   /** The paths of the rules that the table has not stored yet. */
   readonly newRules: readonly string[]
+  readonly omitted: OmittedFields
 
   readonly #name: string
   readonly #metadata: TableMetadata | undefined
@@ -99,11 +102,10 @@ export class TableColumns {
 
     const rules = { ...stored.rules, ...settings.columnRules }
     this.#carried = new CarriedRules(rules, stored.ruledFields, settings.columnOptions.formerNames)
+    this.omitted = new OmittedFields(stored.omitted ?? [], this.#carried.rules, advise)
     this.newRules = Object.keys(settings.columnRules).filter((path) => rules[path] !== stored.rules?.[path])
 
-    const partitionIds = metadata?.['partition-specs'].flatMap(({ fields }) =>
-      fields.map((field) => field['source-id'])
-    )
+    const partitionFields = metadata?.['partition-specs'].flatMap(({ fields }) => fields) ?? []
     const ids = withOrigin && columnIds(withOrigin)
     const givenKeyIds = settings.upserts ? idColumns.flatMap((path) => ids?.get(path) ?? []) : []
     this.options = {
@@ -113,7 +115,8 @@ export class TableColumns {
       rules: parseRules(this.#carried.rules),
       nameMapping: metadata?.properties['schema.name-mapping.default'],
       isHandMade: metadata !== undefined && !metadata.properties[CREATED_PROPERTY],
-      fixedIds: [...this.ownKeyIds, ...givenKeyIds, ...(partitionIds ?? [])],
+      fixedIds: [...this.ownKeyIds, ...givenKeyIds, ...partitionFields.map((field) => field['source-id'])],
+      partitionNames: new Map(partitionFields.map((field) => [field.name, field['source-id']])),
       timePaths: metadata === undefined ? timeSources(partitionBy) : []
     }
 
@@ -124,7 +127,7 @@ export class TableColumns {
   }
 
   get hasUnstoredRules(): boolean {
-    return this.newRules.length > 0 || this.#carried.changes > 0
+    return this.newRules.length > 0 || this.#carried.changes > 0 || this.omitted.hasChanged
   }
 
   /** What a user should know of the rules that the table has not stored yet. */
@@ -170,6 +173,7 @@ export class TableColumns {
       this.#maker = new RowMaker(this.options, this.#keyNames)
       this.#converter = undefined
     }
+    this.omitted.see(row)
     return this.#maker.make(record, row)
   }
 
@@ -257,7 +261,8 @@ export class TableColumns {
     })
 
     const { rules, fields: ruledFields } = this.#carried
-    const text = JSON.stringify({ version: VERSION, rules, ruledFields, origins, keyIds } satisfies Stored)
+    const omitted = this.omitted.known.length > 0 ? this.omitted.known : undefined
+    const text = JSON.stringify({ version: VERSION, rules, ruledFields, omitted, origins, keyIds } satisfies Stored)
     const before = this.#metadata?.properties[PROPERTY] ?? JSON.stringify({ version: VERSION, rules: {}, origins: {} })
     return { schema: plain, properties: text === before ? {} : { [PROPERTY]: text } }
   }

@@ -126,6 +126,7 @@ const shellWord = (text: string): string => (/^\w[\w.,:=-]*$/.test(text) ? text 
 
 function toOption([name, value]: readonly [string, string]): string {
   const field = (prefix: string) => name.slice(prefix.length)
+  if (name.startsWith(COLUMN_SETTING) && value === 'omit') return `--omit ${shellWord(field(COLUMN_SETTING))}`
   if (name.startsWith(COLUMN_SETTING)) return `--column ${shellWord(`${field(COLUMN_SETTING)}=${value}`)}`
   if (name.startsWith(RENAME_SETTING)) return `--rename ${shellWord(`${field(RENAME_SETTING)}=${value}`)}`
   if (name.startsWith(RETYPE_SETTING)) return `--retype ${shellWord(field(RETYPE_SETTING))}`

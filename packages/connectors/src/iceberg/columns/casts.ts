@@ -183,9 +183,11 @@ function temporalCast(type: TemporalType, options: CastOptions): Cast {
     const unit = count && (ownUnit ?? options.unit ?? plainUnit(count, type, options))
     const moment = unit && countToMoment(count, unit)
 
-    // Such a number counts a finer unit than the declared one.
+    // Such a number counts a finer unit than the declared one, or is a date in digits, such as 20240813.
     const isFar = typeof moment === 'bigint' && (moment > PLAIN_NANOS_MAX || moment < -PLAIN_NANOS_MAX)
-    return isFar && ownUnit === undefined && options.unit !== undefined ? undefined : moment
+    return isFar && ownUnit === undefined && (options.unit !== undefined || (type === 'date' && options.isDeclared))
+      ? undefined
+      : moment
   }
 
   return (value, schema) => {

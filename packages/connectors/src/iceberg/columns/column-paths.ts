@@ -1,5 +1,6 @@
 // Finds names for new columns that every reader can tell apart. DuckDB and Spark ignore the case of a name, and Java
-// cannot load a table with both a column "a.b" and a column "b" in "a".
+// cannot load a table with both a column "a.b" and a column "b" in "a", or with a column that has the name of another
+// column's partition field.
 
 import { children } from '../data/schema.ts'
 import type { NestedField, Type } from '../data/types.ts'
@@ -7,8 +8,10 @@ import { childPath } from './options.ts'
 
 export class ColumnPaths {
   readonly #paths = new Set<string>()
+  readonly #partitionNames: ReadonlyMap<string, number>
 
-  constructor(table: Type | undefined) {
+  constructor(table: Type | undefined, partitionNames: ReadonlyMap<string, number> = new Map()) {
+    this.#partitionNames = partitionNames
     for (const column of table === undefined ? [] : children(table)) this.add('', column)
   }
 
@@ -16,10 +19,10 @@ export class ColumnPaths {
     return this.#paths.size
   }
 
-  /** Takes the name for a new column, or else the first free one of `NAME_2`, `NAME_3` and so on. */
-  take(parent: string, wanted: string): string {
+  /** Takes the name, or else the first free one of `NAME_2`, `NAME_3` and so on. `id` is that of a renamed column. */
+  take(parent: string, wanted: string, id?: number): string {
     let name = wanted || '_'
-    for (let number = 2; this.#has(parent, name); number++) name = `${wanted}_${number}`
+    for (let number = 2; this.#has(parent, name, id); number++) name = `${wanted}_${number}`
     this.#paths.add(childPath(parent, name).toLowerCase())
     return name
   }
@@ -39,8 +42,10 @@ export class ColumnPaths {
     for (const path of pathsOf(parent, column)) this.#paths.delete(path)
   }
 
-  #has(parent: string, name: string): boolean {
-    return this.#paths.has(childPath(parent, name).toLowerCase())
+  #has(parent: string, name: string, id?: number): boolean {
+    const path = childPath(parent, name)
+    const isPartitionOfOther = (this.#partitionNames.get(path) ?? id) !== id
+    return isPartitionOfOther || this.#paths.has(path.toLowerCase())
   }
 }
 

@@ -72,7 +72,7 @@ export class Evolution {
   }
 
   get #paths(): ColumnPaths {
-    this.#knownPaths ??= new ColumnPaths(this.#table)
+    this.#knownPaths ??= new ColumnPaths(this.#table, this.#options.partitionNames)
     return this.#knownPaths
   }
 
@@ -239,7 +239,7 @@ export class Evolution {
     for (const { position } of renames) this.#paths.delete(part.columnPath, columns[position])
     for (const { position, wanted } of renames) {
       const column = columns[position]
-      const name = this.#paths.take(part.columnPath, wanted)
+      const name = this.#paths.take(part.columnPath, wanted, column.id)
       columns[position] = { ...column, name, origin: withNewName(column, wanted) }
       this.#paths.add(part.columnPath, columns[position])
       this.notes.push(`The column ${childPath(part.path, column.name)} is renamed to ${name}`)
@@ -271,10 +271,15 @@ export class Evolution {
   #mustBeReplaced(column: NestedField, member: MemberPart): boolean {
     const options = this.#options
     const rule = this.#rule(member)
+
+    // Older records may just have made the column, under a former name that no setting has.
+    const isUnstored = column.id > options.lastColumnId && options.evolves === true
+    if (isUnstored && rule === undefined && this.#isTime(member) && !isTemporal(column.type)) return true
+
     if (rule !== undefined && !isByRule(column, rule, options)) {
       const isFixed = hasAnyId(column, options.fixedIds ?? [])
       const isPlaceholder = column.origin?.role === 'placeholder' && options.evolves
-      if (isPlaceholder || (mayRetype(options, member.path) && !isFixed)) return true
+      if (isUnstored || isPlaceholder || (mayRetype(options, member.path) && !isFixed)) return true
       const wayOn = adviseRetype(column, member.path, options)
       throw new ConfigError(`The column ${member.path} exists with another type than the declared one. ${wayOn}`)
     }

@@ -8,6 +8,7 @@ import {
   type Schema,
   type SchemaAndValue
 } from '@odradek/connect'
+import { childPath } from './options.ts'
 
 export interface Member extends SchemaAndValue {
   readonly name: string
@@ -34,6 +35,16 @@ export function membersOf(schema: Schema | null, given: ConnectValue): Member[] 
   const present = schema.fields.filter(({ name }) => Object.hasOwn(given, name))
   const declared = present.map(({ name, schema: inner }) => ({ name, schema: inner, value: given[name] }))
   return schema.isOpen ? [...declared, ...undeclaredMembers(schema, given)] : declared
+}
+
+/** Whether the value has the field, by its path as rules name it. */
+export function hasField({ schema, value }: SchemaAndValue, path: string, parent = ''): boolean {
+  if (Array.isArray(value)) return itemsOf(schema, value).some((item) => hasField(item, path, parent))
+
+  return membersOf(schema, value).some((member) => {
+    const own = schema?.type === 'MAP' ? parent : childPath(parent, member.name)
+    return own === path || (path.startsWith(`${own}.`) && hasField(member, path, own))
+  })
 }
 
 const declaredNames = new WeakMap<object, ReadonlySet<string>>()

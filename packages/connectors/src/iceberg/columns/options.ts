@@ -34,6 +34,8 @@ export interface ColumnOptions {
   readonly isHandMade?: boolean
   /** The columns of the key and of the partitions, which cannot be replaced. */
   readonly fixedIds?: readonly number[]
+  /** By the name of each partition field, the id of its column. */
+  readonly partitionNames?: ReadonlyMap<string, number>
 
   /** For a new table, the paths of its key, and of the fields by whose times it is partitioned. */
   readonly keyPaths?: readonly string[]
