@@ -91,6 +91,12 @@ test("in Apache's way too, a new column holds the digits of its first numbers", 
   assert.deepEqual(table.columns, { id: 'decimal(38, 0)', huge: 'string', n: 'long' })
 })
 
+test('a date in digits is not taken for a count of days', () => {
+  const table = withRules({ day: 'date' })
+  assert.deepEqual(write(table, '{"day":19948}'), [{ day: 19948 }])
+  assert.throws(() => write(table, '{"day":20240813}'), /does not fit the column's type date/)
+})
+
 test('milliseconds are not taken for the seconds that a rule declares', () => {
   const table = withRules({ at: 'timestamptz:s' })
   assert.deepEqual(write(table, '{"at":1700000000}'), [{ at: 17e14 }])
