@@ -80,7 +80,9 @@ scenario('another cluster deletes nothing by a retention that a backup of versio
   assert.match(site.story.join(), /inheriting gets retention.ms=-1.*odradek config unset topic inheriting retention.ms/)
 
   await site.replaceCluster({ settings: { 'log.cleanup.policy': 'compact' } })
-  await site.restore()
+  await site.assertRefused({}, /limited may lose records.*--config cleanup.policy=/)
+  await site.restore({ skippedTopics: ['limited'] })
+  await site.restore({ topics: ['limited'], configs: { 'cleanup.policy': 'compact' } })
   assertFields((await site.observe('inheriting')).effective, { 'cleanup.policy': 'delete', 'retention.ms': '-1' })
 })
 

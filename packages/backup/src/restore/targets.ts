@@ -53,7 +53,18 @@ export function warnOfUnknownSettings({ reporter }: Job, sources: readonly Sourc
   reporter.warn(`${problem}. Give the new ones the same options, such as log.cleanup.policy and odradek.durability.`)
 }
 
-export function createTarget({ options, reporter }: Planning, source: Source, brokers: Brokers): Target {
+/** Brokers that compact ignore a topic's own retention. Without the old policy, either one could remove records. */
+function checkPolicyIsHarmless({ gaps }: Planning, name: string, { own, brokers }: { own: Configs; brokers: Brokers }) {
+  const hasOwnLimit = ['retention.ms', 'retention.bytes'].some((setting) => Number(own[setting]) >= 0)
+  const doBrokersCompact = brokers.inherited.some((offers) => offers['cleanup.policy'].includes('compact'))
+  if (!hasOwnLimit || !doBrokersCompact) return
+
+  const problem = `${name} may lose records, because its backup does not say whether it was compacted or had its retention`
+  gaps.addWithRemedy(`${problem}. Restore it by itself with --config cleanup.policy=compact, or =delete.`)
+}
+
+export function createTarget(planning: Planning, source: Source, brokers: Brokers): Target {
+  const { options, reporter } = planning
   const earlier = earlierTopic(source)
   const saved = earlier ?? source.topic
   const manifest = (earlier && source.earlier) ?? source.manifest
@@ -73,6 +84,7 @@ export function createTarget({ options, reporter }: Planning, source: Source, br
   }
 
   const lifted = findUnknownLimits(saved, manifest, brokers, own)
+  if ('cleanup.policy' in lifted) checkPolicyIsHarmless(planning, name, { own, brokers })
   if (Object.keys(lifted).length > 0) {
     const command = `odradek config unset topic ${name} ${Object.keys(lifted).join(' ')}`
     reporter.warn(
