@@ -155,7 +155,10 @@ export async function skipRecord(clients: Clients, skip: Skip, signal: AbortSign
 
   if (deadLetterTopic !== undefined) {
     if (deadLetterTopic === topic) throw new Refusal('USAGE', 'The dead letters need a topic of their own')
-    await readPartitions(clients.admin, deadLetterTopic).catch(() => createTopic(clients, { name: deadLetterTopic }))
+    await readPartitions(clients.admin, deadLetterTopic).catch((error) => {
+      if (!(error instanceof Refusal && error.code === 'NOT_FOUND')) throw error
+      return createTopic(clients, { name: deadLetterTopic })
+    })
     const facts = {
       'original.topic': topic,
       'original.partition': partition,
