@@ -63,6 +63,7 @@ const ELECT = 'kafka-leader-election --election-type'
 const ABORT = 'kafka-transactions abort --topic orders --partition 0'
 const ALTER = 'kafka-configs --alter'
 const DISK_RATE = 'replica.alter.log.dirs.io.max.bytes.per.second'
+const REPLICA_NOT_THERE = refusing('AlterReplicaLogDirs', 'REPLICA_NOT_AVAILABLE')
 const NO_PRODUCE = refusing('Produce')
 
 const MOVING = moving('orders-0', [2, 3])
@@ -88,6 +89,25 @@ const MOVED: Setup = (shop) => shop.move('orders-0', [2, 3])
 const SHORT_OF_A_REPLICA: Setup = async (shop) => {
   await MOVED(shop)
   await shop.cluster.stopBroker(3)
+}
+/** `orders` has no leader, and its replica on broker 2 is not in sync. */
+const ONLY_STALE_REPLICA: Setup = async (shop) => {
+  const { admin, cluster } = shop
+  await shop.move('orders-0', [3])
+  await shop.move('orders-0', [3, 2])
+  cluster.sim.network.partition('broker-2', 'broker-3')
+  await shop.send('orders', [{ value: 'only on broker 3' }])
+  await cluster.until(
+    async () => (await admin.describeTopics(['orders'])).get('orders')?.partitions[0].isr.length === 1
+  )
+  await cluster.stopBroker(3)
+}
+/** Broker 2 copies `orders` to its disk `/a`, too slowly to finish. */
+const MOVING_ON_DISKS: Setup = async (shop) => {
+  await MOVED(shop)
+  for (let count = 0; count < 3; count++) await shop.send('orders', [{ value: Buffer.alloc(600_000) }])
+  await shop.admin.incrementalAlterConfigs([{ type: 'BROKER', name: '2', ops: [{ name: DISK_RATE, value: 1 }] }])
+  await shop.admin.alterReplicaLogDirs([{ topic: 'orders', partition: 0, brokerId: 2, logDir: '/a' }])
 }
 const WITHOUT_STREAMS: Setup = ({ admin }) =>
   admin.updateFeatures({ 'streams.version': { maxVersionLevel: 0, upgradeType: 'SAFE_DOWNGRADE' } })
@@ -169,6 +189,8 @@ const CHANGES: Change[] = [
   [`${REASSIGN} plan --verify`, UNTHROTTLED, MOVED, THROTTLED],
   [`${REASSIGN} plan --cancel`, ['replicas orders-0 2,1', ...UNTHROTTLED], THROTTLED, MOVING],
   [`${ELECT} preferred --path-to-json-file plan`, ['leader orders-0 2'], OTHER_LEADER],
+  [`${ELECT} unclean --topic orders --partition 0`, ['leader orders-0 2'], ONLY_STALE_REPLICA],
+  [`${REASSIGN} disks --cancel --preserve-throttles`, ['no disk move orders-0@2'], MOVING_ON_DISKS],
   ['kafka-delete-records --offset-json-file plan', ['start orders-0 5']],
   ['kafka-cluster unregister --id 3', ['no broker 3'], BROKER_3_STOPPED],
   ['kafka-features upgrade --feature streams.version=1', ['feature streams.version 1'], WITHOUT_STREAMS],
@@ -339,6 +361,8 @@ const UNCHANGED: [line: string, output: RegExp, ...setups: Setup[]][] = [
   [`${REASSIGN} plan --verify`, /^0.*still in progress/s, MOVING],
   [`${REASSIGN} plan --verify`, /^0.*2,1 rather than 2,3/s, OTHER_MOVING],
   [`${REASSIGN} plan --verify --preserve-throttles`, /^0.*is completed/s, MOVED, THROTTLED],
+  [`${REASSIGN} disks --verify`, /^0.*replica orders-0-2 is still in progress/s, MOVING_ON_DISKS],
+  [`${REASSIGN} disks --cancel --timeout 0`, /^1.*Timed out/s, MOVING_ON_DISKS, REPLICA_NOT_THERE],
   [`${REASSIGN} plan --verify --throttle 9`, /^1 Option/],
   [`${REASSIGN} plan --cancel --preserve-throttles`, /^0 None/, OTHER_MOVING],
   [`${ELECT} unclean`, /^1 One and only one/],
@@ -577,8 +601,10 @@ test('a move between disks is repeated for a replica that has not arrived yet, u
   const repeated = await attempt(command(`${REASSIGN} disks --execute`), [notYet])
   assertChanges(repeated, ['replicas orders-0 2,3', 'disk orders-0@2 /a'])
 
-  const never = refusing('AlterReplicaLogDirs', 'REPLICA_NOT_AVAILABLE')
-  assert.match((await attempt(command(`${REASSIGN} disks --execute --timeout 0`), [never])).text, /^1.*Timed out/s)
+  assert.match(
+    (await attempt(command(`${REASSIGN} disks --execute --timeout 0`), [REPLICA_NOT_THERE])).text,
+    /^1.*Timed out/s
+  )
 })
 
 test('no command goes on without the file that has its login', async () => {

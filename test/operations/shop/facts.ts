@@ -127,8 +127,10 @@ async function addLogs({ admin, servers }: SimulatedCluster, online: TopicPartit
 
   for (const [brokerId, directories] of disks) {
     for (const { path, replicas } of directories) {
-      for (const [key, { isFuture }] of replicas) {
-        if (!isFuture) named.set(`disk ${key}@${brokerId}`, { value: path, isDetail: true })
+      for (const { isFuture, ...replica } of replicas.values()) {
+        const key = topicPartitionKey(replica)
+        if (isFuture) named.set(`disk move ${key}@${brokerId}`, { value: path })
+        else named.set(`disk ${key}@${brokerId}`, { value: path, isDetail: true })
       }
     }
   }

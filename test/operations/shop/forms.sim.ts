@@ -44,6 +44,8 @@ const withDefaultRetention =
 
 const ACL_FORM = new URLSearchParams({ ...parseAcl(READ_ACL) })
 const SKIP = '/groups/billing/skip topic=orders&partition=0&offset=4'
+const SKIPPED_LETTER =
+  'record dead-0 k=v4 dlq.original.topic:orders dlq.original.partition:0 dlq.original.offset:4 dlq.error.message:Skipped by hand for the group billing'
 const NO_ACL_DELETION = refusing('DeleteAcls')
 
 /** facts.ts has the words of the changes. They are listed in the order in which they happen. */
@@ -58,6 +60,7 @@ const GUARDED_CHANGES: Change[] = [
   ['/selected-topics selected=orders&selected=dead&confirmed', ['no topic orders', 'no topic dead']],
   ['/topics/orders/records key=k&value=v&headers=a:+1&partition=0', ['record orders-0 k=v a:1']],
   ['/topics/dead/records/0/0/edit key=k&value=w', ['record orders-0 k=w']],
+  [`${SKIP}&deadLetterTopic=dead`, [SKIPPED_LETTER, 'offset billing orders-0 5']],
   ['/groups/billing/delete', ['no group billing']],
   ['/selected-groups selected=billing&selected=jobs&confirmed', ['no group billing', 'no group jobs'], JOBS],
   ['/transactions/till/abort', ['no open transaction orders-0@10'], TILL, HANGING],
@@ -85,6 +88,10 @@ const SECOND_LETTERS: Setup = async (shop) => {
   const headers = { 'dlq.original.topic': 'orders', 'dlq.original.partition': '1' }
   await shop.send('dead', createRecords(2, { partition: 1, headers }))
   await shop.commit('odradek-console-replay-dead', { 'dead-0': 3, 'dead-1': 1, 'orders-1': 0 })
+}
+const TWO_MOVES: Setup = async (shop) => {
+  await shop.create('pair', [2], [2])
+  for (const key of ['pair-0', 'pair-1']) await moving(key, [3])(shop)
 }
 const BLANK_ANN: Setup = ({ admin }) =>
   admin.alterUserScramCredentials([{ user: ' ann', mechanism: 'SCRAM-SHA-256', upsert: { password: 'x' } }])
@@ -182,17 +189,30 @@ const SESSIONS: Record<string, { setups: Setup[]; forms: Record<string, string[]
       'DELETE /api/topics/orders/records': ['start orders-0 11', 'start orders-1 6']
     }
   },
+  'moves of two partitions': {
+    setups: [TWO_MOVES],
+    forms: { '/reassignments topic=pair&partition=1&cancel': ['replicas pair-1 2'] }
+  },
   'transactions in two partitions': {
     setups: [SECOND_PARTITION, HANGING, withHangingTransaction(1)],
     forms: { 'DELETE /api/topics/orders/transactions/1/3': ['no open transaction orders-1@3'] }
   }
 }
 
+/** The requests that change something. */
+const WRITES = /^(Alter|Create|Delete|Incremental|OffsetCommit|Produce|WriteTxnMarkers)/
+
 for (const [name, { setups, forms }] of Object.entries(SESSIONS)) {
-  test(`each form changes only what it names: ${name}`, async () => {
+  test(`each form reports a refusal, and otherwise changes only what it names: ${name}`, async () => {
     const shop = await Shop.open(setups)
 
     for (const [line, changes] of Object.entries(forms)) {
+      if (changes.length > 0 && !line.includes('/api/transactions')) {
+        const refused = await shop.watch(submit(line), WRITES)
+        assertChanges({ ...refused, text: `${line}\n${refused.text}` }, [])
+        assert.match(refused.text, /^4.*(policy|failed)/is, line)
+      }
+
       const outcome = await shop.watch(submit(line))
       assertChanges({ ...outcome, text: `${line}\n${outcome.text}` }, changes)
       assert.ok(outcome.isSuccess, `${line}\n${outcome.text}`)

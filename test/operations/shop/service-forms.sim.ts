@@ -68,6 +68,8 @@ const FORMS: [line: string, services: Services, response: RegExp, ...asked: stri
   ['/schemas/s/delete', REGISTRY, /^200/],
   ['/schemas/s/delete confirmed', withRegistry({ versions: failing(404) }), /^404/],
   ['/schemas/s/delete confirmed', withRegistry({ deleteSubject: failing(403) }), /^403/],
+  ['/schemas/s/delete version=2&confirmed', withRegistry({ deleteVersion: failing(403) }), /^403/],
+  ['/schemas/s/level level=NONE', withRegistry({ setCompatibilityLevel: failing(403) }), /^403/],
   ['GET /schemas', withRegistry({ subjects: async () => ['gone'] }, true), /^200/],
   [
     '/connectors name=c&unset=&further+settings=a=1',

@@ -113,8 +113,8 @@ export class Shop {
     return this.cluster.sim.complete(work())
   }
 
-  /** Runs the work of an operator, whose request with the index `refusedAt` is refused. */
-  watch(work: (shop: Shop) => Promise<Result>, refusedAt = -1): Promise<Outcome> {
+  /** Runs the work of an operator. `refused` is the index of one request to refuse, or matches the names of all. */
+  watch(work: (shop: Shop) => Promise<Result>, refused: number | RegExp = -1): Promise<Outcome> {
     const { cluster } = this
     const known = this.#facts
     return this.run(async () => {
@@ -125,7 +125,8 @@ export class Shop {
         if (BACKGROUND.test(api)) return handle()
 
         requests.push(api)
-        return requests.length - 1 === refusedAt ? request.fail(ErrorCode.POLICY_VIOLATION) : handle()
+        const isRefused = typeof refused === 'number' ? requests.length - 1 === refused : refused.test(api)
+        return isRefused ? request.fail(ErrorCode.POLICY_VIOLATION) : handle()
       }
 
       const result = await work(this)
