@@ -109,6 +109,24 @@ scenario(
   }
 )
 
+scenario('a topic that is replaced between two searches is copied from its start, beside another', async (flow) => {
+  await flow.createTopic('a', 'ab')
+  await flow.createTopic('b', 'x')
+  await flow.start({ 'west.consumer.auto.offset.reset': 'latest' })
+  await flow.west.sleep(2000)
+  const before = (await flow.east.values('west.a')).join('')
+
+  // One poll gets the news of both topics.
+  const outage = flow.west.cutOff('mirror')
+  await flow.createTopic('a', 'cdefg')
+  await flow.west.kafka.producer().send('b', { key: 'k', value: null })
+  outage[Symbol.dispose]()
+
+  await flow.expectCopy('a', `${before}cdefg`)
+  assert.equal((await flow.east.read('west.b')).at(-1)?.rawValue, null)
+  assert.deepEqual(flow.warnings(/were deleted/), [])
+})
+
 scenario('a stored position holds when the ends of its log are unknown', async (flow) => {
   await flow.createTopic('a', 'abc')
   await flow.storeOffset(offsetKey('a'), { offset: 1 })

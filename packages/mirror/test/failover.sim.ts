@@ -1,7 +1,7 @@
 // The offsets of groups reach the other cluster, also while the source is lost or a topic is replaced.
 import assert from 'node:assert/strict'
-import { parseCheckpoint } from '../src/formats.ts'
-import { CHECKPOINTS, type Flow, SYNCS, scenario } from './flow.ts'
+import { formatCheckpoint, formatOffsetSync, parseCheckpoint } from '../src/formats.ts'
+import { CHECKPOINTS, type Flow, offsetKey, SYNCS, scenario } from './flow.ts'
 
 const EMITTING = {
   'emit.checkpoints.enabled': 'true',
@@ -57,6 +57,27 @@ scenario('only selected groups get checkpoints, for copied topics, and none is m
     const [{ entries }] = (await cluster.admin.describeConfigs([{ type: 'TOPIC', name }])).values()
     assert.equal(entries.get('cleanup.policy')?.value, 'compact', name)
   }
+})
+
+scenario('a restart publishes no checkpoint behind a stored one', async (flow) => {
+  await flow.createTopic('a', 'abc')
+  await commit(flow, 'g', 'a', 2)
+  // An earlier run has left this checkpoint. Its only remaining pair of offsets would translate 2 to 1.
+  await createCopyAhead(flow, 'west.a', [3])
+  await flow.east.admin.createTopics([{ name: CHECKPOINTS, configs: { 'cleanup.policy': 'compact' } }])
+  const stored = { group: 'g', topic: 'west.a', partition: 0, upstreamOffset: 2, downstreamOffset: 3, metadata: 'm' }
+  await flow.east.kafka.producer().send(CHECKPOINTS, formatCheckpoint(stored))
+  await flow.storeOffset(offsetKey('a'), { offset: 2 })
+  await flow.west.admin.createTopics([{ name: SYNCS, configs: { 'cleanup.policy': 'compact' } }])
+  const sync = formatOffsetSync({ topic: 'a', partition: 0, upstreamOffset: 0, downstreamOffset: 0 })
+  await flow.west.kafka.producer().send(SYNCS, sync)
+
+  await flow.start(EMITTING)
+  await flow.west.sleep(3000)
+  await flow.send('a', 'd')
+  await commit(flow, 'g', 'a', 4)
+  await reach(flow, 'g west.a-0 4>4')
+  assert.deepEqual(await checkpoints(flow), ['g west.a-0 2>3', 'g west.a-0 4>4'])
 })
 
 scenario('each partition and topic of a group is translated by its own pairs', async (flow) => {

@@ -388,6 +388,51 @@ scenario('a single task is fenced by its single successor alone, and other conne
   assert.equal(await producerEpoch(workers, 'd-1'), otherEpoch)
 })
 
+scenario('no task with new configs starts before all with the old ones have stopped', async (workers, cluster) => {
+  const { leader } = await startTwo(workers)
+  workers.task(taskOf(workers, 'follower')).stopMs = 2000
+
+  await leader.put({ a: 'b' })
+  await cluster.sleep(3000)
+  const verbs = workers.takeEvents().map((event) => event.split(' ')[1])
+  assert.deepEqual(verbs, ['stops', 'stops', 'starts', 'starts'])
+})
+
+scenario('a task does not start when its configs are replaced after its fencing', async (workers, cluster) => {
+  const worker = await workers.start('w', EXACTLY_ONCE)
+  const slowStart = cluster.inject('InitProducerId', { delayMs: 1500, clientId: 'connector-producer-c-0', times: 1 })
+  await worker.request('PUT /connectors/c/config', { ...SOURCE, 'tasks.max': '1' })
+  await cluster.until(() => slowStart.count > 0)
+
+  // The worker reads the new configs only after the task has got its producer.
+  const slowRead = cluster.inject('Fetch', { delayMs: 2500, clientId: 'g-configs', times: 1 })
+  await cluster.until(() => slowRead.count > 0)
+  const [outdated] = (await workers.readConfigs()).view.taskConfigs('c')
+  await workers.append(
+    'configs',
+    configRecords.task('c', 0, { ...outdated, part: 'new' }),
+    configRecords.commit('c', 1)
+  )
+
+  await cluster.until(() => workers.tasks.has('c-new'))
+  assert.deepEqual(workers.takeEvents(), ['c-new starts'])
+})
+
+scenario('a worker that has lost the lead writes no config, and its successor does', async (workers, cluster) => {
+  const { leader, follower } = await startTwo(workers, EXACTLY_ONCE)
+  const outage = cluster.cutOff('leader')
+  await cluster.until(() => owners(workers).join() === 'follower,follower')
+  outage[Symbol.dispose]()
+  await cluster.until(() => owners(workers).join() === 'follower,leader')
+
+  workers.isRestDown = true
+  assert.equal(await leader.ask('DELETE /connectors/c'), 500)
+  assert.ok((await workers.readConfigs()).view.connectors.has('c'))
+
+  assert.equal(await follower.ask('DELETE /connectors/c'), 204)
+  assert.equal(workers.tasks.size, 0)
+})
+
 scenario('a fencing does not count for task configs that were written during it', async (workers, cluster) => {
   const worker = await workers.start('w', EXACTLY_ONCE)
   await worker.put()

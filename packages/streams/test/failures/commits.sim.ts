@@ -144,6 +144,70 @@ for (const api of ['InitProducerId', 'OffsetFetch', 'ListOffsets', 'TxnOffsetCom
 }
 
 scenario(
+  'a lost task that returns is restored only when its new producer has ended the old transaction',
+  async (app, cluster) => {
+    const streams = await app.start({ ...exactlyOnce, commitIntervalMs: 9000 })
+    await app.process('a')
+    cluster.inject('EndTxn', { close: 'before', times: 3 })
+    const slowStart = cluster.inject('InitProducerId', { delayMs: 2000 })
+    cluster.inject('StreamsGroupHeartbeat', { error: 'UNKNOWN_MEMBER_ID', times: 1 })
+
+    await app.send('b')
+    await app.untilCommitted(2)
+    await streams.close()
+    assert.ok(slowStart.count > 0)
+    assert.deepEqual(await cluster.values('out'), ['a', 'ab'])
+  }
+)
+
+scenario(
+  'a task drops the waiting records of a topic that it loses, and commits the same offset again for its successor',
+  async (app, cluster) => {
+    const streams = await app.start({ ...CLASSIC, 'metadata.max.age.ms': 500 }, app.topology(/in2?/))
+    await app.send('a', 'in2')
+    await app.untilCommitted(1, 'in2')
+
+    streams.pause()
+    await app.send('x', 'in2')
+    await cluster.sleep(1000)
+    await cluster.admin.deleteTopics(['in2'])
+    await cluster.sleep(3000)
+    streams.resume()
+    await app.process('b')
+
+    await cluster.createTopics({ in2: 1 })
+    await app.send('c', 'in2')
+    await app.untilCommitted(1, 'in2')
+    assert.deepEqual(await cluster.values('out'), ['a', 'ab', 'abc'])
+  },
+  { topics: { in2: 1 } }
+)
+
+scenario('a poll that fails while a commit waits for a call commits nothing of that call', async (app, cluster) => {
+  const topology = app.topology().addProcessor('slow', () => ({ process: () => cluster.sleep(3000) }), 'p')
+  const streams = await app.start({ commitIntervalMs: 200 }, topology)
+  await app.process('a')
+  await cluster.sleep(400)
+
+  cluster.inject('StreamsGroupHeartbeat', { error: 'GROUP_AUTHORIZATION_FAILED' })
+  assert.match(await failureOf(app, streams), /GROUP_AUTHORIZATION_FAILED/)
+  assert.equal(await cluster.committed('in'), undefined)
+})
+
+scenario(
+  'no dead letter is lost while the producer is full',
+  async (app, cluster) => {
+    await limitRecords(app, 'out')
+    await app.start({ errorsDeadLetterQueueTopicName: 'dead', producer: { bufferMemory: 4096, batchSize: 512 } })
+    await app.send('a'.repeat(40))
+
+    await app.untilCommitted(40)
+    assert.equal((await cluster.values('dead')).length, 40)
+  },
+  { topics: { dead: 1 } }
+)
+
+scenario(
   'without a committed offset, the lost work of each partition is repeated from its first record, not by the reset policy',
   async (app, cluster) => {
     await app.send('old', 'in', 1)
