@@ -98,5 +98,10 @@ scenario('the topics of another cluster keep their settings, and on request thei
   await site.replaceCluster()
   await site.restore({ topics: ['ledger'] })
   await site.restore({ skipsExisting: true })
-  assertFields((await site.observe('ledger')).effective, { 'retention.ms': '5000000' })
+  assertFields((await site.observe('orders')).effective, { 'retention.ms': '5000000' })
+  assertFields((await site.observe('ledger')).effective, { 'retention.ms': '604800000', 'cleanup.policy': 'compact' })
+  assert.match(
+    site.story.join(),
+    /ledger keeps retention.ms=604800000 as its own.*config unset topic ledger retention.ms/
+  )
 })

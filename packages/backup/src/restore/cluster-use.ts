@@ -11,8 +11,8 @@ import type { Brokers } from './brokers.ts'
 export interface ClusterUse {
   /** What shows that the cluster is in use, as the end of a sentence. Undefined for a new one. */
   readonly sign: string | undefined
-  /** A topic that this restore does not write. */
-  readonly otherTopic: string | undefined
+  /** The topics that this restore does not write. In a new cluster, those of earlier pieces. */
+  readonly others: readonly string[]
 }
 
 interface Restoring {
@@ -27,7 +27,7 @@ interface Restoring {
 export async function readClusterUse(job: Job, { base, brokers, restored, chosen }: Restoring): Promise<ClusterUse> {
   const expected = new Set([...restored, ...SERVICE_TOPICS])
   const others = [...(await job.admin.listTopics()).keys()].filter((name) => !expected.has(name))
-  const inUse = (sign: string): ClusterUse => ({ sign, otherTopic: others.at(0) })
+  const inUse = (sign: string): ClusterUse => ({ sign, others })
 
   const state = brokers.get(CommandSetting.RESTORE_STATE)
   if (state === 'used') return inUse('it has been backed up or restored before')
@@ -36,7 +36,7 @@ export async function readClusterUse(job: Job, { base, brokers, restored, chosen
   const saved = new Set([...chosen, ...base.topics.map(({ name }) => name)])
   const isEarlierPiece = (name: string): boolean => state === 'restoring' && saved.has(name)
   const own = others.find((name) => !isEarlierPiece(name))
-  return own === undefined ? { sign: undefined, otherTopic: others.at(0) } : inUse(`it has the topic ${own}`)
+  return own === undefined ? { sign: undefined, others } : inUse(`it has the topic ${own}`)
 }
 
 /** Whether the cluster has a topic of the backup, or was backed up by then. */

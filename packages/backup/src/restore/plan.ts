@@ -7,6 +7,7 @@ import { Brokers } from './brokers.ts'
 import { type Additions, planAdditions, planQueueGroups, reportWithheld, spareOtherTopics } from './cluster-settings.ts'
 import { type ClusterUse, readClusterUse } from './cluster-use.ts'
 import { checkDeletedRecords } from './deleted-records.ts'
+import { planEarlierPieces } from './earlier-pieces.ts'
 import { Gaps } from './gaps.ts'
 import { checkGroups } from './groups.ts'
 import { createMark, type ExistingTopic, findExisting, takenError } from './marks.ts'
@@ -39,6 +40,8 @@ export interface Plan {
   /** These two are set where the cluster gets the saved settings. */
   readonly replication: Replication | undefined
   readonly additions: Additions | undefined
+  /** The settings that topics of earlier pieces get before the additions. */
+  readonly earlierPieces: Additions['configs']
   /** The settings of the groups of single topics that are queues. */
   readonly queueGroups: Additions['configs']
   /** What the result will lack. Empty without `isPartial`. */
@@ -63,6 +66,8 @@ export async function planRestore(job: Job, options: RestoreOptions): Promise<Pl
   const use = await readClusterUse(job, { base, brokers: present, restored, chosen: targetNames })
   const { replication, additions } = await planClusterSettings(planning, base, { use, brokers: present })
   const brokers = present.with(additions?.configs.find(({ type }) => type === 'BROKER')?.configs ?? {})
+
+  const earlierPieces = await planEarlierPieces(job, use.others, { present, future: brokers })
 
   // A value for several topics is meant for those that inherit theirs.
   if (sources.length > 1) {
@@ -104,7 +109,16 @@ export async function planRestore(job: Job, options: RestoreOptions): Promise<Pl
     topics.flatMap(({ selections }) => selections.map(({ log }) => log))
   )
   const isNewCluster = use.sign === undefined
-  return { topics, positions, isNewCluster, replication, additions, queueGroups, gaps: planning.gaps.texts }
+  return {
+    topics,
+    positions,
+    isNewCluster,
+    replication,
+    additions,
+    earlierPieces,
+    queueGroups,
+    gaps: planning.gaps.texts
+  }
 }
 
 function checkOptions({ topics, newName, asOfMs, includesDeleted, includesSettings }: RestoreOptions): void {
@@ -119,7 +133,7 @@ function checkOptions({ topics, newName, asOfMs, includesDeleted, includesSettin
 async function planClusterSettings(
   planning: Planning,
   base: Manifest,
-  { use: { sign, otherTopic }, brokers }: { readonly use: ClusterUse; readonly brokers: Brokers }
+  { use: { sign, others }, brokers }: { readonly use: ClusterUse; readonly brokers: Brokers }
 ): Promise<Pick<Plan, 'replication' | 'additions'>> {
   const { topics, includesSettings } = planning.options
   const isNew = sign === undefined
@@ -128,8 +142,8 @@ async function planClusterSettings(
 
   const replication = await planReplication(planning, base, brokers)
   const additions = await planAdditions(planning, base.settings, replication.configs)
-  if (isNew || otherTopic === undefined) return { replication, additions }
-  return { replication, additions: spareOtherTopics(planning, additions, { otherTopic, brokers }) }
+  if (isNew || others.length === 0) return { replication, additions }
+  return { replication, additions: spareOtherTopics(planning, additions, { otherTopic: others[0], brokers }) }
 }
 
 /** Returns the sources whose topic is absent, or was begun by the same command. */

@@ -49,11 +49,12 @@ export async function restore(given: Job, options: RestoreOptions = {}): Promise
 }
 
 async function carryOut(job: Job, plan: Plan): Promise<void> {
-  const { topics, positions, isNewCluster, replication, additions, queueGroups } = plan
+  const { topics, positions, isNewCluster, replication, additions, earlierPieces, queueGroups } = plan
   if (isNewCluster) await recordRestoreState(job, 'restoring')
 
   await replication?.copyInternalTopics()
   if (additions !== undefined) {
+    await addConfigs(job, { configs: earlierPieces })
     await addConfigs(job, additions)
     // ACLs come before the records that they protect.
     await job.admin.createAcls(additions.acls)

@@ -49,7 +49,8 @@ function findKnownValues({ inherited }: SavedTopic, manifest: Manifest): Configs
   return Object.fromEntries(ofCluster.filter(([name, value]) => value !== TOPIC_DEFAULTS[name]))
 }
 
-function findAtRisk(originals: Configs, brokers: Brokers): Configs {
+/** The `originals` that the brokers would replace by less safe values. */
+export function findAtRisk(originals: Configs, brokers: Brokers): Configs {
   const isAtRisk = ([name, original]: [string, string]): boolean => {
     if (!(name in DURABILITY)) return false
     return (
