@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { loadBrokerConfig } from '@odradek/config'
+import { partial, type Some } from '@odradek/testkit/partial'
 import type { Machine, Network, World } from '@odradek/world'
 import { findDefaultHosts, warnOfUnreachableListeners } from '../src/node/advertised-hosts.ts'
 
@@ -46,11 +47,8 @@ test('the start names each listener that other nodes cannot reach, and the setti
     const world = {
       network: { addresses: async (host: string) => known[host] ?? Promise.reject(new Error('ENOTFOUND')) },
       logger: { log: (_level: string, _name: string, line: string) => lines.push(line) }
-    }
-    await warnOfUnreachableListeners(
-      world as unknown as World,
-      configure({ ...voters('1@a:9093,2@b:9093'), ...settings })
-    )
+    } satisfies Some<World>
+    await warnOfUnreachableListeners(partial<World>(world), configure({ ...voters('1@a:9093,2@b:9093'), ...settings }))
     return lines.join('\n')
   }
   const local = { 'advertised.listeners': 'PLAINTEXT://localhost:9092' }

@@ -115,7 +115,7 @@ async function respond(
     controllerHandlers().get(handler.api.key)?.handle === handler.handle
       ? broker.server.controllerContext
       : broker.server
-  const request = handler.request.decode(handler.request.encode(body as never, version), version)
+  const request = handler.request.decode(handler.request.encode(body, version), version)
   const response = await handleAdmitted(
     handler as Handler<never>,
     node as never,
@@ -123,7 +123,7 @@ async function respond(
     contextOf(handler.api.key, version, user)
   )
   assert.equal(typeof response, 'object', `${handler.api.name} closes the connection`)
-  return handler.response.decode(handler.response.encode(response as never, version), version) as object
+  return handler.response.decode(handler.response.encode(response, version), version) as object
 }
 
 async function ask(

@@ -3,6 +3,7 @@ import { hash } from 'node:crypto'
 import { test } from 'node:test'
 import { simulate, watchOpenFiles } from '@odradek/testkit'
 import { assertFields } from '@odradek/testkit/assert-fields'
+import { partial } from '@odradek/testkit/partial'
 import { type AuditEvent, AuditLog } from '../../src/access/audit-log.ts'
 import { createWorld } from '../support/virtual-node.ts'
 
@@ -67,7 +68,7 @@ test('written lines do not count against the limit of waiting ones', async () =>
   const audit = new AuditLog(world, '/audit')
   const event = Object.fromEntries(Array.from({ length: 1000 }, (_, at) => [at, 'x'.repeat(1000)]))
   for (let count = 0; count < 9; count++) {
-    audit.log(event as never)
+    audit.log(partial(event))
     await world.settle()
   }
   assert.ok((await world.disk.stat('/audit')).size > 9e6)

@@ -268,7 +268,7 @@ test('every request that changes something for others is logged', async () => {
       const handler = [...brokerHandlers().values()].find(({ api }) => api.name === name)
       if (handler === undefined) continue
       const version = handler.maxVersion
-      const body = handler.request.create(bodies[name](version).bad as never)
+      const body = handler.request.create(bodies[name](version).bad)
       await ask(broker, 'admin', handler.api.key, version, body)
     }
   } finally {

@@ -1,4 +1,5 @@
 // The decisions of the authorizer for requests with several resources, and the events that they give the audit log.
+
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import { REMOTE_LOG_METADATA_TOPIC } from '@odradek/base'
@@ -15,6 +16,7 @@ import {
   ResourceType
 } from '@odradek/protocol'
 import { CLUSTER_NAME, Identity } from '@odradek/security'
+import { partial } from '@odradek/testkit/partial'
 import { VirtualWorld } from '@odradek/testkit/virtual-world'
 import {
   type Access,
@@ -28,7 +30,7 @@ import {
   onlyShownTopics,
   unlessCluster
 } from '../../src/access/access.ts'
-import type { AuditEvent } from '../../src/access/audit-log.ts'
+import type { AuditEvent, AuditLog } from '../../src/access/audit-log.ts'
 import { type Authorizer, authorizerFrom } from '../../src/access/authorizer.ts'
 import { authorizedClusterOperations, Gate, isClusterMember } from '../../src/access/gate.ts'
 import { CLOSE_CONNECTION, NO_RESPONSE } from '../../src/request/handler.ts'
@@ -69,11 +71,11 @@ function createNode(...records: MetadataRecord[]) {
   const world = new VirtualWorld()
   const events: string[] = []
   const text = ({ resource, outcome, detail = '' }: AuditEvent) => `${resource} ${outcome} ${detail}`.trim()
-  const audit = {
+  const audit = partial<AuditLog>({
     log: (event: AuditEvent) => events.push(text(event)),
     logOnce: (event: AuditEvent) => events.push(`once ${text(event)}`),
     countOmitted: (principal: string) => events.push(`omitted ${principal}`)
-  } as never
+  })
   const config = new BrokerConfig(
     new Map([['authorizer.class.name', 'org.apache.kafka.metadata.authorizer.StandardAuthorizer']])
   )

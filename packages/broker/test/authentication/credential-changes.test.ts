@@ -1,9 +1,13 @@
 // Logins and listeners while passwords are guessed, tokens expire, and keys or certificates are replaced.
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import type { Endpoint } from '@odradek/config'
+import type { DelegationToken } from '@odradek/metadata'
 import { ErrorCode } from '@odradek/protocol'
 import type { MadeCertificate } from '@odradek/security'
 import { partial } from '@odradek/testkit/partial'
+import type { ServerConnection } from '@odradek/transport'
 import { Authentication } from '../../src/authentication/authentication.ts'
 import { checkCertificateChange } from '../../src/authentication/certificate-change.ts'
 import { TokenLogins } from '../../src/authentication/delegation-tokens.ts'
@@ -32,7 +36,12 @@ test('each failed login of an address doubles its delay, until a success or a mi
 
 test('a delegation token is no login after its expiry, also with cached keys, or without the secret of the cluster', () => {
   const logins = new TokenLogins(Buffer.alloc)
-  const token = { tokenId: 't', owner: 'User:alice', expirationTimestamp: 50, maxTimestamp: 90 } as never
+  const token = partial<DelegationToken>({
+    tokenId: 't',
+    owner: 'User:alice',
+    expirationTimestamp: 50,
+    maxTimestamp: 90
+  })
   const find = (secretKey: string | null, nowMs: number) => logins.find(token, secretKey, 'SCRAM-SHA-256', nowMs)?.proof
   assert.deepEqual(
     [find('s', 0), find('s', 51), find(null, 0)],
@@ -89,7 +98,8 @@ test('a new certificate keeps its names unless that is allowed, and brokers must
 })
 
 const JWKS = 'listener.name.plaintext.oauthbearer.sasl.oauthbearer.jwks.endpoint.url'
-const endpointWith = (securityProtocol: string) => ({ listenerName: 'PLAINTEXT', securityProtocol }) as never
+const endpointWith = (securityProtocol: Endpoint['securityProtocol']) =>
+  partial<Endpoint>({ listenerName: 'PLAINTEXT', securityProtocol })
 
 test('a key store is read every minute, also after a failure, until its listener is closed', async () => {
   const { world, config } = new VirtualNode({ 'ssl.keystore.type': 'PEM', 'ssl.keystore.location': '/store' })
@@ -160,7 +170,7 @@ test('unsigned tokens end with any setting for signatures, and a refused token h
   const authentication = new Authentication({ ...node, image: () => node.image })
   const refreshSoon = t.mock.fn()
   t.mock.method(authentication.listeners, 'tokenKeys', () => ({ keys: [], refreshSoon }))
-  const connection = { listenerName: 'PLAINTEXT', socket: { remoteAddress: '127.0.0.1' } } as never
+  const connection = partial<ServerConnection>({ listenerName: 'PLAINTEXT', socket: { remoteAddress: '127.0.0.1' } })
   const session = authentication.createSaslSession(connection)
   session?.handshake('OAUTHBEARER', 1)
   await session?.authenticate(Buffer.from('n,,\x01auth=Bearer a.b.c\x01\x01'))

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { partial } from '@odradek/testkit/partial'
 import { TokenKeys } from '../../src/authentication/token-keys.ts'
 import { type Outcome, scriptedCluster } from '../support/scripted-cluster.ts'
 import { SecuredNode, signingKey } from '../support/secured-node.ts'
@@ -13,7 +14,7 @@ const settings = {
 function open(script: Outcome[]) {
   const bench = scriptedCluster(script, (status) => ({ status, body }), settings)
   const { world, config } = bench.cluster
-  return { ...bench, opening: TokenKeys.open({ ...world, network: bench as never }, config, 'PLAINTEXT') }
+  return { ...bench, opening: TokenKeys.open({ ...world, network: partial(bench) }, config, 'PLAINTEXT') }
 }
 
 test('a provider that stays away fails the start', async () => {

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { encodeEndMarker } from '@odradek/coordinator'
 import { decodeRecords, ErrorCode, encodeBatch, iterateBatches } from '@odradek/protocol'
+import { partial } from '@odradek/testkit/partial'
 import { Deliveries } from '../../src/delivery/deliveries.ts'
 import { decodeDelivery, encodeOpen } from '../../src/delivery/delivery-records.ts'
 import { holdEarly } from '../../src/delivery/hold-early.ts'
@@ -276,7 +277,7 @@ test('a batch with more times than its partition has room for is refused', () =>
   const records = [2e12, 3e12].map((ms) => ({ value: 'v', headers: [{ key: 'deliverAt', value: String(ms) }] }))
   const checked = { errorCode: ErrorCode.NONE, batches: iterateBatches(encodeBatch({ records })) }
   const hold = (groupsMax: number) =>
-    holdEarly(checked as never, { now: 0, leaderEpoch: 0, decompressedBytesMax: 1000, groupsMax }).records.errorCode
+    holdEarly(partial(checked), { now: 0, leaderEpoch: 0, decompressedBytesMax: 1000, groupsMax }).records.errorCode
   assert.deepEqual([hold(1), hold(2)], [ErrorCode.INVALID_RECORD, ErrorCode.NONE])
 })
 

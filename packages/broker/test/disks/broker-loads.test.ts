@@ -1,7 +1,10 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { encodeLoadReport, REPORT_INTERVAL_MS } from '@odradek/metadata'
+import type { LogManager } from '@odradek/storage'
+import { partial, type Some } from '@odradek/testkit/partial'
 import { BrokerLoads } from '../../src/lifecycle/broker-loads.ts'
+import type { ReplicaManager } from '../../src/replica/replica-manager.ts'
 import { configWith, createWorld, directoryOf, fail, never, TOPIC_ID } from '../support/virtual-node.ts'
 
 const GB = 1e9
@@ -44,14 +47,17 @@ function createLoads(overrides: Record<string, string> = { 'odradek.balance.enab
       new Promise<void>((resolve) => {
         onMoved = resolve
       })
-  }
-  const replicas = { partitions: () => partitions, get: (_: string, index: number) => partitions[index] }
+  } satisfies Some<LogManager>
+  const replicas = {
+    partitions: () => partitions,
+    get: (_: string, index: number) => partitions[index]
+  } satisfies Some<ReplicaManager>
   const config = configWith({ 'log.dirs': '/data,/second', ...overrides })
   const loads = new BrokerLoads({
     world,
     config,
-    logs: logs as never,
-    replicas: replicas as never,
+    logs: partial(logs),
+    replicas: partial(replicas),
     onMoved: () => calls.push('moved')
   })
   const beat = async () => {

@@ -46,7 +46,7 @@ async function openFailover(placement: Placement = {}) {
     image: () => node.image,
     assignments: { add },
     onChecked: () => checks.push(world.clock.monotonicMs()),
-    fetchers: { all: () => [{ fetcher: { copied: [copied] } }] as never }
+    fetchers: { all: () => partial([{ fetcher: { copied: [copied] } }]) }
   })
   const { log } = partition
   const [directory, second] = node.logs.liveDirectories
@@ -170,7 +170,7 @@ test('a heartbeat cordons unwritable directories, and asks for a fence when repl
     assert.deepEqual(failover.report(), { wantFence, cordonedLogDirs }, String(names))
     const isStale = wantFence && /etadataStalled/.test(names[0])
     assert.equal(
-      unlessMetadataHangs(() => NO_RESPONSE)(node, {}, {} as never),
+      unlessMetadataHangs(() => NO_RESPONSE)(node, {}, partial({})),
       isStale ? CLOSE_CONNECTION : NO_RESPONSE
     )
   }

@@ -1,13 +1,14 @@
 // Random steps on real partitions, read through the Fetch handler by two consumers and two followers. Their sessions
 // skip resting partitions, and must still see what a fetch without a session sees. The clock of the sessions stands
 // still, so that their periodic review cannot hide a change that woke no session.
-
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ErrorCode, encodeBatch, encodeEndTransactionMarker, FetchRequest } from '@odradek/protocol'
 import { anonymous } from '@odradek/security'
 import { testSeeds } from '@odradek/testkit'
+import { partial, type Some } from '@odradek/testkit/partial'
 import { MemoryBudget } from '@odradek/transport'
+import type { World } from '@odradek/world'
 import { createSimulation } from '@odradek/world/sim'
 import type { DelayedFetch } from '../../src/fetch/delayed-fetch.ts'
 import { FetchSessionCache } from '../../src/fetch/fetch-session.ts'
@@ -92,8 +93,8 @@ class Run {
       clock: { monotonicMs: () => 0 },
       timers: { schedule: () => ({ cancel() {} }) },
       scheduler: { slices: () => () => undefined }
-    }
-    const replicas = new ReplicaManager(world as never, undefined as never)
+    } satisfies Some<World>
+    const replicas = new ReplicaManager(partial(world), partial({}))
     const parkFetch = replicas.parkFetch.bind(replicas)
     replicas.parkFetch = (wait) => (this.#parked = parkFetch(wait))
     this.broker = {
@@ -184,7 +185,7 @@ class Run {
         parking,
         isResumed
       })
-      return fetchHandler.handle(this.broker as unknown as BrokerContext, request, context)
+      return fetchHandler.handle(partial<BrokerContext>(this.broker), request, context)
     }
     const resumed = Promise.withResolvers()
     const parking = new Parking(() => resumed.resolve(handle(true)))

@@ -18,7 +18,7 @@ describe('ApiVersions', () => {
       const client = await broker.connect()
       const response = await client.call(ApiVersionsRequest, ApiVersionsResponse, version, version >= 3 ? software : {})
       assert.equal(response.errorCode, ErrorCode.NONE)
-      const served = [...brokerHandlers().values()].filter(({ isAdvertised }) => isAdvertised(broker.server as never))
+      const served = [...brokerHandlers().values()].filter(({ isAdvertised }) => isAdvertised(broker.server))
       assert.deepEqual(
         response.apiKeys.map(({ apiKey, minVersion, maxVersion }) => [apiKey, minVersion, maxVersion]),
         served.map(({ api }) => [api.key, api.advertisedMin, api.advertisedMax])

@@ -1,6 +1,5 @@
 // Handlers with a controller and coordinators that the test plays: fenced brokers, partial permissions, dry runs and
 // slow metadata.
-
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { CONFIG_RESOURCE_BROKER, metadataRecord } from '@odradek/metadata'
@@ -16,6 +15,7 @@ import {
 } from '@odradek/protocol'
 import { Identity } from '@odradek/security'
 import { assertFields } from '@odradek/testkit/assert-fields'
+import { partial } from '@odradek/testkit/partial'
 import { onlyShownTopics } from '../../src/access/access.ts'
 import type { AuditEvent } from '../../src/access/audit-log.ts'
 import { type Need, nameIn } from '../../src/access/authorizer.ts'
@@ -70,7 +70,7 @@ const alice = (isByToken = false) => ({
 function createBroker(rights?: string[]) {
   const node = new VirtualNode({ 'auto.create.topics.enable': 'true' })
   node.place({ leader: 2 })
-  node.logs = { liveDirectories: [] } as never
+  node.logs = partial({ liveDirectories: [] })
   const calls: string[] = []
   const state = { errorCode: NONE as number }
   const callController = async (api: string, { topics }: { topics?: readonly object[] }) => {
@@ -405,7 +405,7 @@ test('the reports for a console show damage and trouble only of topics that the 
   })
   const gate = { shows: (_operation: number, _type: number, name: string) => name !== 'hidden' }
   const read = (name: string) =>
-    JSON.parse(String(describeClusterMetrics(broker, [`odradek.figures.${name}`], gate as never)[0].value))
+    JSON.parse(String(describeClusterMetrics(broker, [`odradek.figures.${name}`], partial(gate))[0].value))
   assert.deepEqual(
     [read('tiered'), read('tiered:events'), read('damage').damaged],
     [status.slice(0, 2), [status[3]], [status[3]]]
@@ -427,8 +427,8 @@ test('a group is hidden when one of the topics of its members is', () => {
   const group = (...names: string[]) => ({
     members: [{ targetAssignment: { topicPartitions: names.map((topicName) => ({ topicName })) } }]
   })
-  const gate = createGate(createBroker(['DESCRIBE a']) as never, contextFor(ApiKey.CONSUMER_GROUP_DESCRIBE, 0))
-  const shown = onlyShownTopics()({}, { gate } as never)?.filter?.({ groups: [group('a'), group('a', 'b')] })
+  const gate = createGate(partial(createBroker(['DESCRIBE a'])), contextFor(ApiKey.CONSUMER_GROUP_DESCRIBE, 0))
+  const shown = onlyShownTopics()({}, partial({ gate }))?.filter?.({ groups: [group('a'), group('a', 'b')] })
   assert.deepEqual(shown?.groups?.map(errorCodesIn), [[], [TOPIC_AUTHORIZATION_FAILED]])
 })
 
@@ -470,7 +470,7 @@ test('topics that are created together get their own outcomes, and all an error 
     [{ b: POLICY_VIOLATION }, { a: UNKNOWN_TOPIC_OR_PARTITION, b: UNKNOWN_TOPIC_OR_PARTITION }]
   )
   const streams = new StreamsTopics({ ...node, createTopics })
-  const begin = () => streams.begin([{ name: 'a' }, { name: 'b' }], 1000, alice() as never)
+  const begin = () => streams.begin([{ name: 'a' }, { name: 'b' }], 1000, partial(alice()))
   begin()
   await node.world.settle()
   assert.equal(begin(), 'b (POLICY_VIOLATION)')

@@ -68,7 +68,7 @@ async function respond(
   body: RequestBody
 ): Promise<object> {
   const response = handler.response as MessageCodec<object>
-  return connection.call(handler.request as MessageCodec<RequestBody>, response, version, body as never)
+  return connection.call(handler.request as MessageCodec<RequestBody>, response, version, body)
 }
 
 /** The names of all error codes in a response, in their order. */

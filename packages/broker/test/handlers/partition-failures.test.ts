@@ -1,5 +1,4 @@
 // The handlers that work on local logs, when the replica does not lead, its followers lag or its disk fails.
-
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { FairShare, OdradekError } from '@odradek/base'
@@ -15,6 +14,7 @@ import {
   restoreMark
 } from '@odradek/protocol'
 import { assertFields } from '@odradek/testkit/assert-fields'
+import { partial } from '@odradek/testkit/partial'
 import { ReplicatedLog } from '../../src/groups/replicated-log.ts'
 import { produceHandler } from '../../src/handlers/00-produce.ts'
 import { listOffsetsHandler } from '../../src/handlers/02-list-offsets.ts'
@@ -329,7 +329,7 @@ test('a batch whose schema check has failed is refused, also when the topic has 
     return fail()
   }
   Object.assign(broker, { schemaValidation: new SchemaValidation(broker.world, { check, async close() {} }) })
-  partition.reconfigure({ ...config, schemaRules: [{ part: 'value' }] as never }, 1)
+  partition.reconfigure({ ...config, schemaRules: partial([{ part: 'value' }]) }, 1)
   assert.deepEqual(
     [errorCodesIn(await callHandler(produceHandler, broker, production(1))), log.logEndOffset],
     [[ErrorCode.NOT_ENOUGH_REPLICAS], 2]
@@ -459,7 +459,7 @@ test('schemas are checked although another batch of the request needs no check, 
   await broker.addReplica({ partitionId: 1 })
   const check = t.mock.fn(async () => ({ recordErrors: [], acceptedIds: [[]], workMs: 0 }))
   Object.assign(broker, { schemaValidation: new SchemaValidation(broker.world, { check, async close() {} }) })
-  partition.reconfigure({ ...log.config, schemaRules: [{ part: 'value' }] as never }, 1)
+  partition.reconfigure({ ...log.config, schemaRules: partial([{ part: 'value' }]) }, 1)
   const batch = () =>
     encodeBatch({
       compression: 'gzip',

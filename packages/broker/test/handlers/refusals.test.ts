@@ -11,6 +11,7 @@ import {
   StreamsGroupHeartbeatResponse
 } from '@odradek/protocol'
 import { eventually } from '@odradek/testkit'
+import { partial } from '@odradek/testkit/partial'
 import { brokerHandlers } from '../../src/node/handler-tables.ts'
 import { requestBodies } from '../support/requests.ts'
 import { batchOf, createTopic, produce, startBroker } from '../support/test-broker.ts'
@@ -122,8 +123,8 @@ test('the requests of a type of group are unsupported without its feature', asyn
   )
   assert.equal(handlers.length, 11)
   for (const { api, request, handle } of handlers) {
-    const body = request.create(requestBodies({ topicId })[api.name](1).good as never)
-    assert.equal(errorsIn(await handle(node as never, body, {} as never)), 'UNSUPPORTED_VERSION', api.name)
+    const body = request.create(requestBodies({ topicId })[api.name](1).good)
+    assert.equal(errorsIn(await handle(partial(node), body, partial({}))), 'UNSUPPORTED_VERSION', api.name)
   }
 })
 

@@ -1,6 +1,5 @@
 // Settings without a test elsewhere: directories for new logs, supported features, internal topics, and the time to
 // register.
-
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import { developmentProperties, loadBrokerConfig } from '@odradek/config'
@@ -24,6 +23,7 @@ import {
   MetadataResponse
 } from '@odradek/protocol'
 import { simulate } from '@odradek/testkit'
+import { partial, type Some } from '@odradek/testkit/partial'
 import { createMemoryDisk } from '@odradek/world/node'
 import { BrokerLifecycle } from '../../src/lifecycle/broker-lifecycle.ts'
 import { RawClient } from '../support/raw-client.ts'
@@ -245,12 +245,12 @@ describe('initial.broker.registration.timeout.ms', () => {
         const { config } = loadBrokerConfig({ properties })
         const metadata = {
           call: () => Promise.resolve({ errorCode: ErrorCode.DUPLICATE_BROKER_REGISTRATION, brokerEpoch: -1 })
-        }
+        } satisfies Some<MetadataNode>
         const lifecycle = new BrokerLifecycle({
           world: sim.node('broker').world,
           config,
           clusterId: 'cluster',
-          metadata: metadata as unknown as MetadataNode,
+          metadata: partial<MetadataNode>(metadata),
           listeners: () => [],
           features: new Map(),
           directories: () => [],

@@ -334,7 +334,7 @@ describe('names and numbers', () => {
   test('the broker refuses a repeated topic, too many partitions, no replicas, assignments with gaps', async () => {
     const create = async (...topics: object[]) => {
       const response = await client.call(CreateTopicsRequest, CreateTopicsResponse, 5, {
-        topics: topics as never,
+        topics: topics,
         timeoutMs: 5000
       })
       return response.topics.map(({ errorCode }) => errorCode)

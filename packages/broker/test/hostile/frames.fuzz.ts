@@ -32,7 +32,7 @@ function someRequest(prng: Prng, handlers: readonly Handler<BrokerContext>[], to
     correlationId: prng.below(1 << 30),
     clientId: prng.below(5) === 0 ? null : 'fuzz'
   }
-  return Buffer.concat(encodeRequestFrame(handler.request as MessageCodec<object>, header, body as never)).subarray(4)
+  return Buffer.concat(encodeRequestFrame(handler.request as MessageCodec<object>, header, body)).subarray(4)
 }
 
 function damage(prng: Prng, request: Buffer): Buffer {

@@ -1,6 +1,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import type { GroupCoordinator } from '@odradek/coordinator'
+import { partial } from '@odradek/testkit/partial'
 import { measureLags } from '../../src/history/lags.ts'
+import type { Sharing } from '../../src/share/sharing.ts'
 import { appendTo } from '../support/partitions.ts'
 import { TOPIC_ID, VirtualNode } from '../support/virtual-node.ts'
 
@@ -23,8 +26,8 @@ test('a lag counts committed records, and is unknown when a replica is out of sy
     [Array(200_001).fill(at(1)), [], NaN]
   ]
   for (const [offsets, states, total, isLoading] of rows) {
-    const groups = { isLoading, committedOffsets: () => [offsets] } as never
-    const sharing = { coordinator: { states: () => states } } as never
+    const groups = partial<GroupCoordinator>({ isLoading, committedOffsets: () => [offsets] })
+    const sharing = partial<Sharing>({ coordinator: { states: () => states } })
     assert.equal(measureLags({ cluster: node, replicas: node.replicas, groups, sharing }).total, total)
   }
 })

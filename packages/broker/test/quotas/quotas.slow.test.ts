@@ -21,6 +21,7 @@ import {
   ProduceResponse
 } from '@odradek/protocol'
 import { Identity } from '@odradek/security'
+import { partial } from '@odradek/testkit/partial'
 import { ConnectionQuotas } from '@odradek/transport'
 import type { CodecThreads } from '@odradek/world'
 import { connectionLimitsFrom } from '../../src/node/limits.ts'
@@ -34,7 +35,7 @@ import { batchOf, createTopic, startBroker, type TestBroker } from '../support/t
 type Entity = Readonly<Record<string, string | null>>
 
 describe('the quota of a client', () => {
-  const quotas = new ClientQuotas(undefined as never)
+  const quotas = new ClientQuotas(partial({}))
   const set = (entities: readonly Entity[]): void => {
     const delta = new MetadataDelta(MetadataImage.EMPTY)
     for (const [index, entity] of entities.entries()) {
@@ -67,7 +68,7 @@ describe('the quota of a client', () => {
       set(order.slice(first))
       assert.equal(of('alice', 'app')?.limit, 1, JSON.stringify(order[first]))
     }
-    assert.equal(new ClientQuotas(undefined as never).isActive, false)
+    assert.equal(new ClientQuotas(partial({})).isActive, false)
   })
 
   test('is shared by all clients of a user when it is set for the user, and no client id counts as the default', () => {

@@ -6,6 +6,7 @@ import { MetadataDelta, MetadataImage, metadataRecord } from '@odradek/metadata'
 import { ApiKey, apiKeys, ErrorCode } from '@odradek/protocol'
 import { Identity } from '@odradek/security'
 import { assertFields } from '@odradek/testkit/assert-fields'
+import { partial } from '@odradek/testkit/partial'
 import { ClientQuotas } from '../../src/quotas/client-quotas.ts'
 import { withinQuota } from '../../src/quotas/mutations.ts'
 import { MutationTokens, Rate } from '../../src/quotas/rates.ts'
@@ -169,7 +170,7 @@ test('a fetch pauses for the longer of its two quotas, unless a follower with th
     set('request_percentage', 1)
     const context = { identity: ann, clientId: '', refusals: 0, ...fields }
     const served = { handler: { api: apiKeys.get(ApiKey.FETCH) }, request, response, context, handledMs: 100, nowMs: 0 }
-    assert.equal(throttleMs(quotas, served as never), expected)
+    assert.equal(throttleMs(quotas, partial(served)), expected)
     assert.equal(quotas.exemptPercentage(0) > 0, expected === 0, 'only the time of exempt requests is in their metric')
   }
 })

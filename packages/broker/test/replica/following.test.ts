@@ -1,5 +1,4 @@
 // A follower with real logs and its Replication, whose leader and controller are played by the test.
-
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { LOG_END_PENDING, type MetadataRecord } from '@odradek/metadata'
@@ -11,9 +10,10 @@ import {
   type ListOffsetsRequest
 } from '@odradek/protocol'
 import { assertFields } from '@odradek/testkit/assert-fields'
+import { partial } from '@odradek/testkit/partial'
 import { MissedRemovals } from '../../src/replica/missed-removals.ts'
 import type { Partition } from '../../src/replica/partition.ts'
-import type { TieredLeader } from '../../src/replica/replica-fetcher.ts'
+import type { LeaderLine, TieredLeader } from '../../src/replica/replica-fetcher.ts'
 import { Replication } from '../../src/replica/replication.ts'
 import { damageBatch, startTorn } from '../support/damage.ts'
 import { appendTo, written } from '../support/partitions.ts'
@@ -73,7 +73,7 @@ async function openFollower(placement: Placement & { records?: number; isTorn?: 
   const connect = ({ host }: { host: string }) => {
     const line = { host, isClosed: false }
     lines.push(line)
-    return { request, close: () => Object.assign(line, { isClosed: true }) } as never
+    return partial<LeaderLine>({ request, close: () => Object.assign(line, { isClosed: true }) })
   }
   const isrRequests: ({ body: AlterPartitionRequest } & PromiseWithResolvers<object>)[] = []
   const call = (_: string, body: AlterPartitionRequest) =>
@@ -283,7 +283,7 @@ test('an empty log continues after the tiered records only for a tiered topic wh
     )
     const restores: number[][] = []
     remote.restore = () => new Promise(() => restores.push(range()))
-    log.updateConfig({ ...log.config, tier: tier as never })
+    log.updateConfig({ ...log.config, tier: partial(tier) })
     Object.assign(leader, { earliest: 5, latest: 9 })
     await respond({ errorCode: OFFSET_OUT_OF_RANGE })
     assert.deepEqual([restores, waiting.length], [expected, 1 - expected.length])
@@ -498,7 +498,7 @@ test("the age of a log's end is that of its last record, but not less than that 
     ]
     const log = { localLogStartOffset: 0, logEndOffset: 2, config: { deleteRetentionMs: 1000 }, state: { segments } }
     assert.equal(
-      new MissedRemovals(log as never).isPossible(batchAt(3), 3, { requestedMs: 1000, nowMs: 1000 }),
+      new MissedRemovals(partial(log)).isPossible(batchAt(3), 3, { requestedMs: 1000, nowMs: 1000 }),
       expected
     )
   }

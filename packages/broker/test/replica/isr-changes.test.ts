@@ -1,7 +1,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { type AlterPartitionRequest, ErrorCode } from '@odradek/protocol'
+import { partial, type Some } from '@odradek/testkit/partial'
 import { IsrChanges } from '../../src/replica/isr-changes.ts'
+import type { Partition } from '../../src/replica/partition.ts'
 import { FIRST, isFirst, namesWhere, openAll } from '../support/four-partitions.ts'
 import { controllerWith } from '../support/peers.ts'
 import { type Outcome, scriptedCluster } from '../support/scripted-cluster.ts'
@@ -65,7 +67,7 @@ test('a change of the in-sync replicas is withdrawn only when the controller has
       wantsIsr: () => true,
       onIsrDecided: () => seen.push('decided'),
       onIsrRefused: () => seen.push('withdrawn')
-    }
+    } satisfies Some<Partition>
     const changes = new IsrChanges({
       world,
       nodeId: 1,
@@ -74,7 +76,7 @@ test('a change of the in-sync replicas is withdrawn only when the controller has
       counts: { expands: 0, shrinks: 0, failures: 0 },
       events: { write() {} }
     })
-    changes.request(partition as never, { isr: [], leaderEpoch: 0, partitionEpoch: 0 }, '')
+    changes.request(partial(partition), { isr: [], leaderEpoch: 0, partitionEpoch: 0 }, '')
     await world.advance(1_000)
     assert.equal(seen.join(), expected, `${outcome}`)
   }

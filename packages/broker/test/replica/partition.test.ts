@@ -3,6 +3,7 @@ import { test } from 'node:test'
 import { ErrorCode, encodeBatch, restoreMark } from '@odradek/protocol'
 import { partial } from '@odradek/testkit/partial'
 import { ReplicatedLog } from '../../src/groups/replicated-log.ts'
+import type { BrokerContext } from '../../src/node/broker-context.ts'
 import { appendRestored } from '../../src/produce/restored-batches.ts'
 import type { Partition } from '../../src/replica/partition.ts'
 import { writeMarker } from '../../src/transactions/write-marker.ts'
@@ -379,16 +380,17 @@ test('coordinators and markers write only at a leader of their epoch with enough
     [{ ...TOGETHER, isr: [1] }, ErrorCode.NOT_ENOUGH_REPLICAS]
   ] as const) {
     const partition = await partitions.open(state, { minInsyncReplicas: 2 })
-    const broker = { replicas: { get: () => partition }, transactions: { verification: { onMarker() {} } } } as never
+    const transactions = { verification: { onMarker() {} } }
+    const broker = partial<BrokerContext & { topic: string }>({ replicas: { get: () => partition }, transactions })
     const log = new ReplicatedLog(broker)
-    assert.equal(await writeMarker(broker, {} as never, 'topic', 0), errorCode)
+    assert.equal(await writeMarker(broker, partial({}), 'topic', 0), errorCode)
     assert.deepEqual(
       [3, 2].map((epoch) => log.append(0, batch, epoch).errorCode),
       [errorCode, ErrorCode.NOT_LEADER_OR_FOLLOWER]
     )
     if (partition.isLeader) continue
     assert.deepEqual([(await log.read(0, 0, 1)).errorCode, log.offsets(0)], [errorCode, undefined])
-    assert.deepEqual(appendRestored(partition, batch, {} as never), { errorCode })
+    assert.deepEqual(appendRestored(partition, batch, partial({})), { errorCode })
   }
 })
 

@@ -45,7 +45,7 @@ test('a follower that truncates its log begins a new session: its leader reports
     close() {}
   }
   const fetcher = fetcherOf(sim.node('follower').world, line)
-  fetcher.add(partition as unknown as Partition)
+  fetcher.add(partial<Partition>(partition))
   await sim.advance(1_000)
   assert.deepEqual(sessionEpochs, [0, 0])
   fetcher.close()
@@ -98,7 +98,7 @@ test('a leader that is down is logged once per outage, however often its followe
     isLeader: false,
     log
   } satisfies Some<Partition>
-  fetcher.add(partition as unknown as Partition)
+  fetcher.add(partial<Partition>(partition))
   await sim.advance(2_000)
   fetcher.close()
   assert.equal(requests, 9)
@@ -129,7 +129,7 @@ test('a follower ignores the answer to a fetch of an earlier leader epoch', asyn
     close() {}
   }
   const fetcher = fetcherOf(sim.node('follower').world, line)
-  fetcher.add(partition as unknown as Partition)
+  fetcher.add(partial<Partition>(partition))
   await sim.advance(1_000)
   fetcher.close()
   assert.deepEqual([partition.leaderEpoch, truncations], [3, []])
@@ -169,11 +169,11 @@ test('a fetch looks only at partitions that have changed, and at all of them eve
     close() {}
   }
   const fetcher = fetcherOf(world, line)
-  for (const partition of partitions) fetcher.add(partition as unknown as Partition)
+  for (const partition of partitions) fetcher.add(partial<Partition>(partition))
   await sim.advance(250)
   looks = 0
   partitions[8].log.logStartOffset = 2
-  fetcher.remove(partitions[9] as unknown as Partition)
+  fetcher.remove(partial<Partition>(partitions[9]))
   await sim.advance(200)
   assert.deepEqual([looks, named.slice(-2)], [2, ['5:0-5 forget 9', '5:0-6']])
   await sim.advance(3000)
@@ -283,7 +283,7 @@ for (const { label, logEndOffset, events } of [
         log.logEndOffset = offset
       }
     } satisfies Some<Partition>
-    fetcher.add(partition as unknown as Partition)
+    fetcher.add(partial<Partition>(partition))
     await sim.advance(100)
     fetcher.close()
     assert.deepEqual(seen, events)
@@ -386,7 +386,7 @@ test("a follower beyond the leader's end truncates only by an offset that the le
       close() {}
     }
     const fetcher = fetcherOf(sim.node('follower').world, line)
-    fetcher.add(partition as unknown as Partition)
+    fetcher.add(partial<Partition>(partition))
     await sim.advance(10)
     assert.equal(responses.length, 1, 'a refused fetch is not repeated at once')
     await sim.advance(1_000)

@@ -11,10 +11,13 @@ import {
   JoinGroupResponse
 } from '@odradek/protocol'
 import { anonymous } from '@odradek/security'
+import { partial } from '@odradek/testkit/partial'
+import type { ServerConnection } from '@odradek/transport'
 import { anyone } from '../../src/access/access.ts'
 import { park } from '../../src/groups/parked-response.ts'
 import { Dispatcher } from '../../src/node/dispatcher.ts'
 import { HandlerSlot } from '../../src/node/handler-slot.ts'
+import type { NodeContext } from '../../src/node/node-context.ts'
 import { defineHandler, type Handle, handlerTable } from '../../src/request/handler.ts'
 import type { RequestContext } from '../../src/request/request-context.ts'
 import { createTopic, fetchOne, startBroker } from '../support/test-broker.ts'
@@ -45,7 +48,7 @@ test('a handler that fails gives an error response, and the connection and the n
 /** A dispatcher whose only handler is that of JoinGroup, and a connection to it. */
 function dispatchTo(handle: Handle<object, JoinGroupRequest, JoinGroupResponse>, options: object = {}) {
   const events: unknown[] = []
-  const broker = { quotas: {}, authentication: { onClosed: () => events.push('logged out') } } as never
+  const broker = partial<NodeContext>({ quotas: {}, authentication: { onClosed: () => events.push('logged out') } })
   const handlers = handlerTable([
     defineHandler(JoinGroupRequest, JoinGroupResponse, handle, { access: anyone, ...options })
   ])
@@ -54,11 +57,15 @@ function dispatchTo(handle: Handle<object, JoinGroupRequest, JoinGroupResponse>,
     new Dispatcher({
       world: createWorld(),
       broker,
-      handlers: handlers as never,
+      handlers: handlers,
       onDisconnected: () => events.push('disconnected')
     })
   )
-  const connection = { identity: anonymous('127.0.0.1'), socket: {}, respond: () => events.push('responded') } as never
+  const connection = partial<ServerConnection>({
+    identity: anonymous('127.0.0.1'),
+    socket: {},
+    respond: () => events.push('responded')
+  })
   const frame = Buffer.concat(
     encodeRequestFrame(
       JoinGroupRequest,

@@ -12,6 +12,7 @@ import {
 import { partial } from '@odradek/testkit/partial'
 import type { World } from '@odradek/world'
 import { createNodeWorld } from '@odradek/world/node'
+import type { Authentication } from '../../src/authentication/authentication.ts'
 import { connectionLimitsFrom, openLogFilesFrom, requestMemoryFrom, responseMemoryFrom } from '../../src/node/limits.ts'
 import { Listeners } from '../../src/node/listeners.ts'
 import { batchOf, createTopic, fetchOne, produce, startBroker, valuesOf } from '../support/test-broker.ts'
@@ -80,12 +81,12 @@ describe('limits of connections', () => {
         return Promise.resolve({ ...options, close: () => Promise.resolve() })
       }
       const world = partial<World>({ ...createNodeWorld({}), network: { listen } })
-      const authentication = { listeners: { open: () => undefined, close: () => undefined } } as never
+      const authentication = partial<Authentication>({ listeners: { open: () => undefined, close: () => undefined } })
       const listeners = await Listeners.bind({
         world,
         config,
         authentication,
-        quotas: {} as never
+        quotas: partial({})
       })
       assert.deepEqual(asked, [expected, expected])
       await listeners.close()

@@ -69,7 +69,7 @@ test('the offsets of many groups are fetched, and many groups deleted, in slices
 test('only the fetchers of brokers pass the queue of large requests', () => {
   const passes = (clientId: string, mayAct?: boolean, apiKey: number = ApiKey.FETCH) => {
     const authorizer = mayAct === undefined ? undefined : { permits: () => mayAct }
-    return isFromFollower(partial({ authorizer }), {} as never, { apiKey, clientId })
+    return isFromFollower(partial({ authorizer }), partial({}), { apiKey, clientId })
   }
   assert.deepEqual([passes('node-1-fetcher'), passes('broker-2-fetcher-0', true)], [true, true])
   const others = [passes('node-1-fetcher', false), passes('consumer'), passes('node-1-fetcher', true, ApiKey.METADATA)]
@@ -97,6 +97,6 @@ test('no slice is handled or encoded before the pause in front of it has ended',
     steps.push('go')
   }
   await handleInSlices(ApiKey.OFFSET_FETCH, { groups }, { handle: () => steps.push('handle') && {}, pause })
-  await encodeInSlices(protocol.OffsetFetchResponse as never, { apiVersion: 9, correlationId: 1 }, { groups }, pause)
+  await encodeInSlices(protocol.OffsetFetchResponse, { apiVersion: 9, correlationId: 1 }, { groups }, pause)
   assert.match(steps.join(' '), /^pause go( pause go handle){2}( pause go){3}$/)
 })

@@ -12,7 +12,7 @@ import {
   ReadShareGroupStateSummaryResponse
 } from '@odradek/protocol'
 import { assertFields } from '@odradek/testkit/assert-fields'
-import { partial } from '@odradek/testkit/partial'
+import { partial, type Some } from '@odradek/testkit/partial'
 import type { Partition } from '../../src/replica/partition.ts'
 import { DeadLetters } from '../../src/share/dead-letters.ts'
 import { SharePartition } from '../../src/share/share-partition.ts'
@@ -67,12 +67,12 @@ async function openPartition({ read = 0 as Outcome, write = 0, startOffset = 0 }
       seen.writes++
       return { errorCode: write }
     }
-  }
+  } satisfies Some<ShareStateStore>
   const shared = new SharePartition({
     world: cluster.world,
     groupId: 'g',
     partition: partition as Partition,
-    store: store as unknown as ShareStateStore,
+    store: partial<ShareStateStore>(store),
     settings: () => ({ ...shareSettings(cluster, 'g'), canRenew: false }),
     bury: async () => undefined,
     onLost: () => seen.losses++

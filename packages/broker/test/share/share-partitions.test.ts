@@ -1,13 +1,13 @@
 // Share fetches and acknowledgements at a real log, with a state store and dead letters that the test holds up or
 // fails.
-
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { ShareStateWrite } from '@odradek/coordinator'
+import type { ShareStateStore, ShareStateWrite } from '@odradek/coordinator'
 import { encodeEndMarker } from '@odradek/coordinator'
 import { CONFIG_RESOURCE_GROUP, metadataRecord } from '@odradek/metadata'
 import { ApiKey, ErrorCode, encodeBatch, type ShareFetchResponse } from '@odradek/protocol'
 import { assertFields } from '@odradek/testkit/assert-fields'
+import { partial, type Some } from '@odradek/testkit/partial'
 import type { Need } from '../../src/access/authorizer.ts'
 import { shareFetchHandler } from '../../src/handlers/78-share-fetch.ts'
 import { shareAcknowledgeHandler } from '../../src/handlers/79-share-acknowledge.ts'
@@ -51,7 +51,7 @@ async function openSharing(state: object = {}, settings: Record<string, string> 
         'write',
         `${stateEpoch}/${leaderEpoch} from ${startOffset}${batches.map((one) => ` ${one.firstOffset}-${one.lastOffset}=${one.deliveryState}`).join('')}`
       )
-  }
+  } satisfies Some<ShareStateStore>
   const deadLetters = {
     async write(_group: string, _from: Partition, [letter]: readonly DeadLetter[]) {
       await note('bury', `${letter.firstOffset}-${letter.lastOffset}`)
@@ -60,7 +60,7 @@ async function openSharing(state: object = {}, settings: Record<string, string> 
   const partitions = new SharePartitions({
     cluster: node,
     replicas,
-    store: store as never,
+    store: partial(store),
     deadLetters
   })
   const broker = Object.assign(node, { sharing: { partitions }, ownEndpoint() {}, fetchBytesMax: () => 1 << 20 })
@@ -275,7 +275,7 @@ test('a fetch waits for its minimum, keeps its buffers until they are sent, and 
     nextOffset: 2,
     release
   }))
-  read.mock.mockImplementationOnce(fail as never)
+  read.mock.mockImplementationOnce(fail)
   const failed = await fetch('a', { minBytes: 0 })
   const outcome = await fetch('a', { minBytes: 1000, maxWaitMs: 500 })
   assert.deepEqual(
@@ -601,9 +601,9 @@ test('records that were read for a state that has closed meanwhile are not deliv
 
 test('share groups with the same member id keep their own sessions and partitions', async () => {
   const { node, world } = await openAll()
-  const store = {
+  const store = partial<ShareStateStore>({
     read: async () => ({ errorCode: ErrorCode.NONE, state: { stateEpoch: 0, startOffset: 0, batches: [] } })
-  } as never
+  })
   const shared = new SharePartitions({ cluster: node, replicas: node.replicas, store, deadLetters: { write: fail } })
   for (const groupId of ['a', 'b']) {
     shared.sessions.create(groupId, 'member', { connectionId: groupId, owner: 'o' })

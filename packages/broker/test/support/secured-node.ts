@@ -62,7 +62,7 @@ export class SecuredNode {
     this.authentication = new Authentication({
       world: Object.assign(this.world, { network: {} }),
       config: this.config,
-      image: () => this.image as never,
+      image: () => partial(this.image),
       audit: partial({ logOnce: (event: AuditEvent) => this.audited.push(event) })
     })
   }

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { setImmediate } from 'node:timers/promises'
+import { partial, type Some } from '@odradek/testkit/partial'
 import type { HttpRequest, World } from '@odradek/world'
 import { OtlpForwarder } from '../../src/telemetry/otlp-forwarder.ts'
 import { createWorld } from '../support/virtual-node.ts'
@@ -21,8 +22,8 @@ async function forward(pushes: readonly string[], statuses: number[]) {
     network: { request },
     timers: { schedule: (_: number, run: () => void) => due.push(run) },
     logger: { log: (...line: string[]) => warnings.push(line[2]) }
-  }
-  const forwarder = new OtlpForwarder(world as unknown as World, 'http://user:secret@127.0.0.1:4318/v1/metrics')
+  } satisfies Some<World>
+  const forwarder = new OtlpForwarder(partial<World>(world), 'http://user:secret@127.0.0.1:4318/v1/metrics')
   for (const push of pushes) forwarder.add(Buffer.from(push))
   for (const run of due) {
     run()

@@ -8,7 +8,8 @@ import {
   WriteTxnMarkersRequest,
   WriteTxnMarkersResponse
 } from '@odradek/protocol'
-import { partial } from '@odradek/testkit/partial'
+import { partial, type Some } from '@odradek/testkit/partial'
+import type { BrokerContext } from '../../src/node/broker-context.ts'
 import type { Partition } from '../../src/replica/partition.ts'
 import type { RequestContext } from '../../src/request/handler.ts'
 import { MarkerSender } from '../../src/transactions/marker-sender.ts'
@@ -75,9 +76,9 @@ test('a group coordinator that is not ready makes the sender of a marker look fo
       replicas: { get: () => ({ checkLeader: () => ErrorCode.NONE }) },
       transactions: { verification: { onMarker() {} } },
       groups: { completeTransaction: async () => errorCode }
-    }
+    } satisfies Some<BrokerContext>
     const expected = errorCode === ErrorCode.INVALID_PRODUCER_EPOCH ? errorCode : ErrorCode.NOT_LEADER_OR_FOLLOWER
-    assert.equal(await writeMarker(broker as never, marker, '__consumer_offsets', 0), expected)
+    assert.equal(await writeMarker(partial(broker), marker, '__consumer_offsets', 0), expected)
   }
 })
 

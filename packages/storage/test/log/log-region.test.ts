@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { encodeBatch } from '@odradek/protocol'
+import { partial } from '@odradek/testkit/partial'
 import { lendRegion } from '../../src/log/log-region.ts'
 import { Segment } from '../../src/segment/segment.ts'
 
@@ -18,7 +19,7 @@ function openSegment(indexIntervalBytes: number) {
   }
   const segment = new Segment(
     0,
-    { pageCache, lend: (position: number, length: number) => ({ position, length }) } as never,
+    partial({ pageCache, lend: (position: number, length: number) => ({ position, length }) }),
     0
   )
   for (const offset of offsets) segment.addBatch(offset + 1, 1, BYTES, indexIntervalBytes)

@@ -1,8 +1,10 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { partial } from '@odradek/testkit/partial'
 import { VirtualWorld } from '@odradek/testkit/virtual-world'
 import { sleep } from '@odradek/world'
 import { LogWriter } from '../../src/log/log-writer.ts'
+import type { Segment } from '../../src/segment/segment.ts'
 
 /** A letter is one byte and one offset, and a write takes 10 ms. */
 function openWriter() {
@@ -12,7 +14,7 @@ function openWriter() {
     events.push(`${buffers.join('')} at ${position}`)
     return sleep(world, 10)
   }
-  const segment = { file: { isCreated: true, write } } as never
+  const segment = partial<Segment>({ file: { isCreated: true, write } })
   const owner = {
     beforeFirstWrite: () => undefined,
     onChunkWritten: (end: number) => events.push(end),

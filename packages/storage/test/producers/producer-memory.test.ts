@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import { ErrorCode } from '@odradek/protocol'
+import { partial } from '@odradek/testkit/partial'
 import type { PartitionLog } from '../../src/log/partition-log.ts'
 import { ProducerMemory } from '../../src/producers/producer-memory.ts'
 import { batchOf, clockedWorld, createLog, logConfig, NOW, openManager, settle } from '../support.ts'
@@ -105,10 +106,10 @@ test('a refusal holds up only its own partition, producer and epoch, and only fo
 
 test('a crowded partition expires idle producers, and refuses new ones, on a node with room', () => {
   const producers = { size: 50_001, markTime() {}, expireIdle: () => producers.size-- && 1 }
-  const log = { name: 'topic-0', state: { producers } } as never
+  const log = partial<PartitionLog>({ name: 'topic-0', state: { producers } })
   const memory = new ProducerMemory({ world: clockedWorld().world, logs: () => [log], producersMax: () => 1e9 })
   assert.deepEqual(
-    [0, 1000].map((now) => memory.admit(log, {} as never, { now })?.errorCode),
+    [0, 1000].map((now) => memory.admit(log, partial({}), { now })?.errorCode),
     [REFUSED, undefined]
   )
 })

@@ -342,7 +342,7 @@ replicaTest(
     await replica.sleep(100_000)
     storage.readMark('', replica.signal).catch(({ code }) => ended.push(code))
     storage
-      .copySegment({} as never, partial({ readLog: async () => {} }), replica.signal)
+      .copySegment(partial({}), partial({ readLog: async () => {} }), replica.signal)
       .catch(({ name }) => ended.push(name))
     const after = async (ms: number) => {
       await replica.sleep(ms)
