@@ -28,6 +28,8 @@ async function countLookUps(t: TestContext, topicCount: number, use: Use): Promi
     assert.equal(using.state, 'done')
   } finally {
     Map.prototype.get = get
+    // A second mock of the connections in one test would outlive that test.
+    t.mock.restoreAll()
   }
   return count
 }
