@@ -304,6 +304,12 @@ test('a left-out field that moves into a struct, or that older records have unde
   await assert.rejects(new Copy().run([present, moved], omit), /: auth.token, auth.pw\. .*column.auth.pw=omit/)
   await assert.rejects(new Copy().run([older, present], omit), /values: pass\. /)
 
+  const fields = struct({ id: 1, pw: '', pass: '' }).fields?.map((field) =>
+    field.name === 'pw' ? { ...field, aliases: ['pass'] } : field
+  )
+  const passedOn: GivenRecord = { valueSchema: { type: 'STRUCT', fields }, value: { id: 1, pw: 'x', pass: 'y' } }
+  await assert.rejects(new Copy().run([older, passedOn], omit), /values: pass\. /)
+
   const { rows } = await new Copy().run([older, present], { ...omit, 'iceberg.tables.column.pass': 'omit' })
   assert.deepEqual(rows, [{ id: 1 }, { id: 1 }])
 })
@@ -324,7 +330,10 @@ test('a new table takes the settings for the present name of a field, if older r
     valueSchema: { type: 'STRUCT', fields: [{ name, aliases, schema: { type: 'INT64' } }] },
     value: { [name]: 1_700_000_000_000 }
   })
-  const settings: Settings[] = [{ 'iceberg.tables.column.at': 'timestamptz' }, { 'iceberg.tables.default-partition-by': 'day(at)' }]
+  const settings: Settings[] = [
+    { 'iceberg.tables.column.at': 'timestamptz' },
+    { 'iceberg.tables.default-partition-by': 'day(at)' }
+  ]
 
   for (const setting of settings) {
     const appends = { ...setting, 'iceberg.tables.upsert-mode-enabled': 'false' }

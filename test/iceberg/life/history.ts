@@ -5,6 +5,7 @@ import type { Settings, SinkRecord } from '@odradek/connect'
 import { JsonConverter, type RecordConverter } from '@odradek/connect'
 import { registryConverters } from '@odradek/connectors'
 import type { Kafka } from 'odradek'
+import type { Dice } from './dice.ts'
 import type { Row } from './meaning.ts'
 
 export interface RawRecord {
@@ -18,6 +19,8 @@ export interface TableView {
   readonly warnings: readonly string[]
   /** Whether the copy promises to rename a column by Avro's aliases and Protobuf's numbers. */
   readonly followsRenames: boolean
+  /** All names of a field whose values must not be in the table. */
+  readonly secret?: readonly string[] | undefined
 }
 
 export interface History extends Partial<AsyncDisposable> {
@@ -33,6 +36,8 @@ export interface History extends Partial<AsyncDisposable> {
    * then ends.
    */
   findWayAtSource?(message: string): string | undefined
+  /** The present name of a field that a user may leave out, and the list that gets all its names. */
+  pickSecret?(dice: Dice): { name: string; names: readonly string[] } | undefined
   checkTable(view: TableView): void
   /** For files that have each record. `leftOut` are the names of the fields that a setting of the copy has dropped. */
   checkLog(rows: readonly Row[], leftOut: readonly string[]): void

@@ -137,7 +137,7 @@ class Life {
       return s3Copy(history, { format: kind === 'avro' ? 'AvroFormat' : 'ParquetFormat', folder, dice, reader })
 
     const env = { ODRADEK_BROKERS: broker.bootstrapServers, ODRADEK_SCHEMA_REGISTRY: broker.schemaRegistryUrl }
-    return icebergCopy(history, { folder, env, reader })
+    return icebergCopy(history, { folder, env, dice, reader })
   }
 }
 

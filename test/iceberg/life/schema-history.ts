@@ -11,6 +11,7 @@ import {
   type Field,
   findDifference,
   hasField,
+  type Member,
   plainDatum,
   type RecordFormat,
   Shapes
@@ -41,7 +42,7 @@ export class SchemaHistory implements History {
   readonly #shapes: Shapes
   readonly #registry: SchemaRegistry
   readonly #counter: Field
-  readonly #sent: Datum[] = []
+  readonly #sent: { readonly members: readonly Member[] }[] = []
   /** The newest is the last. */
   readonly #versions: Version[] = []
 
@@ -78,7 +79,7 @@ export class SchemaHistory implements History {
         field: this.#counter,
         datum: { kind: 'scalar', type: format.counter, given, meaning: `number ${given}` }
       } as const
-      const datum: Datum = { kind: 'record', members: [n, ...this.#shapes.drawMembers(fields)] }
+      const datum = { kind: 'record', members: [n, ...this.#shapes.drawMembers(fields)] } as const
       note(show(plainDatum(datum)))
       this.#sent.push(datum)
       records.push({ key: null, value: Buffer.concat([head, format.encode(datum)]) })
@@ -86,18 +87,33 @@ export class SchemaHistory implements History {
     await this.topic.send(records)
   }
 
-  checkTable({ rows, followsRenames }: Omit<TableView, 'warnings'>, leftOut: readonly string[] = []): void {
+  pickSecret(dice: Dice): Field | undefined {
+    const fields = this.#versions.at(-1)?.fields.filter(({ shape }) => shape.kind !== 'choice') ?? []
+    return this.#options.format.hasRenames && fields.length > 0 ? dice.pick(fields) : undefined
+  }
+
+  checkTable({ rows, followsRenames, secret }: Omit<TableView, 'warnings'>, leftOut: readonly string[] = []): void {
     const numbers = this.#sent.map((_, n) => `number ${n}`)
     assert.deepEqual(rows.map(({ n }) => n).sort(), numbers.toSorted(), 'the copy has other records than the topic')
 
     // A sink may drop only the fields that a later version has removed.
     // The converter adds a number to the name of a oneof.
     const reported = leftOut.map((name) => name.replace(/_\d+$/, ''))
-    const mayBeLeftOut = (field: Field): boolean =>
+    const isDropped = (field: Field): boolean =>
       reported.includes(field.name) && !hasField(this.#versions[this.#versions.length - 1].fields, field)
+
+    // A field with a former name of a left-out one is left out too, and stays so after its own renames.
+    const secretNames = new Set(secret)
+    const hasSecretName = ({ names }: Field): boolean => names.some((name) => secretNames.has(name))
+    for (const field of this.#versions.flatMap(({ fields }) => fields)) {
+      if (hasSecretName(field)) for (const name of field.names) secretNames.add(name)
+    }
+    const mayBeLeftOut = (field: Field): boolean => isDropped(field) || hasSecretName(field)
     const rules = { followsRenames, mayBeLeftOut, hasSchema: this.#options.format.registry !== undefined }
     for (const row of rows) {
-      const difference = findDifference(this.#sent[numbers.indexOf(String(row.n))], row, rules)
+      const { members } = this.#sent[numbers.indexOf(String(row.n))]
+      const datum: Datum = { kind: 'record', members: members.filter(({ field }) => field.names !== secret) }
+      const difference = findDifference(datum, row, rules)
       assert.ok(difference === undefined, `in the record with the ${row.n}, ${difference}`)
     }
   }
@@ -123,6 +139,9 @@ export class SchemaHistory implements History {
       const earlier = this.#versions.find((version) => version.head.equals(head))
       if (earlier && !allFields(fields).every((field) => hasField(earlier.fields, field))) return
       note(schema)
+
+      // The registry has no later version that lacks a field, so its number is not free.
+      if (earlier) return void this.#versions.push({ fields, head })
     }
     this.#shapes.accept(fields)
     this.#versions.push({ fields, head })

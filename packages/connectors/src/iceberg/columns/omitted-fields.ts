@@ -4,7 +4,8 @@
 // A table remembers the most left-out fields that one record has declared. A record that declares fewer brings no new
 // column until its user has decided. A rename whose rule is carried along keeps the number. Plain JSON declares nothing.
 
-import { ConfigError, type Schema, type Settings } from '@odradek/connect'
+import { ConfigError, type Field, type Schema, type Settings } from '@odradek/connect'
+import { TAG } from '../../converters/protobuf-schema.ts'
 import { children, isStruct } from '../data/schema.ts'
 import type { StructType, Type } from '../data/types.ts'
 import { fieldNames } from './field-history.ts'
@@ -58,10 +59,11 @@ export class OmittedFields {
       present(row).length < expected.length ? 'lacking' : 'whole'
     )
 
-    // A field that a record has beside all left-out ones is another field.
-    const suspects = findNewFields(before, after).filter(
-      (path) => lacking.some((row) => has(row, path)) && !whole.some((row) => has(row, path))
-    )
+    const isSuspect = (path: string): boolean =>
+      lacking.some(
+        (row) => has(row, path) && !whole.some((other) => hasSameField(other, { row, path, omitted: paths }))
+      )
+    const suspects = findNewFields(before, after).filter(isSuspect)
     if (suspects.length === 0) return
 
     const isDecided = suspects.some((path) => this.#rules[path] === NO_RULE)
@@ -101,14 +103,29 @@ const isDeclared = ({ schema, isChange }: SourceRow): boolean => schema?.fields 
 const has = (row: SourceRow, path: string): boolean => declaresField(row, path) || hasField(row, path)
 
 function declaresField({ schema, value }: SourceRow, path: string): boolean {
-  return schema?.fields === undefined ? Object.hasOwn(Object(value), path) : hasPath(schema, path)
+  return schema?.fields === undefined ? Object.hasOwn(Object(value), path) : findField(schema, path) !== undefined
 }
 
-function hasPath({ values, fields = [] }: Schema, path: string): boolean {
-  if (values) return hasPath(values, path)
-  return fields.some(
-    ({ name, schema }) => name === path || (path.startsWith(`${name}.`) && hasPath(schema, path.slice(name.length + 1)))
-  )
+/** Whether a record has a row's field beside the left-out ones. Its name alone may have been passed on by one of them. */
+function hasSameField(
+  whole: SourceRow,
+  { row, path, omitted }: { row: SourceRow; path: string; omitted: readonly string[] }
+): boolean {
+  const number = ({ schema }: SourceRow) => findField(schema, path)?.schema.parameters?.[TAG]
+  const aliases = omitted.flatMap((each) => findField(whole.schema, each)?.aliases ?? [])
+  const isFormerName = path.split('.').some((name) => aliases.includes(name))
+  return has(whole, path) && number(whole) === number(row) && !isFormerName
+}
+
+function findField(struct: Schema | null, path: string): Field | undefined {
+  if (struct?.values) return findField(struct.values, path)
+
+  for (const field of struct?.fields ?? []) {
+    if (field.name === path) return field
+    const inner = path.startsWith(`${field.name}.`) && findField(field.schema, path.slice(field.name.length + 1))
+    if (inner) return inner
+  }
+  return undefined
 }
 
 /** The paths of the fields that have got their first column. */
