@@ -157,6 +157,18 @@ postgresTest(
     restore()
     await sink.send()
     await sink.failsWith(REPLACED)
+
+    // This dump is older than the deleted row.
+    await sink.start(CONSENT)
+    await sink.advance()
+    await sink.start()
+    const restoreAgain = sink.dump('--clean')
+    await sink.advance()
+    await sink.advance()
+    await sink.advance(8)
+    restoreAgain()
+    await sink.send()
+    await sink.failsWith(REPLACED)
   }
 )
 

@@ -23,10 +23,29 @@ export type ChangeDigest = {
   readonly isDelete: boolean
 }
 
-/** Undefined for a truncate, which names no row, and for an update, which may have found none. */
-export async function digestChange(database: Database, { row, types }: Change): Promise<ChangeDigest | undefined> {
-  if (row.action === 'truncate' || row.action === 'update') return undefined
+/** The changes of one table that are kept in memory. */
+export const RECENT_CHANGES = 20
 
+/** The last of the recent changes. A backup may be older than a deleted row, so a delete comes with the last write. */
+export async function digestLastChanges(database: Database, recent: readonly Change[]): Promise<ChangeDigest[]> {
+  const digests: ChangeDigest[] = []
+  const deletedKeys = new Set<string>()
+
+  for (const change of recent.toReversed()) {
+    // A truncate names no row, and an update may have found none.
+    const { action, key, values } = change.row
+    if (action === 'truncate' || action === 'update' || key.join() !== recent.at(-1)?.row.key.join()) break
+
+    const keyText = JSON.stringify(values.slice(0, key.length))
+    const isKeptWrite = action !== 'delete' && !deletedKeys.has(keyText)
+    if (isKeptWrite || digests.length === 0) digests.push(await digestChange(database, change))
+    if (isKeptWrite) break
+    deletedKeys.add(keyText)
+  }
+  return digests
+}
+
+async function digestChange(database: Database, { row, types }: Change): Promise<ChangeDigest> {
   const values = types.map((type, i) => `$${i + 1}::${type}`)
   const digest = await selectValue(database, `SELECT ${digestSql(values)}`, row.values)
   const columns = [...row.key, ...row.others]

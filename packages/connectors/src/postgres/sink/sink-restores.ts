@@ -6,9 +6,11 @@
 
 import type { SinkNotes } from '@odradek/connect'
 import { type Database, SqlError } from '../database.ts'
-import { type Change, type ChangeDigest, digestChange, lacksChange } from './sink-last-change.ts'
+import { type Change, type ChangeDigest, digestLastChanges, lacksChange, RECENT_CHANGES } from './sink-last-change.ts'
+import type { FittedRow, SinkTables } from './sink-tables.ts'
 
 const CACHED_MAX = 10_000
+const RECENT_TABLES_MAX = 1000
 const SERVER = 'server'
 const SYSTEM = '(SELECT system_identifier FROM pg_control_system())'
 
@@ -24,7 +26,7 @@ const LOG_POSITION = `
     (pg_last_wal_replay_lsn() - '0/0')::text AS "recoveredLsn", extract(epoch FROM pg_postmaster_start_time())::text AS "startedAt"`
 
 type TableIdentity = { readonly id: string; readonly file: string }
-type TableNote = TableIdentity & { readonly lastChange?: ChangeDigest }
+type TableNote = TableIdentity & { readonly lastChanges?: ChangeDigest[] }
 
 interface TableFacts extends TableIdentity {
   readonly isReadable: boolean
@@ -54,8 +56,10 @@ export class RestoreWatch {
   readonly #options: Options
   /** The tables as this task has last seen them. */
   readonly #tables = new Map<string, TableIdentity>()
-  /** By table: the last change of this task, until it is in the table's note. */
-  readonly #lastChanges = new Map<string, Change>()
+  /** By table: the last changes of this task. */
+  readonly #recent = new Map<string, readonly Change[]>()
+  /** The tables whose notes lack the last of them. */
+  readonly #unnoted = new Set<string>()
   /** The server's log after the last transaction of this task. */
   #position: LogPosition | undefined
 
@@ -86,13 +90,19 @@ export class RestoreWatch {
 
     if (!isSame(note, facts)) await this.#options.notes.put(table, identity)
     if (this.#tables.size === CACHED_MAX) this.#tables.clear()
+    if (this.#recent.size >= RECENT_TABLES_MAX) this.forgetChanges()
     this.#tables.set(table, identity)
-    this.#lastChanges.delete(table)
+    this.#recent.delete(table)
+    this.#unnoted.delete(table)
   }
 
   /** Never throws, since a delivery that has failed is written again. */
-  async afterCommit(database: Database, lastChanges: readonly Change[]): Promise<void> {
-    for (const change of lastChanges) this.#lastChanges.set(change.row.table, change)
+  async afterCommit(database: Database, rows: readonly FittedRow[], tables: SinkTables): Promise<void> {
+    for (const [table, written] of Map.groupBy(rows, (row) => row.table)) {
+      const changes = written.slice(-RECENT_CHANGES).map((row) => ({ row, types: tables.declaredTypes(row) }))
+      this.#recent.set(table, [...(this.#recent.get(table) ?? []), ...changes].slice(-RECENT_CHANGES))
+      this.#unnoted.add(table)
+    }
 
     const [position] = await this.#ask<LogPosition>(database, LOG_POSITION).catch(() => [])
     this.#position = position ?? this.#position
@@ -101,24 +111,23 @@ export class RestoreWatch {
   /** Before the commit of offsets. If the server is away, a note loses its change, and this task keeps the newer one. */
   async flush(database: Database | undefined): Promise<void> {
     const { notes } = this.#options
-    if (this.#position !== undefined && this.#lastChanges.size > 0) await notes.put(SERVER, this.#position)
+    if (this.#position !== undefined && this.#unnoted.size > 0) await notes.put(SERVER, this.#position)
 
-    for (const [table, change] of this.#lastChanges) {
-      const identity = this.#tables.get(table)
-      let lastChange: ChangeDigest | undefined
-      if (database !== undefined) {
-        try {
-          lastChange = await digestChange(database, change)
-          this.#lastChanges.delete(table)
-        } catch (error) {
-          if (error instanceof SqlError) this.#lastChanges.delete(table)
-        }
-      }
+    for (const table of this.#unnoted) {
+      const recent = this.#recent.get(table) ?? []
+      const lastChanges = database && (await digestLastChanges(database, recent).catch(() => undefined))
+      if (lastChanges !== undefined) this.#unnoted.delete(table)
 
       // A note that another task has written for a later table stays.
+      const identity = this.#tables.get(table)
       if (identity !== undefined && isSame(await this.#readNote(table), identity))
-        await notes.put(table, { ...identity, ...(lastChange && { lastChange }) })
+        await notes.put(table, { ...identity, lastChanges: lastChanges ?? [] })
     }
+  }
+
+  /** Another task may change these rows from now on. */
+  forgetChanges(): void {
+    this.#recent.clear()
   }
 
   /** For a table with another id or file than `earlier`. */
@@ -145,10 +154,11 @@ export class RestoreWatch {
 
   /** False if the table has other columns, or is too large to search. */
   async #lacksLastChange(database: Database, table: string, note: TableNote): Promise<boolean> {
-    const own = this.#lastChanges.get(table)
+    const own = this.#unnoted.has(table) ? (this.#recent.get(table) ?? []) : undefined
     try {
-      const change = own === undefined ? note.lastChange : await digestChange(database, own)
-      return change !== undefined && (await lacksChange(database, table, change))
+      const changes = own === undefined ? (note.lastChanges ?? []) : await digestLastChanges(database, own)
+      for (const change of changes) if (await lacksChange(database, table, change)) return true
+      return false
     } catch {
       // A lost connection fails here, so that the next delivery searches again.
       await database.query('SELECT')

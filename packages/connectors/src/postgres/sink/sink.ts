@@ -138,6 +138,7 @@ class TableSink implements Sink {
 
   release(partitions: readonly SinkPartition[]): void {
     this.#unfilled.release(partitions)
+    if (partitions.length > 0) this.#restores?.forgetChanges()
   }
 
   async close(): Promise<void> {
@@ -243,9 +244,8 @@ class TableSink implements Sink {
     this.#unfilled.onWritten(records, accepted, unfilled)
     await copies?.afterCommit()
 
-    const lastRows = new Map(accepted.filter((row) => !unfilled.has(row)).map((row) => [row.table, row]))
-    const lastChanges = Array.from(lastRows.values(), (row) => ({ row, types: tables.declaredTypes(row) }))
-    await this.#restores?.afterCommit(database, lastChanges)
+    const written = unfilled.size === 0 ? accepted : accepted.filter((row) => !unfilled.has(row))
+    await this.#restores?.afterCommit(database, written, tables)
   }
 
   /** Adds to `faults` and `unfilled`. */
