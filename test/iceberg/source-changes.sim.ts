@@ -279,16 +279,61 @@ test('no new column takes the place of a left-out field before the user has deci
     await copy.run([change({ id: 1, a: 1 }), change({ id: 1, a: 1, pw: 'x' })])
 
     const renamed = change({ id: 1, a: 1, password: 'x' })
-    await assert.rejects(copy.run([renamed]), /lack the left-out field pw.*: password\. .*column.password=omit/)
+    await assert.rejects(
+      copy.run([renamed]),
+      /left-out field pw may have another name.*: password\. .*column.password=omit/
+    )
     await copy.run([], rule('password', 'omit'))
     await copy.run([change({ id: 1, a: 1, password: 'x', b: 1 })])
 
-    const dropped = change({ id: 1, a: 1, b: 1 })
-    await assert.rejects(copy.run([dropped, change({ id: 1, a: 1, b: 1, c: 1 })]), /If none has them, .*column.c=auto/)
+    await assert.rejects(copy.run([change({ id: 1, a: 1, b: 1, c: 1 })]), /If none has them, .*column.c=auto/)
     await copy.run([], rule('c', 'auto'))
     const { rows } = await copy.run([change({ id: 1, a: 1, b: 1, c: 1, d: 1 })])
     assert.deepEqual(rows, [{ id: 1, a: 1, b: 1, c: 1, d: 1 }])
   }
+})
+
+test('the rename of a left-out column is noticed at once after the setting, and beside other changes', async () => {
+  const omit = { 'iceberg.tables.column.pw': 'omit', 'iceberg.tables.column.ssn': 'omit' }
+  const first = put('id', { id: 1, pw: 'x', note: 'n' })
+  const migrations: [before: Settings, row: ConnectObject][] = [
+    [{}, { id: 1, old: 'x', note: 'n' }],
+    [omit, { id: 1, old: 'x', note: 'n', pw: 'y' }],
+    [omit, { id: 1, old: 'x', note: 'n', ssn: 'y' }]
+  ]
+
+  for (const [settings, row] of migrations) {
+    const copy = new Copy()
+    await copy.run([first], settings)
+    await assert.rejects(copy.run([put('id', row)], omit), /left-out field pw .* values: old\. /)
+
+    await copy.run([], { ...omit, 'iceberg.tables.column.old': 'omit' })
+    assert.deepEqual((await copy.run([put('id', { ...row, n: 1 })])).rows, [{ id: 1, note: 'n', n: 1 }])
+  }
+})
+
+test('a left-out column that its database drops stops the copy, since another may have its values', async () => {
+  const copy = new Copy()
+  await copy.run([put('id', { id: 1, pw: 'x', note: 'n' })], { 'iceberg.tables.column.pw': 'omit' })
+  await assert.rejects(
+    copy.run([put('id', { id: 1, note: 'x' })]),
+    /no longer has the left-out field pw.*column.pw=auto/
+  )
+
+  const { rows } = await copy.run([], { 'iceberg.tables.column.note': 'omit', 'iceberg.tables.column.pw': 'auto' })
+  assert.deepEqual(rows, [{ id: 1 }])
+})
+
+test('a field within a text of JSON cannot be left out', async () => {
+  const copy = new Copy()
+  await copy.run([put('id', { id: 1, doc: '{"a":1}' })], { 'iceberg.tables.column.doc.pw': 'omit' })
+  await assert.rejects(
+    copy.run([put('id', { id: 1, doc: '{"pw":"x"}' })]),
+    /doc.pw cannot be left out.*column.doc=omit/
+  )
+
+  const { rows } = await copy.run([], { 'iceberg.tables.column.doc': 'omit' })
+  assert.deepEqual(rows, [{ id: 1 }])
 })
 
 test('a left-out field that moves into a struct, or that older records have under another name, stops the sink', async () => {

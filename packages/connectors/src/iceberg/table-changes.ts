@@ -96,6 +96,7 @@ export function planTable(lake: Lake, columns: TableColumns, cause: Cause, base 
   columns.omitted.checkNewColumns(changes, {
     before: columns.schema,
     after: schema,
+    keyPaths,
     expectsOne: isNew && lake.context.hasOneTable === true
   })
 

@@ -104,6 +104,7 @@ export class TableColumns {
     this.#carried = new CarriedRules(rules, stored.ruledFields, settings.columnOptions.formerNames)
     this.omitted = new OmittedFields(stored.omitted ?? [], this.#carried.rules, advise)
     this.newRules = Object.keys(settings.columnRules).filter((path) => rules[path] !== stored.rules?.[path])
+    this.omitted.expect(this.#newRulesWithColumns())
 
     const partitionFields = metadata?.['partition-specs'].flatMap(({ fields }) => fields) ?? []
     const ids = withOrigin && columnIds(withOrigin)
@@ -127,16 +128,19 @@ export class TableColumns {
   }
 
   get hasUnstoredRules(): boolean {
-    return this.newRules.length > 0 || this.#carried.changes > 0 || this.omitted.hasChanged
+    return this.newRules.length > 0 || this.#carried.changes > 0 || this.omitted.needsPlan
   }
 
   /** What a user should know of the rules that the table has not stored yet. */
   get ruleNotes(): string[] {
-    const paths = this.schema === undefined ? [] : [...columnIds(this.schema).keys()]
-    const hasColumn = (path: string) => paths.some((each) => each === path || each.startsWith(`${path}.`))
-    const late = this.newRules.filter((path) => this.options.rules?.get(path)?.kind === 'omit' && hasColumn(path))
+    const late = this.#newRulesWithColumns().filter((path) => this.options.rules?.get(path)?.kind === 'omit')
     const notes = late.map((path) => `The field ${path} is left out from here on. Earlier rows keep their values`)
     return [...notes, ...this.#carried.notes]
+  }
+
+  #newRulesWithColumns(): string[] {
+    const paths = this.schema === undefined || this.newRules.length === 0 ? [] : [...columnIds(this.schema).keys()]
+    return this.newRules.filter((path) => paths.some((each) => each === path || each.startsWith(`${path}.`)))
   }
 
   /** Whether the table has another key than at its creation. */

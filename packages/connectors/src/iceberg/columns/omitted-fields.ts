@@ -1,8 +1,10 @@
 // Keeps the values of a left-out field out of the table when the field gets another path that nothing links to the
 // first, as by a move into a oneof or a rename in a database.
 //
-// A table remembers the most left-out fields that one record has declared. A record that declares fewer brings no new
-// column until its user has decided. A rename whose rule is carried along keeps the number. Plain JSON declares nothing.
+// A table remembers the most left-out fields that one record has declared. A record that lacks one brings no new column
+// until its user has decided. Producers of several versions may take turns, so for them only the number of such fields
+// counts, which a rename keeps. For a database the names count, and each loss needs a decision. Plain JSON declares
+// nothing.
 
 import { ConfigError, type Field, type Schema, type Settings } from '@odradek/connect'
 import { TAG } from '../../converters/protobuf-schema.ts'
@@ -19,6 +21,8 @@ const NAMED_MAX = 10
 interface Change {
   readonly before: StructType | undefined
   readonly after: StructType
+  /** Of a new table. They cannot be left out. */
+  readonly keyPaths: readonly string[]
   /** Whether the records must have a left-out field even if no earlier one had. */
   readonly expectsOne: boolean
 }
@@ -26,7 +30,8 @@ interface Change {
 export class OmittedFields {
   /** The paths of the most fields that one record has declared. */
   known: readonly string[]
-  hasChanged = false
+  /** Whether the table must be planned before the next row is written. */
+  needsPlan = false
   readonly #rules: Settings
   readonly #advise: Advise
   #lastSchema: Schema | undefined
@@ -38,41 +43,63 @@ export class OmittedFields {
     this.#advise = advise
   }
 
+  /** For new rules whose fields have columns, since no record may come before their rename. */
+  expect(paths: readonly string[]): void {
+    const added = paths.filter((path) => this.#rules[path] === 'omit' && !this.known.includes(path))
+    if (added.length > 0) this.#remember([...this.known, ...added])
+  }
+
   see(row: SourceRow): void {
     if (!isDeclared(row) || row.schema === this.#lastSchema) return
     this.#lastSchema = row.schema ?? undefined
 
     const declared = this.#paths().filter((path) => declaresField(row, path))
-    if (declared.length > this.known.length) this.#remember(declared)
+    const isLacking = this.#lacks(row, this.known)
+    if (declared.length > this.known.length && !isLacking) this.#remember(declared)
+    if (isLacking && row.isChange) this.needsPlan = true
   }
 
   /** Throws if a new column for these rows may get the values of a left-out field. */
-  checkNewColumns(rows: readonly SourceRow[], { before, after, expectsOne }: Change): void {
+  checkNewColumns(rows: readonly SourceRow[], { before, after, keyPaths, expectsOne }: Change): void {
     const paths = this.#paths()
     const isUnmet = expectsOne && !rows.some((row) => paths.some((path) => has(row, path)))
     const expected = isUnmet ? paths.slice(0, 1) : this.known
     if (expected.length === 0) return
 
-    const present = (row: SourceRow): string[] => paths.filter((path) => has(row, path))
     const oneOfEachSchema = [...new Map(rows.filter(isDeclared).map((row) => [row.schema, row])).values()]
-    const { lacking = [], whole = [] } = Object.groupBy(oneOfEachSchema, (row) =>
-      present(row).length < expected.length ? 'lacking' : 'whole'
-    )
+    const lacking = oneOfEachSchema.filter((row) => this.#lacks(row, expected))
+    const whole = oneOfEachSchema.filter((row) => !lacking.includes(row))
+    const [first] = rows
 
-    const isSuspect = (path: string): boolean =>
-      lacking.some(
-        (row) => has(row, path) && !whole.some((other) => hasSameField(other, { row, path, omitted: paths }))
-      )
-    const suspects = findNewFields(before, after).filter(isSuspect)
-    if (suspects.length === 0) return
+    const mayHaveValues = (row: SourceRow, path: string): boolean =>
+      has(row, path) && !whole.some((other) => hasSameField(other, { row, path, omitted: paths }))
+    const overtaken = (path: string): string[] => (before === undefined ? [] : columnsAfter(first, path, expected))
+    const suspects = findNewFields(before, after)
+      .filter((path) => !keyPaths.includes(path))
+      .filter((path) => lacking.some((row) => mayHaveValues(row, path)) || overtaken(path).length > 0)
 
     const isDecided = suspects.some((path) => this.#rules[path] === NO_RULE)
-    if (!isDecided)
-      throw this.#refuse(
-        expected.filter((path) => !has(lacking[0], path)),
-        suspects
-      )
-    if (present(rows[0]).length < this.known.length) this.#remember(present(rows[0]))
+    if (suspects.length > 0 && !isDecided) {
+      const gone = expected.filter((path) => lacking.some((row) => !has(row, path)))
+      throw this.#refuse(gone.length > 0 ? gone : overtaken(suspects[0]), suspects)
+    }
+
+    if (!isDeclared(first) || !this.#lacks(first, this.known)) return
+    const present = this.#present(first)
+    const isSettled = isDecided || present.length >= expected.length
+    if (isSettled) this.#remember(present)
+    else if (first.isChange) throw this.#refuseDropped(this.known.filter((path) => !present.includes(path)))
+  }
+
+  #lacks(row: SourceRow, expected: readonly string[]): boolean {
+    if (!row.isChange) return this.#present(row).length < expected.length
+
+    // Without a schema, a row declares only its columns.
+    return expected.some((path) => !has(row, path) && (row.schema !== null || !path.includes('.')))
+  }
+
+  #present(row: SourceRow): string[] {
+    return this.#paths().filter((path) => has(row, path))
   }
 
   #paths(): string[] {
@@ -81,7 +108,15 @@ export class OmittedFields {
 
   #remember(paths: readonly string[]): void {
     this.known = paths
-    this.hasChanged = true
+    this.needsPlan = true
+  }
+
+  /** A database may have given the values to a column that the table has already. */
+  #refuseDropped(gone: readonly string[]): Error {
+    const consent = this.#advise(...gone.map((path) => [COLUMN_SETTING + path, NO_RULE] as const))
+    return new ConfigError(
+      `The source no longer has the left-out field ${gone.join(', ')}. If another column has its values, leave that one out. Then ${consent}`
+    )
   }
 
   #refuse(gone: readonly string[], suspects: readonly string[]): Error {
@@ -91,7 +126,7 @@ export class OmittedFields {
     const named = suspects.slice(0, NAMED_MAX).join(', ') + (suspects.length > NAMED_MAX ? ' and more' : '')
 
     return new ConfigError(
-      `Records lack the left-out field ${gone.join(', ')}, and bring new columns that may have its values: ${named}. ` +
+      `The left-out field ${gone.join(', ')} may have another name in some records. These new columns may have its values: ${named}. ` +
         `Leave out the one that has them; for ${likeliest}, ${setting('omit')}. If none has them, ${setting(NO_RULE)}`
     )
   }
@@ -101,6 +136,13 @@ export class OmittedFields {
 const isDeclared = ({ schema, isChange }: SourceRow): boolean => schema?.fields !== undefined || isChange === true
 
 const has = (row: SourceRow, path: string): boolean => declaresField(row, path) || hasField(row, path)
+
+/** PostgreSQL puts a new column last. One that stands before others was renamed, and they may have been made anew. */
+function columnsAfter({ schema, value, isChange }: SourceRow, name: string, among: readonly string[]): string[] {
+  const names = schema?.fields?.map((field) => field.name) ?? Object.keys(Object(value))
+  const later = isChange && names.includes(name) ? names.slice(names.indexOf(name)) : []
+  return among.filter((each) => later.includes(each))
+}
 
 function declaresField({ schema, value }: SourceRow, path: string): boolean {
   return schema?.fields === undefined ? Object.hasOwn(Object(value), path) : findField(schema, path) !== undefined

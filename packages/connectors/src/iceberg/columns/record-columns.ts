@@ -2,6 +2,7 @@
 // and with its time, key, place and headers where the table has columns for them.
 
 import {
+  ConfigError,
   type ConnectHeader,
   type ConnectValue,
   copyFloatMarks,
@@ -16,7 +17,7 @@ import {
 import { checkTextKey } from '../../text-keys.ts'
 import { type Member, membersOf } from './members.ts'
 import { type ColumnOptions, childPath, type SourceRow } from './options.ts'
-import type { RecordColumn } from './rules.ts'
+import { type Advise, adviseSettings, COLUMN_SETTING, type RecordColumn } from './rules.ts'
 import { toJson, toText } from './text.ts'
 
 const TEXT: Schema = { type: 'STRING', optional: true }
@@ -51,6 +52,7 @@ function toHeader({ name, schema, value }: ConnectHeader): ConnectValue {
 
 export class RowMaker {
   readonly #keyNames: (record: SinkRecord) => readonly string[]
+  readonly #advise: Advise
   readonly #hasField: (row: SourceRow, name: string) => boolean
   readonly #recordFields: (typeof RECORD_FIELDS)['_key'][] = []
   readonly #recordNames: string[] = []
@@ -61,10 +63,11 @@ export class RowMaker {
 
   /** `keyNames` gives the names of the fields of a record's row that make its key. */
   constructor(
-    { rules = new Map(), caseInsensitive }: ColumnOptions,
+    { rules = new Map(), caseInsensitive, advise = adviseSettings }: ColumnOptions,
     keyNames: (record: SinkRecord) => readonly string[]
   ) {
     this.#keyNames = keyNames
+    this.#advise = advise
     this.#hasField = ({ value }, name) =>
       Object.hasOwn(value as object, name) ||
       (caseInsensitive === true && Object.keys(value as object).some((own) => own.toLowerCase() === name.toLowerCase()))
@@ -127,12 +130,25 @@ export class RowMaker {
     return schema
   }
 
+  /** Throws for a text of JSON, such as that of a jsonb column, which has a left-out field. */
+  #checkText(text: string, path: string): void {
+    const isInText = (inner: string): boolean => text.includes(JSON.stringify(inner.slice(inner.lastIndexOf('.') + 1)))
+    const inner = this.#omitted.values().find((each) => each.startsWith(`${path}.`) && isInText(each))
+    if (inner === undefined || !/^\s*[[{]/.test(text)) return
+
+    const wayOn = this.#advise([COLUMN_SETTING + path, 'omit'])
+    throw new ConfigError(
+      `The field ${inner} cannot be left out, because ${path} is a text. To leave out all of it, ${wayOn}`
+    )
+  }
+
   #withoutOmitted(value: ConnectValue, schema: Schema | null, path: string): ConnectValue {
     if (!this.#omittedParents.has(path)) return value
     const item = (each: ConnectValue) => this.#withoutOmitted(each, schema?.values ?? null, path)
 
     if (Array.isArray(value)) return value.map(item)
     if (value instanceof Map) return new Map(Array.from(value, ([key, each]) => [key, item(each)]))
+    if (typeof value === 'string') this.#checkText(value, path)
     if (!isObject(value)) return value
     if (schema?.type === 'MAP') return objectFromEntries(Object.entries(value).map(([key, each]) => [key, item(each)]))
 
