@@ -67,3 +67,24 @@ scenario('replaced values do not push the live keys over a limit of bytes', {}, 
   await site.restore(COPY)
   assert.equal(await site.contents('copy'), await site.contents())
 })
+
+scenario(
+  'a topic grows with its cluster, unless it had fewer replicas than the others',
+  { brokers: 3 },
+  async (site) => {
+    const setDefault = (factor: number) =>
+      site.configure({ type: 'BROKER', name: '' }, { 'odradek.default.replication.factor': String(factor) })
+    await setDefault(2)
+    await site.admin.createTopics(['orders', { name: 'scratch', replicationFactor: 1 }])
+    await site.nodes.settle()
+    await site.backUp()
+
+    await setDefault(3)
+    await site.admin.deleteTopics(['orders', 'scratch'])
+    await site.nodes.settle()
+    await site.restore()
+    assert.equal((await site.observe('orders')).replicationFactor, 3)
+    assert.equal((await site.observe('scratch')).replicationFactor, 1)
+    assert.match(site.story.join(), /scratch gets 1 replica .*--replication-factor 3/)
+  }
+)

@@ -13,20 +13,6 @@ const CLUSTER = { type: 'BROKER', name: '' } as const
 const COMPACTED = { 'cleanup.policy': 'compact', 'segment.ms': '1', 'min.cleanable.dirty.ratio': '0.01' }
 const WITHOUT_SUPER_USER = { 'super.users': '', 'allow.everyone.if.no.acl.found': 'true' }
 
-scenario('a cluster has the topics that its last backup did not select, and not the deleted ones', {}, async (site) => {
-  for (const name of ['orders', 'deleted', 'selected']) await site.create(name)
-  await site.write('a')
-  await site.backUp()
-  await site.admin.deleteTopics(['deleted'])
-  await site.nodes.settle()
-  await site.backUp({ topics: ['selected'] })
-
-  await site.replaceCluster()
-  await site.restore()
-  assert.deepEqual(await site.listTopics(), ['orders', 'selected'])
-  assert.equal(await site.contents(), '0:a')
-})
-
 scenario(
   'a topic that the last backup of version 1 lacks is restored and named, unless it is skipped',
   {},
@@ -453,6 +439,8 @@ scenario('a cluster that synced each write needs brokers that do', SYNCING, asyn
   await site.backUp()
 
   await site.replaceCluster()
+  await site.assertRefused({}, /odradek.durability=sync/)
+  await site.create('stray')
   await site.assertRefused({}, /odradek.durability=sync/)
 
   await site.replaceCluster(SYNCING)

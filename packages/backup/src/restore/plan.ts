@@ -1,19 +1,19 @@
 // Decides all that a restore will write, and makes every check. It changes nothing, so it is the whole of a dry run.
 import { GROUP_METADATA_TOPIC, OdradekError, setAsideTopic } from '@odradek/base'
-import { findTopic, type Manifest } from '../archive/manifest.ts'
+import { findTopic } from '../archive/manifest.ts'
 import type { Job } from '../job.ts'
 import { checkBrokersRestore } from '../leaders.ts'
 import { Brokers } from './brokers.ts'
-import { type Additions, planAdditions, planQueueGroups, reportWithheld, spareOtherTopics } from './cluster-settings.ts'
-import { type ClusterUse, readClusterUse } from './cluster-use.ts'
+import { type ClusterPlan, planCluster } from './cluster-plan.ts'
+import { type Additions, planQueueGroups, reportWithheld } from './cluster-settings.ts'
+import { readClusterUse } from './cluster-use.ts'
 import { checkDeletedRecords } from './deleted-records.ts'
-import { planEarlierPieces } from './earlier-pieces.ts'
 import { Gaps } from './gaps.ts'
 import { checkGroups } from './groups.ts'
 import { createMark, type ExistingTopic, findExisting, takenError } from './marks.ts'
 import type { Planning, RestoreOptions } from './options.ts'
 import { type GroupPosition, NO_DELIVERIES } from './positions.ts'
-import { checkMachines, planReplication, type Replication } from './replication.ts'
+import { checkMachines } from './replication.ts'
 import { listBackupsToUse } from './resume.ts'
 import { checkRetention } from './retention.ts'
 import { checkMayCommit, checkMayConfigure, checkMayDeleteRecords } from './rights.ts'
@@ -37,11 +37,7 @@ export interface Plan {
   readonly topics: readonly PlannedTopic[]
   readonly positions: readonly GroupPosition[]
   readonly isNewCluster: boolean
-  /** These two are set where the cluster gets the saved settings. */
-  readonly replication: Replication | undefined
-  readonly additions: Additions | undefined
-  /** The settings that topics of earlier pieces get before the additions. */
-  readonly earlierPieces: Additions['configs']
+  readonly ofCluster: ClusterPlan | undefined
   /** The settings of the groups of single topics that are queues. */
   readonly queueGroups: Additions['configs']
   /** What the result will lack. Empty without `isPartial`. */
@@ -64,10 +60,8 @@ export async function planRestore(job: Job, options: RestoreOptions): Promise<Pl
   const present = await Brokers.read(job)
   const restored = free.map(({ topic }) => options.newName ?? topic.name)
   const use = await readClusterUse(job, { base, brokers: present, restored, chosen: targetNames })
-  const { replication, additions } = await planClusterSettings(planning, base, { use, brokers: present })
-  const brokers = present.with(additions?.configs.find(({ type }) => type === 'BROKER')?.configs ?? {})
-
-  const earlierPieces = await planEarlierPieces(job, use.others, { present, future: brokers })
+  const ofCluster = await planCluster(planning, base, { use, present })
+  const brokers = ofCluster?.brokers ?? present
 
   // A value for several topics is meant for those that inherit theirs.
   if (sources.length > 1) {
@@ -78,12 +72,13 @@ export async function planRestore(job: Job, options: RestoreOptions): Promise<Pl
   const targets = free.map((source) => createTarget(planning, source, brokers))
   const begun = targets.filter(({ name }) => existing.has(name))
   await checkTargets(job, targets, brokers)
-  const queueGroups = additions === undefined ? await planQueueGroups(planning, targets) : []
-  if (options.topics === undefined && additions === undefined) {
-    await reportWithheld(planning, base, { sign: use.sign!, queues: queueGroups })
-  }
 
-  const ofGroups = replication && findTopic(base, GROUP_METADATA_TOPIC)
+  const queueGroups = ofCluster === undefined ? await planQueueGroups(planning, targets) : []
+  const isWithheld = options.topics === undefined && ofCluster === undefined
+  if (isWithheld && use.sign !== undefined)
+    await reportWithheld(planning, base, { sign: use.sign, queues: queueGroups })
+
+  const ofGroups = ofCluster && findTopic(base, GROUP_METADATA_TOPIC)
   const originals = free.map((source) => earlierTopic(source) ?? source.topic)
   await checkMachines(planning, ofGroups === undefined ? originals : [...originals, ofGroups])
 
@@ -99,7 +94,8 @@ export async function planRestore(job: Job, options: RestoreOptions): Promise<Pl
   const saved = topics.flatMap((topic) => topic.positions)
   await checkMayCommit(job, saved)
   const positions = await checkGroups(planning, saved, brokers)
-  if (additions !== undefined) {
+  if (ofCluster !== undefined) {
+    const { additions } = ofCluster
     await checkSavedAcls(job, users, { additions, topics: names(topics), trimmed: names(trimmed), positions })
   }
 
@@ -109,16 +105,7 @@ export async function planRestore(job: Job, options: RestoreOptions): Promise<Pl
     topics.flatMap(({ selections }) => selections.map(({ log }) => log))
   )
   const isNewCluster = use.sign === undefined
-  return {
-    topics,
-    positions,
-    isNewCluster,
-    replication,
-    additions,
-    earlierPieces,
-    queueGroups,
-    gaps: planning.gaps.texts
-  }
+  return { topics, positions, isNewCluster, ofCluster, queueGroups, gaps: planning.gaps.texts }
 }
 
 function checkOptions({ topics, newName, asOfMs, includesDeleted, includesSettings }: RestoreOptions): void {
@@ -127,23 +114,6 @@ function checkOptions({ topics, newName, asOfMs, includesDeleted, includesSettin
   if (includesSettings && topics !== undefined) {
     throw new OdradekError('USAGE', '--with-settings does not go with --topic.')
   }
-}
-
-/** All that reaches beyond the restored topics. A cluster in use gets it only on request. */
-async function planClusterSettings(
-  planning: Planning,
-  base: Manifest,
-  { use: { sign, others }, brokers }: { readonly use: ClusterUse; readonly brokers: Brokers }
-): Promise<Pick<Plan, 'replication' | 'additions'>> {
-  const { topics, includesSettings } = planning.options
-  const isNew = sign === undefined
-  const isWanted = topics === undefined && (isNew || includesSettings)
-  if (!isWanted) return { replication: undefined, additions: undefined }
-
-  const replication = await planReplication(planning, base, brokers)
-  const additions = await planAdditions(planning, base.settings, replication.configs)
-  if (isNew || others.length === 0) return { replication, additions }
-  return { replication, additions: spareOtherTopics(planning, additions, { otherTopic: others[0], brokers }) }
 }
 
 /** Returns the sources whose topic is absent, or was begun by the same command. */

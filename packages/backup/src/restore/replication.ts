@@ -4,6 +4,7 @@ import { planReplicationFactor, runTask } from '@odradek/operations/tasks'
 import { countMachines } from '@odradek/placement'
 import { type Configs, findTopic, type Manifest, type SavedTopic } from '../archive/manifest.ts'
 import { type Brokers, DEFAULT_FACTOR, MIN_ISR } from './brokers.ts'
+import type { Copy } from './history.ts'
 import type { Planning } from './options.ts'
 import { savedClusterConfigs } from './topic-settings.ts'
 
@@ -18,15 +19,38 @@ const DURABILITY = 'odradek.durability'
 const OF_TOPICS = 'default.replication.factor'
 const OF_GROUPS = 'offsets.topic.replication.factor'
 
+/** The factors of new topics and of groups in the old cluster. `original` is the higher one. */
+function findSavedFactors(manifest: Manifest): { ofTopics: number; ofGroups: number; original: number } {
+  const dynamic = Number(savedClusterConfigs(manifest)[DEFAULT_FACTOR] ?? 0)
+  const ofTopics = dynamic || Number(manifest.settings.defaults?.[OF_TOPICS] ?? 1)
+  const ofGroups = dynamic || (findTopic(manifest, GROUP_METADATA_TOPIC)?.replicationFactor ?? 1)
+  return { ofTopics, ofGroups, original: Math.max(ofTopics, ofGroups) }
+}
+
+/** A topic that had the usual number of replicas gets today's, if that has grown. Any other keeps its own. */
+export function chooseFactor({ options, reporter }: Planning, { topic, manifest }: Copy, brokers: Brokers): number {
+  if (options.replicationFactor !== undefined) return options.replicationFactor
+
+  const { newName: name = topic.name } = options
+  const saved = topic.replicationFactor
+  const usual = Math.min(brokers.count, brokers.highest(DEFAULT_FACTOR) || brokers.lowest(OF_TOPICS))
+  if (saved >= usual) return saved
+
+  if (saved >= findSavedFactors(manifest).original) {
+    reporter.warn(`${name} gets ${usual} replicas like a new topic, in place of the ${saved} of its backup.`)
+    return usual
+  }
+
+  const advice = `For as many as a new topic, add --replication-factor ${usual}`
+  reporter.warn(`${name} gets ${counted(saved, 'replica')} as in its backup. ${advice}.`)
+  return saved
+}
+
 export async function planReplication(planning: Planning, base: Manifest, brokers: Brokers): Promise<Replication> {
-  const { admin, gaps, options, reporter } = planning
+  const { admin, options, reporter } = planning
   const configs = { ...savedClusterConfigs(base) }
 
-  const dynamic = Number(configs[DEFAULT_FACTOR] ?? 0)
-  const ofTopics = dynamic || Number(base.settings.defaults?.[OF_TOPICS] ?? 1)
-  const ofGroups = dynamic || (findTopic(base, GROUP_METADATA_TOPIC)?.replicationFactor ?? 1)
-  const original = Math.max(ofTopics, ofGroups)
-
+  const { ofTopics, ofGroups, original } = findSavedFactors(base)
   const { nodes } = await admin.describeCluster({ includeFencedBrokers: true })
   if (original > nodes.length) {
     const factor = options.replicationFactor
@@ -42,14 +66,14 @@ export async function planReplication(planning: Planning, base: Manifest, broker
     configs[DEFAULT_FACTOR] = String(original)
   }
 
-  if (base.settings.defaults?.[DURABILITY] === 'sync' && !brokers.allHave(DURABILITY, 'sync')) {
-    gaps.addWithRemedy(
-      `The old brokers had ${DURABILITY}=sync, which a restore cannot set. Start the new ones with it.`
-    )
-  }
-
   const factor = brokers.highest(DEFAULT_FACTOR) || Number(configs[DEFAULT_FACTOR] ?? 0) || ofGroups
   return { configs, copyInternalTopics: await planInternalTopics(planning, factor) }
+}
+
+export function checkDurability({ gaps }: Planning, base: Manifest, brokers: Brokers): void {
+  if (base.settings.defaults?.[DURABILITY] !== 'sync' || brokers.allHave(DURABILITY, 'sync')) return
+
+  gaps.addWithRemedy(`The old brokers had ${DURABILITY}=sync, which a restore cannot set. Start the new ones with it.`)
 }
 
 /** A controller accepts the cores of one machine as so many brokers, but replicas on them fail together. */

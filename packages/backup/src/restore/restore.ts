@@ -49,11 +49,12 @@ export async function restore(given: Job, options: RestoreOptions = {}): Promise
 }
 
 async function carryOut(job: Job, plan: Plan): Promise<void> {
-  const { topics, positions, isNewCluster, replication, additions, earlierPieces, queueGroups } = plan
+  const { topics, positions, isNewCluster, ofCluster, queueGroups } = plan
   if (isNewCluster) await recordRestoreState(job, 'restoring')
 
-  await replication?.copyInternalTopics()
-  if (additions !== undefined) {
+  if (ofCluster !== undefined) {
+    const { replication, additions, earlierPieces } = ofCluster
+    await replication.copyInternalTopics()
     await addConfigs(job, { configs: earlierPieces })
     await addConfigs(job, additions)
     // ACLs come before the records that they protect.
@@ -71,9 +72,9 @@ async function carryOut(job: Job, plan: Plan): Promise<void> {
   await renewTopicIds(job, topics, topicIds)
   await commitPositions(job, positions, topicIds)
 
-  if (additions !== undefined) {
+  if (ofCluster !== undefined) {
     // Quotas come after the records, which they would throttle.
-    await addQuotas(job, additions)
+    await addQuotas(job, ofCluster.additions)
     await recordRestoreState(job, 'used')
   }
 
@@ -143,7 +144,7 @@ async function writeRecords(
   await admin.deleteRecords(starts.filter(({ beforeOffset }) => beforeOffset > 0))
 }
 
-function summarize({ topics, additions, gaps }: Plan): RestoreResult {
+function summarize({ topics, ofCluster, gaps }: Plan): RestoreResult {
   const rows = topics.map(({ name, source: { manifest, asOfMs }, selections, positions }) => ({
     topic: name,
     partitions: selections.length,
@@ -153,6 +154,7 @@ function summarize({ topics, additions, gaps }: Plan): RestoreResult {
     groups: [...new Set(positions.map(({ group }) => group))].sort()
   }))
 
+  const additions = ofCluster?.additions
   const added = additions && {
     settings: additions.configs.flatMap(({ configs }) => Object.keys(configs)).length,
     quotas: additions.quotas.length,

@@ -8,6 +8,7 @@ import type { Job } from '../job.ts'
 import { type Brokers, MIN_ISR } from './brokers.ts'
 import { createMark, findExisting } from './marks.ts'
 import type { Planning } from './options.ts'
+import { chooseFactor } from './replication.ts'
 import { earlierTopic, type Source } from './sources.ts'
 import { findShortened, findUnknownLimits, findValuesToKeep, interimSettings } from './topic-settings.ts'
 
@@ -68,7 +69,8 @@ export function createTarget(planning: Planning, source: Source, brokers: Broker
   const earlier = earlierTopic(source)
   const saved = earlier ?? source.topic
   const manifest = (earlier && source.earlier) ?? source.manifest
-  const { newName: name = saved.name, replicationFactor = saved.replicationFactor } = options
+  const name = options.newName ?? saved.name
+  const replicationFactor = chooseFactor(planning, { topic: saved, manifest }, brokers)
 
   if (!isDeepStrictEqual(saved.configs, source.topic.configs)) {
     reporter.warn(`${name} gets its settings of backup ${manifest.number}. They changed before the next one.`)
