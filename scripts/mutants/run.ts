@@ -10,6 +10,8 @@ import type { Mutant } from './mutant.ts'
 
 const PRELOAD = pathToFileURL(join(import.meta.dirname, 'preload.ts')).href
 const TIMEOUT_MS = 30 * 60_000
+/** A file may have several sweeps, and only a late one may find the bug. So all of them try the first seeds first. */
+const SEED_RANGES = process.env.SEEDS ? [process.env.SEEDS] : ['1-4', '5-20', '21-100', '101-500', '501-2000']
 
 function runSimulation(file: string, seeds: string, mutant?: Mutant) {
   return spawnSync(process.execPath, [...(mutant === undefined ? [] : ['--import', PRELOAD]), file], {
@@ -23,12 +25,18 @@ function runSimulation(file: string, seeds: string, mutant?: Mutant) {
 
 /** A bug counts as found only if the seed that fails with it passes without it. */
 function judge(simulation: string, mutant: Mutant): { isFound: boolean; reason: string } {
-  const { stdout, stderr, error } = runSimulation(simulation, process.env.SEEDS ?? '1-2000', mutant)
-  const seed = /seed (\d+) failed/.exec(stdout)?.[1]
-  if (seed === undefined) return { isFound: false, reason: error?.message ?? `no seed fails ${stderr}` }
-  if (runSimulation(simulation, seed).status !== 0)
-    return { isFound: false, reason: `seed ${seed} fails without the bug too` }
-  return { isFound: true, reason: /\[cause\]: \w+: (.*)/.exec(stdout)?.[1] ?? `seed ${seed}` }
+  for (const seeds of SEED_RANGES) {
+    const { stdout, stderr, error, status } = runSimulation(simulation, seeds, mutant)
+    if (status === 0) continue
+
+    const seed = /seed (\d+) failed/.exec(stdout)?.[1]
+    if (seed === undefined) return { isFound: false, reason: error?.message ?? `the simulation has crashed ${stderr}` }
+
+    const failsAnyway = runSimulation(simulation, seed).status !== 0
+    if (failsAnyway) return { isFound: false, reason: `seed ${seed} fails without the bug too` }
+    return { isFound: true, reason: /\[cause\]: \w+: (.*)/.exec(stdout)?.[1] ?? `seed ${seed}` }
+  }
+  return { isFound: false, reason: 'no seed fails' }
 }
 
 const { values } = parseArgs({
