@@ -106,10 +106,23 @@ async function lieTo(use: Use, lie: Lie): Promise<void> {
   })
 }
 
+/** Returns the lies that change a response which this use gets. With the others it runs as with honest brokers. */
+async function findRelevantLies(use: Use): Promise<typeof lies> {
+  const exchanges: Parameters<Lie>[] = []
+  await lieTo(use, (...exchange) => void exchanges.push(exchange))
+  return lies.filter(([, lie]) => exchanges.some((exchange) => lie(...exchange) !== undefined))
+}
+
 for (const [what, use] of Object.entries(uses)) {
-  describe(`${what}, with a broker that answers wrongly`, () => {
-    for (const [name, lie] of lies)
-      test(`${name}: the call ends with an answer or a typed error in time, and leaves nothing`, () => lieTo(use, lie))
+  test(`${what}, with a broker that answers wrongly`, async (t) => {
+    const relevant = await findRelevantLies(use)
+    assert.ok(relevant.length > lies.length / 2, `only ${relevant.length} lies reach the client`)
+
+    for (const [name, lie] of relevant) {
+      await t.test(`${name}: the call ends with an answer or a typed error in time, and leaves nothing`, () =>
+        lieTo(use, lie)
+      )
+    }
   })
 }
 

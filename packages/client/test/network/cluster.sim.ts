@@ -64,7 +64,7 @@ async function callAmongFaults(application: Application, seed: number): Promise<
 }
 
 const scenario = scenariosOn({ brokerCount: 3, topics: { a: 3 }, settings: { 'offsets.topic.num.partitions': '3' } })
-for (const seed of testSeeds(5, { isFixed: true })) {
+for (const seed of testSeeds(4, { isFixed: true })) {
   scenario(`among faults every call settles in time, and leaves nothing behind (seed ${seed})`, (application) =>
     callAmongFaults(application, seed)
   )

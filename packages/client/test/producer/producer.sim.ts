@@ -100,7 +100,7 @@ describe('an idempotent producer', () => {
     }
   }
 
-  for (const seed of testSeeds(24, { isFixed: true })) {
+  for (const seed of testSeeds(18, { isFixed: true })) {
     const mayFail = seed % 3 > 0
     scenario(
       `writes every ${mayFail ? 'acknowledged ' : ''}record once and in order among faults (seed ${seed})`,

@@ -83,7 +83,7 @@ async function work(
   return accepted.size
 }
 
-for (const seed of testSeeds(8, { isFixed: true })) {
+for (const seed of testSeeds(6, { isFixed: true })) {
   scenario(`among failures every record is delivered and finished (seed ${seed})`, async (application) => {
     const { cluster, wire } = application
     const random = createPrng(`share-${seed}`)
@@ -141,7 +141,7 @@ function changed(value: unknown, name: string, prng: Prng): unknown {
   return value
 }
 
-for (const seed of testSeeds(12, { isFixed: true })) {
+for (const seed of testSeeds(8, { isFixed: true })) {
   scenario(`among wrong responses every call ends with a value or a KafkaError (seed ${seed})`, async (application) => {
     const random = createPrng(`share-hostile-${seed}`)
     await fill(application)

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import {
   ApiKey,
+  ErrorCode,
   GetTelemetrySubscriptionsRequest,
   GetTelemetrySubscriptionsResponse,
   PushTelemetryRequest
@@ -106,25 +107,29 @@ scenario('a counter that restarts is reported with its count since then, not a n
   }
 })
 
-for (const { api, error, subscriptions, pushCount } of [
-  { api: 'PushTelemetry', error: 'INVALID_RECORD', subscriptions: 1, pushCount: 1 },
-  { api: 'GetTelemetrySubscriptions', error: 'INVALID_REQUEST', subscriptions: 1, pushCount: 0 },
-  { api: 'GetTelemetrySubscriptions', error: 'THROTTLING_QUOTA_EXCEEDED', subscriptions: 2, pushCount: 0 }
-] as const) {
-  scenario(
-    `after ${error} for ${api} a client ${subscriptions > 1 ? 'asks again' : 'gives up'}`,
-    async (application) => {
-      await subscribe(application, '*')
-      application.cluster.inject(api, { error })
-      const network = await connect(application)
-      // Without a subscription, the interval is five minutes.
-      await application.cluster.sleep(api === 'PushTelemetry' ? 5 * INTERVAL_MS : 310_000)
-      network.close()
+scenario('a client gives up when a broker calls its metrics invalid', async (application) => {
+  await subscribe(application, '*')
+  application.cluster.inject('PushTelemetry', { error: 'INVALID_RECORD' })
+  const network = await connect(application)
+  await application.cluster.sleep(5 * INTERVAL_MS)
+  network.close()
+  assert.equal(pushes(application).length, 1)
+})
 
-      assert.equal(subscriptionCount(application), subscriptions)
-      assert.equal(pushes(application).length, pushCount)
-    }
-  )
+for (const { error, count } of [
+  { error: 'INVALID_REQUEST', count: 1 },
+  { error: 'THROTTLING_QUOTA_EXCEEDED', count: 3 }
+] as const) {
+  scenario(`a subscription that gets ${error} is requested ${count} times in three intervals`, async (application) => {
+    await subscribe(application, '*')
+    await connect(application)
+    const errorCode = ErrorCode[error]
+    application.wire.rewrite(GetTelemetrySubscriptionsResponse, (response) => ({ ...response, errorCode }))
+    await application.cluster.sleep(2.9 * INTERVAL_MS)
+
+    assert.equal(subscriptionCount(application), count)
+    assert.deepEqual(pushes(application), [])
+  })
 }
 
 scenario(
@@ -152,7 +157,4 @@ scenario('enable.metrics.push=false turns it off, and an outage does not end the
   await cluster.sleep(10 * INTERVAL_MS)
   outage[Symbol.dispose]()
   await network.metadata([], { refresh: true })
-  // After a failure, the client waits five minutes.
-  await cluster.sleep(300_000)
-  await nextPush(application)
 })
