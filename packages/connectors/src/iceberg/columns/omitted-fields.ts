@@ -121,13 +121,15 @@ export class OmittedFields {
 
   #refuse(gone: readonly string[], suspects: readonly string[]): Error {
     const lastName = (path: string) => path.slice(path.lastIndexOf('.') + 1)
-    const likeliest = suspects.find((path) => gone.map(lastName).includes(lastName(path))) ?? suspects[0]
-    const setting = (rule: string) => this.#advise([COLUMN_SETTING + likeliest, rule])
+    const namesakes = suspects.filter((path) => gone.map(lastName).includes(lastName(path)))
+    const likeliest = namesakes.length > 0 ? namesakes : suspects.slice(0, 1)
+    const omitting = this.#advise(...likeliest.map((path) => [COLUMN_SETTING + path, 'omit'] as const))
+    const consent = this.#advise([COLUMN_SETTING + likeliest[0], NO_RULE])
     const named = suspects.slice(0, NAMED_MAX).join(', ') + (suspects.length > NAMED_MAX ? ' and more' : '')
 
     return new ConfigError(
       `The left-out field ${gone.join(', ')} may have another name in some records. These new columns may have its values: ${named}. ` +
-        `Leave out the one that has them; for ${likeliest}, ${setting('omit')}. If none has them, ${setting(NO_RULE)}`
+        `Leave out each that has them; for ${likeliest.join(' and ')}, ${omitting}. If none has them, ${consent}`
     )
   }
 }
