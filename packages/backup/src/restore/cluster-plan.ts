@@ -1,5 +1,5 @@
-// Decides what a restore changes beyond its topics. A new cluster gets the saved settings, ACLs and quotas, and one in
-// use only on request. A restore with --topic changes nothing of that.
+// Decides what a restore changes beyond its topics: the saved settings, ACLs and quotas. A cluster in use gets them only
+// on request, and a restore with --topic never adds them.
 import type { Manifest } from '../archive/manifest.ts'
 import type { Brokers } from './brokers.ts'
 import { type Additions, planAdditions, spareOtherTopics } from './cluster-settings.ts'
@@ -21,7 +21,7 @@ export interface ClusterPlan {
 export async function planCluster(
   planning: Planning,
   base: Manifest,
-  { use: { sign, others }, present }: { readonly use: ClusterUse; readonly present: Brokers }
+  { use: { sign, others, isNew }, present }: { readonly use: ClusterUse; readonly present: Brokers }
 ): Promise<ClusterPlan | undefined> {
   const { topics, includesSettings } = planning.options
   if (topics !== undefined) return undefined
@@ -32,11 +32,11 @@ export async function planCluster(
 
   const replication = await planReplication(planning, base, present)
   let additions = await planAdditions(planning, base.settings, replication.configs)
-  if (isInUse && others.length > 0) {
+  if (!isNew && others.length > 0) {
     additions = spareOtherTopics(planning, additions, { otherTopic: others[0], brokers: present })
   }
 
   const brokers = present.with(additions.configs.find(({ type }) => type === 'BROKER')?.configs ?? {})
-  const earlierPieces = isInUse ? [] : await planEarlierPieces(planning, others, { present, future: brokers })
+  const earlierPieces = isNew ? await planEarlierPieces(planning, others, { present, future: brokers }) : []
   return { replication, additions, earlierPieces, brokers }
 }

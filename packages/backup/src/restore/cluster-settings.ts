@@ -57,14 +57,17 @@ export async function reportWithheld(
   job.reporter.warn(`${rule}${list}\nFor those of the backup, run the restore with --with-settings --skip-existing.`)
 }
 
-/** Leaves out the settings of all brokers that would endanger the records of a topic that is not restored. */
+/** Leaves out the settings of all brokers that would endanger the records of other topics, and names the rest. */
 export function spareOtherTopics(
   { reporter }: Job,
   additions: Additions,
   { otherTopic, brokers }: { readonly otherTopic: string; readonly brokers: Brokers }
 ): Additions {
   const isHarmless = ([name, value]: [string, string]): boolean => {
-    if (!isLessSafe({ [name]: value }, brokers)) return true
+    if (!isLessSafe({ [name]: value }, brokers)) {
+      reporter.warn(`All brokers get ${name}=${value}, also for other topics, such as ${otherTopic}.`)
+      return true
+    }
 
     reporter.warn(
       `${name}=${value} of all brokers is not restored, because other topics, such as ${otherTopic}, could lose records by it.`

@@ -16,7 +16,7 @@ export interface RestoreOptions {
   /** Settings of the topics that replace the saved ones. */
   readonly configs?: Configs
   readonly skipsExisting?: boolean
-  /** A cluster in use gets the saved settings, ACLs and quotas that it lacks. Default: only a new one does. */
+  /** A cluster in use gets the saved settings, ACLs and quotas that it lacks. Default: only other clusters do. */
   readonly includesSettings?: boolean
   /** A restore of a whole cluster adds no ACLs. */
   readonly skipsAcls?: boolean

@@ -104,8 +104,7 @@ export async function planRestore(job: Job, options: RestoreOptions): Promise<Pl
     planning,
     topics.flatMap(({ selections }) => selections.map(({ log }) => log))
   )
-  const isNewCluster = use.sign === undefined
-  return { topics, positions, isNewCluster, ofCluster, queueGroups, gaps: planning.gaps.texts }
+  return { topics, positions, isNewCluster: use.isNew, ofCluster, queueGroups, gaps: planning.gaps.texts }
 }
 
 function checkOptions({ topics, newName, asOfMs, includesDeleted, includesSettings }: RestoreOptions): void {

@@ -282,7 +282,7 @@ async function beginNewCluster(life: Life, wish: Wish): Promise<RestoreOptions> 
   if (beginning === 'a stray topic') {
     await life.admin.createTopics([{ name: STRAY, replicationFactor: 1 }])
     await life.nodes.settle()
-    return { includesSettings: true }
+    return { includesSettings: life.random.chance(0.5) }
   }
   if (beginning === 'nothing' || urgent === undefined || wish.options.replicationFactor !== undefined) return {}
 
