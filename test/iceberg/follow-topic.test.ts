@@ -321,6 +321,15 @@ test('a run without new records stores its settings for columns, and says what i
   ])
 })
 
+test('the advice of a new table names the settings that only the old one remembers', async () => {
+  const topic = new Topic(['{"id":0,"pin":1}'])
+  const settings = { ...UPSERTS, 'iceberg.tables.evolve-schema-enabled': 'true' }
+  await topic.follow({ ...settings, 'iceberg.tables.column.pin': 'omit' })
+
+  topic.logs[0].push('{"id":"a","pin":2}')
+  await assert.rejects(topic.follow(settings), /NEW_TABLE.*so also set iceberg.tables.column.pin=omit$/s)
+})
+
 test('the latest record of a key wins after the key has moved to another partition', async () => {
   // The values are large, so that a partition has to pause while it waits.
   const record = (id: number, at: number) => JSON.stringify({ id, at, text: 'x'.repeat(700_000) })

@@ -189,8 +189,10 @@ export const icebergClass: SinkClass = {
 export function findNameProblem(name: string, { isRest }: { isRest: boolean }): string | undefined {
   const levels = name.split('.')
   if (Buffer.byteLength(name) > NAME_BYTES_MAX) return `the name of a table has at most ${NAME_BYTES_MAX} bytes`
-  if (!levels.every((level) => /^[\p{L}\p{M}\p{N}_$ -]+$/u.test(level) && (isRest || isPortableName(level))))
+  if (!levels.every((level) => /^[\p{L}\p{M}\p{N}_$ -]+$/u.test(level)))
     return 'the name of a table has letters, digits, _ and -, and dots between its levels'
+  if (!isRest && !levels.every(isPortableName))
+    return 'the name of a table must be one that Windows allows for a folder'
   return isRest && levels.length < 2 ? 'a table in a REST catalog is named NAMESPACE.TABLE' : undefined
 }
 

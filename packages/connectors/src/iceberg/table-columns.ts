@@ -20,7 +20,7 @@ import { type ColumnOptions, childPath, type SourceRow } from './columns/options
 import { type Plan, planSchema } from './columns/plan.ts'
 import { RowMaker } from './columns/record-columns.ts'
 import { RowConverter } from './columns/rows.ts'
-import { type Advise, parseRules } from './columns/rules.ts'
+import { type Advise, NO_RULE, parseRules } from './columns/rules.ts'
 import { timeSources } from './data/partitions.ts'
 import { children, highestFieldId, isStruct, mapFields } from './data/schema.ts'
 import type { NestedField, Origin, Row, StructType, TableSchema, Type } from './data/types.ts'
@@ -75,6 +75,7 @@ export class TableColumns {
   readonly #name: string
   readonly #metadata: TableMetadata | undefined
   readonly #stored: Stored
+  readonly #givenRules: Settings
   readonly #carried: CarriedRules
   readonly #idColumns: readonly string[]
   readonly #keyNames: (record: SinkRecord) => readonly string[]
@@ -92,6 +93,7 @@ export class TableColumns {
     this.#metadata = metadata
     const stored = readStored(name, metadata)
     this.#stored = stored
+    this.#givenRules = settings.columnRules
     const { idColumns, partitionBy } = settings.forTable(name)
     this.#idColumns = idColumns
 
@@ -129,6 +131,12 @@ export class TableColumns {
 
   get hasUnstoredRules(): boolean {
     return this.newRules.length > 0 || this.#carried.changes > 0 || this.omitted.needsPlan
+  }
+
+  /** The rules that the table has, and that the settings do not give. */
+  get rememberedRules(): [path: string, text: string][] {
+    const isRemembered = ([path, text]: [string, string]) => text !== NO_RULE && !Object.hasOwn(this.#givenRules, path)
+    return Object.entries(this.#stored.rules ?? {}).filter(isRemembered)
   }
 
   /** What a user should know of the rules that the table has not stored yet. */

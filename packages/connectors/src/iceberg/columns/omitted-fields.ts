@@ -115,7 +115,7 @@ export class OmittedFields {
   #refuseDropped(gone: readonly string[]): Error {
     const consent = this.#advise(...gone.map((path) => [COLUMN_SETTING + path, NO_RULE] as const))
     return new ConfigError(
-      `The source no longer has the left-out field ${gone.join(', ')}. If another column has its values, leave that one out. Then ${consent}`
+      `The source no longer has the left-out field ${gone.join(', ')}. If another column has its values, leave that one out. Then take away the setting that leaves ${gone.join(', ')} out, and ${consent}`
     )
   }
 

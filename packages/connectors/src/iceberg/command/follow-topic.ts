@@ -4,7 +4,7 @@ import { topicPartitionKey } from '@odradek/base'
 import { ConfigError, hasOwnTimestamp, RetriableError, type Settings } from '@odradek/connect'
 import { sleep, type World } from '@odradek/world'
 import { Retries } from '../../retries.ts'
-import type { Advise } from '../columns/rules.ts'
+import { type Advise, COLUMN_SETTING } from '../columns/rules.ts'
 import { icebergSink } from '../connector.ts'
 import { describesSpec } from '../data/partitions.ts'
 import { loadTable, type TableContext } from '../lake.ts'
@@ -43,7 +43,13 @@ export async function followTopic(world: World, options: FollowOptions): Promise
     catalog instanceof FolderCatalog ? await lockTable(world, catalog.files, catalog.location(run.table)) : undefined
 
   await checkTable(run)
-  await follow(world, run, options).finally(() => run.sink.close())
+  try {
+    await follow(world, run, options)
+  } catch (error) {
+    throw await withRememberedRules(run, error as Error)
+  } finally {
+    await run.sink.close()
+  }
 
   if (run.reader.losses?.hasPassedLoss)
     throw new Error(
@@ -149,6 +155,19 @@ async function follow(world: World, run: Run, options: FollowOptions): Promise<v
   await sink.flush({ isFinal: true })
   await badRecords.flush()
   if (!stopsAtEnd) await reader.storeCheckpoints()
+}
+
+/** Adds to the advice of a new table the settings that only the old one has. Without them a left-out field is written. */
+async function withRememberedRules({ sink: { lake }, table }: Run, error: Error): Promise<Error> {
+  if (!/\bnew table\b/.test(error.message)) return error
+  const found = await lake.catalog.load(table).catch(() => undefined)
+  const rules = found === undefined ? [] : new TableColumns(lake, table, found.metadata).rememberedRules
+  if (rules.length === 0) return error
+
+  const advice = lake.advise(...rules.map(([path, text]) => [COLUMN_SETTING + path, text] as const))
+  return new Error(`${error.message}\nA new table lacks the settings that this one remembers, so also ${advice}`, {
+    cause: error
+  })
 }
 
 async function rememberRules({ sink: { lake }, table }: Run): Promise<void> {
