@@ -82,9 +82,17 @@ scenario(
     await setDefault(3)
     await site.admin.deleteTopics(['orders', 'scratch'])
     await site.nodes.settle()
+    site.nodes.brokers[2].node.kill()
+    while ((await site.admin.describeCluster()).nodes.length > 2) await site.sleep(1000)
     await site.restore()
     assert.equal((await site.observe('orders')).replicationFactor, 3)
     assert.equal((await site.observe('scratch')).replicationFactor, 1)
     assert.match(site.story.join(), /scratch gets 1 replica .*--replication-factor 3/)
+
+    await site.replaceCluster({ brokers: 3 })
+    await site.nodes.settle()
+    await site.restore({ topics: ['scratch'] })
+    await site.restore({ skipsExisting: true })
+    assert.match(site.story.join(), /scratch has fewer replicas .*odradek topic replicas scratch 2/)
   }
 )

@@ -59,6 +59,11 @@ scenario('the remedies for missing brokers and replicas', { brokers: 3, replicat
   await follow(site, 'internal-topics-alone', /odradek topic replicas (.*) (\d)/, (names, factor) =>
     site.run(planReplicationFactor(clients, { topics: names.split(' '), factor: Number(factor) }))
   )
+  await admin.createTopics([{ name: 'thin', replicasAssignments: { 0: [2] }, configs: { 'min.insync.replicas': 2 } }])
+  await follow(site, 'topics-few-replicas', /odradek topic replicas (thin) (\d)/, (name, factor) =>
+    site.run(planReplicationFactor(clients, { topics: [name], factor: Number(factor) }))
+  )
+  await admin.deleteTopics(['thin'])
   await site.kill(1)
   await follow(site, 'partitions-without-leader', /Start .*: broker (\d)/, (id) => site.start(Number(id)))
   await site.kill(2)

@@ -166,7 +166,7 @@ test('a lost broker is reported', { timeout: 60_000 }, async () => {
   const admin = client.admin()
   await admin.createTopics([
     { name: 'safe', numPartitions: 1, replicationFactor: 3, configs: { 'min.insync.replicas': 3 } },
-    { name: 'alone', replicasAssignments: { 0: [3] } }
+    { name: 'alone', replicasAssignments: { 0: [3] }, configs: { 'min.insync.replicas': 1 } }
   ])
   assert.deepEqual(await doctor('-b', kafka.bootstrapServers, '-o', 'text'), { code: 0, text: 'No problems found.\n' })
   await kafka.brokers[2].stop()

@@ -13,7 +13,14 @@ export const MIN_ISR = 'min.insync.replicas'
 
 type Entries = readonly Pick<ConfigEntry, 'name' | 'value' | 'source'>[]
 
+interface ClusterFacts {
+  readonly topicIds: ReadonlySet<Uuid>
+  readonly registeredCount: number
+}
+
 export class Brokers {
+  /** Also those that are down, which get replicas of new topics too. */
+  readonly registeredCount: number
   /** What a topic inherits on each broker. */
   readonly inherited: readonly Configs[]
   /** Of all topics that the user may see, also internal ones. */
@@ -33,16 +40,19 @@ export class Brokers {
     }
 
     const topics = await admin.listTopics({ listInternal: true })
-    return new Brokers(new Set(topics.values().map(({ topicId }) => topicId)), entries, {})
+    const topicIds = new Set(topics.values().map(({ topicId }) => topicId))
+    const registered = await admin.describeCluster({ includeFencedBrokers: true })
+    return new Brokers({ topicIds, registeredCount: registered.nodes.length }, entries, {})
   }
 
-  private constructor(topicIds: ReadonlySet<Uuid>, entries: readonly Entries[], ofCluster: Configs) {
+  private constructor({ topicIds, registeredCount }: ClusterFacts, entries: readonly Entries[], ofCluster: Configs) {
     const resolve = (own: Entries): Configs => {
       const ofBroker = own.filter(({ source }) => source === 'DYNAMIC_BROKER_CONFIG')
       return { ...toConfigs(own), ...ofCluster, ...toConfigs(ofBroker) }
     }
 
     this.#topicIds = topicIds
+    this.registeredCount = registeredCount
     this.#entries = entries
     this.#settings = entries.map(resolve)
     this.inherited = entries.map((own) => inheritFrom(resolve(own.filter(({ source }) => source !== 'DEFAULT_CONFIG'))))
@@ -59,7 +69,7 @@ export class Brokers {
 
   /** The brokers as they will be when the cluster has got these dynamic settings. */
   with(ofCluster: Configs): Brokers {
-    return new Brokers(this.#topicIds, this.#entries, ofCluster)
+    return new Brokers({ topicIds: this.#topicIds, registeredCount: this.registeredCount }, this.#entries, ofCluster)
   }
 
   /** This proves that the backup was made of this cluster. A cluster id does not: the image gives all the same one. */

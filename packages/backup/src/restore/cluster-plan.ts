@@ -4,7 +4,7 @@ import type { Manifest } from '../archive/manifest.ts'
 import type { Brokers } from './brokers.ts'
 import { type Additions, planAdditions, spareOtherTopics } from './cluster-settings.ts'
 import type { ClusterUse } from './cluster-use.ts'
-import { planEarlierPieces } from './earlier-pieces.ts'
+import { planEarlierPieces, warnOfFewReplicas } from './earlier-pieces.ts'
 import type { Planning } from './options.ts'
 import { checkDurability, planReplication, type Replication } from './replication.ts'
 
@@ -37,6 +37,7 @@ export async function planCluster(
   }
 
   const brokers = present.with(additions.configs.find(({ type }) => type === 'BROKER')?.configs ?? {})
+  if (isNew) await warnOfFewReplicas(planning, others, brokers)
   const earlierPieces = isNew ? await planEarlierPieces(planning, others, { present, future: brokers }) : []
   return { replication, additions, earlierPieces, brokers }
 }

@@ -2,11 +2,23 @@
 // settings before, so they keep each value that would become less safe.
 import type { Configs } from '../archive/manifest.ts'
 import type { Job } from '../job.ts'
-import type { Brokers } from './brokers.ts'
+import { type Brokers, DEFAULT_FACTOR } from './brokers.ts'
 import { type Additions, addConfigs } from './cluster-settings.ts'
 import { findExisting } from './marks.ts'
 import { listSettings } from './targets.ts'
 import { findAtRisk } from './topic-settings.ts'
+
+/** An earlier piece from before the growth of the old cluster has fewer replicas than new topics will get. */
+export async function warnOfFewReplicas(job: Job, topics: readonly string[], future: Brokers): Promise<void> {
+  const usual = future.highest(DEFAULT_FACTOR)
+
+  for (const { name, partitions } of (await findExisting(job, topics)).values()) {
+    if (partitions[0].replicas.length >= usual) continue
+    job.reporter.warn(
+      `${name} has fewer replicas than new topics. For as many, run: odradek topic replicas ${name} ${usual}`
+    )
+  }
+}
 
 /** The settings that `topics` need as their own before the brokers change from `present` to `future`. */
 export async function planEarlierPieces(

@@ -33,7 +33,7 @@ export function chooseFactor({ options, reporter }: Planning, { topic, manifest 
 
   const { newName: name = topic.name } = options
   const saved = topic.replicationFactor
-  const usual = Math.min(brokers.count, brokers.highest(DEFAULT_FACTOR) || brokers.lowest(OF_TOPICS))
+  const usual = Math.min(brokers.registeredCount, brokers.highest(DEFAULT_FACTOR) || brokers.lowest(OF_TOPICS))
   if (saved >= usual) return saved
 
   if (saved >= findSavedFactors(manifest).original) {

@@ -7,6 +7,7 @@ import { BRIEFLY, type Clients } from '../cluster/clients.ts'
 import { counted, createFinding, EXAMPLES_MAX, type Finding, listed } from './finding.ts'
 
 const TOPICS_MAX = 500
+const MIN_ISR = 'min.insync.replicas'
 
 const names = (found: readonly PartitionInfo[]): string[] =>
   samplePartitions(found.map(topicPartitionKey), EXAMPLES_MAX)
@@ -91,6 +92,7 @@ export async function partitionFindings({ admin }: Clients, partitions: readonly
   return [
     ...replicaFindings(partitions, copying),
     ...(await belowMinimum(admin, reduced)),
+    ...(await fewerThanMinimum(admin, partitions)),
     ...aloneInternal(partitions),
     ...(await grownInternal(admin, partitions))
   ]
@@ -107,6 +109,24 @@ async function belowMinimum(admin: Clients['admin'], reduced: readonly Partition
     what: `${counted(found.length, 'partition has', 'partitions have')} fewer replicas in sync than min.insync.replicas: producers with acks=all are refused there`,
     advice:
       'Start the missing brokers. With a lower min.insync.replicas producers can continue, with fewer copies of their records.'
+  }))
+}
+
+/** The minimum ISR counts only up to the number of replicas, so such a topic is less safe than its setting says. */
+async function fewerThanMinimum(admin: Clients['admin'], partitions: readonly PartitionInfo[]): Promise<Finding[]> {
+  const machines = countMachines(partitions.flatMap(({ replicas }) => replicas))
+  const narrow = partitions.filter(({ topic, replicas }) => replicas.length < machines && !INTERNAL_TOPICS.has(topic))
+  if (narrow.length === 0) return []
+
+  const resources = Array.from(new Set(narrow.map(({ topic }) => topic)), (name) => ({ type: 'TOPIC' as const, name }))
+  const { values } = await admin.describeConfigs(resources, { names: [MIN_ISR], ...BRIEFLY }).outcomes()
+  const minimum = (topic: string) => Number(values.get(`TOPIC:${topic}`)?.entries.get(MIN_ISR)?.value ?? 1)
+
+  const found = narrow.filter(({ topic, replicas }) => replicas.length < minimum(topic))
+  const topics = [...new Set(found.map(({ topic }) => topic))]
+  return createFinding('topics-few-replicas', 'warning', topics, () => ({
+    what: `${counted(topics.length, 'topic has', 'topics have')} fewer replicas than min.insync.replicas: acks=all waits for fewer copies there`,
+    advice: `Give each more, as with odradek topic replicas ${topics[0]} ${Math.min(machines, minimum(topics[0]) + 1)}, or a lower min.insync.replicas of its own.`
   }))
 }
 
