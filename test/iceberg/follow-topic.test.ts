@@ -323,11 +323,23 @@ test('a run without new records stores its settings for columns, and says what i
 
 test('the advice of a new table names the settings that only the old one remembers', async () => {
   const topic = new Topic(['{"id":0,"pin":1}'])
-  const settings = { ...UPSERTS, 'iceberg.tables.evolve-schema-enabled': 'true' }
-  await topic.follow({ ...settings, 'iceberg.tables.column.pin': 'omit' })
+  const settings = { 'iceberg.tables.upsert-mode-enabled': 'true', 'iceberg.tables.evolve-schema-enabled': 'true' }
+  const first = {
+    'iceberg.tables.column.pin': 'omit',
+    'iceberg.tables.column.id': 'int',
+    'iceberg.tables.default-partition-by': 'bucket(id, 4)'
+  }
+  await topic.follow({ ...settings, ...UPSERTS, ...first })
+
+  await topic.follow({ ...settings, 'iceberg.tables.default-partition-by': 'id' })
+  assert.match(topic.warnings.join('\n'), /Only a new table.*so also set .*pin=omit.* and \S+default-id-columns=id$/s)
 
   topic.logs[0].push('{"id":"a","pin":2}')
-  await assert.rejects(topic.follow(settings), /NEW_TABLE.*so also set iceberg.tables.column.pin=omit$/s)
+  const failure = topic.follow({ ...settings, ...UPSERTS })
+  await assert.rejects(
+    failure,
+    /NEW_TABLE and \S+id=string.*so also set \S+pin=omit and \S+partition-by=bucket\(id,4\)$/s
+  )
 })
 
 test('the latest record of a key wins after the key has moved to another partition', async () => {

@@ -52,6 +52,11 @@ function readTopics(name: string, { properties }: TableMetadata): Record<string,
   return topics
 }
 
+/** The fields of the keys of each topic's last records. */
+export function readRecordKeys(name: string, metadata: TableMetadata): (readonly string[])[] {
+  return Object.values(readTopics(name, metadata)).map(({ key, lostKey }) => lostKey ?? key ?? [])
+}
+
 export const sameNames = (a: readonly string[], b: readonly string[]): boolean =>
   a.length === b.length && a.every((name) => b.includes(name))
 

@@ -131,6 +131,7 @@ function toOption([name, value]: readonly [string, string]): string {
   if (name.startsWith(RENAME_SETTING)) return `--rename ${shellWord(`${field(RENAME_SETTING)}=${value}`)}`
   if (name.startsWith(RETYPE_SETTING)) return `--retype ${shellWord(field(RETYPE_SETTING))}`
   if (name === REKEY_SETTING) return '--rekey'
+  if (name === 'iceberg.tables.default-partition-by') return `--partition-by ${shellWord(value)}`
   return `${name === 'iceberg.tables' ? '--name' : '--key'} ${shellWord(value)}`
 }
 

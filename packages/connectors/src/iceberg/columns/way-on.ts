@@ -67,7 +67,7 @@ function adviseOnValue(
   }
 
   if (!evolves) return undefined
-  if (hasAnyId(column, options.fixedIds ?? [])) return adviseRetype(column, path, options)
+  if (hasAnyId(column, options.fixedIds ?? [])) return adviseNewTable(options, declare('string'))
   // JSON has an escape for half of a surrogate pair.
   if (type === 'string' && typeof value === 'string') return `To keep it as JSON, ${advise(retype, declare('json'))}`
   if (rules?.has(path)) return `To keep it in a new column of text, ${advise(retype, declare('string'))}`
@@ -85,6 +85,10 @@ export function adviseRetype(column: NestedField, path: string, options: ColumnO
     return `To keep the old values in a column of their own, and go on in a new one, ${advise([RETYPE_SETTING + path, 'true'])}`
 
   const type = options.rules?.has(path) ? [] : [[COLUMN_SETTING + path, 'string'] as const]
+  return adviseNewTable(options, ...type)
+}
+
+function adviseNewTable({ advise = adviseSettings }: ColumnOptions, ...type: (readonly [string, string])[]): string {
   const settings = advise(['iceberg.tables', 'NEW_TABLE'], ...type)
   return `The table's key or partitions need this column. To read the topic into a new table, ${settings}`
 }

@@ -1,10 +1,10 @@
 // Runs the sink for one topic and one table without a worker, or shows the columns that the table would get.
 
-import { topicPartitionKey } from '@odradek/base'
+import { errorText, topicPartitionKey } from '@odradek/base'
 import { ConfigError, hasOwnTimestamp, RetriableError, type Settings } from '@odradek/connect'
 import { sleep, type World } from '@odradek/world'
 import { Retries } from '../../retries.ts'
-import { type Advise, COLUMN_SETTING } from '../columns/rules.ts'
+import type { Advise } from '../columns/rules.ts'
 import { icebergSink } from '../connector.ts'
 import { describesSpec } from '../data/partitions.ts'
 import { loadTable, type TableContext } from '../lake.ts'
@@ -15,6 +15,7 @@ import { storeRules } from '../table-changes.ts'
 import { CREATED_PROPERTY, TableColumns } from '../table-columns.ts'
 import { type BadRecordOptions, BadRecords } from './bad-records.ts'
 import { type Preview, previewColumns } from './preview.ts'
+import { RememberedOptions } from './remembered-options.ts'
 import { type ReaderOptions, type ReadRecord, TopicReader } from './topic-reader.ts'
 import { lockTable } from './writer-lock.ts'
 
@@ -34,6 +35,7 @@ interface Run {
   readonly table: string
   readonly reader: TopicReader
   readonly badRecords: BadRecords
+  readonly remembered: RememberedOptions
 }
 
 export async function followTopic(world: World, options: FollowOptions): Promise<{ read: number; skipped: number }> {
@@ -46,7 +48,8 @@ export async function followTopic(world: World, options: FollowOptions): Promise
   try {
     await follow(world, run, options)
   } catch (error) {
-    throw await withRememberedRules(run, error as Error)
+    const message = run.remembered.addTo(errorText(error))
+    throw message === errorText(error) ? error : new Error(message, { cause: error })
   } finally {
     await run.sink.close()
   }
@@ -66,11 +69,13 @@ export async function previewTable(world: World, options: FollowOptions): Promis
 }
 
 async function open(world: World, options: FollowOptions): Promise<Run> {
-  const { consumer, settings, signal, reporter, advise, deadLetters } = options
+  const { consumer, settings, signal, advise, deadLetters } = options
   const connector = icebergSink(world, '')
   connector.check?.(settings)
 
-  const badRecords = new BadRecords(options)
+  const remembered = new RememberedOptions()
+  const reporter = { warn: (message: string) => options.reporter.warn(remembered.addTo(message)) }
+  const badRecords = new BadRecords({ ...options, reporter })
   const context: TableContext = {
     settings,
     signal,
@@ -96,12 +101,14 @@ async function open(world: World, options: FollowOptions): Promise<Run> {
   const { routes } = sink.lake.settings
   if (routes.length !== 1) throw new ConfigError('The command writes one table; Connect can route to several')
   const reader = new TopicReader(sink.lake, routes[0].name, options)
-  return { sink, table: routes[0].name, reader, badRecords }
+  return { sink, table: routes[0].name, reader, badRecords, remembered }
 }
 
 /** A wrong address or login ends the command here, and is not retried. */
-async function checkTable({ sink: { lake }, table }: Run): Promise<void> {
+async function checkTable({ sink: { lake }, table, remembered }: Run): Promise<void> {
   const metadata = (await lake.catalog.load(table))?.metadata
+  if (metadata) remembered.learn(lake, table, metadata)
+
   const hasKey = metadata?.properties[CREATED_PROPERTY] && new TableColumns(lake, table, metadata).ownKeyIds.length > 0
   if (hasKey && !lake.settings.upserts)
     throw new ConfigError(`The table ${table} has one row for each key: add --upsert`)
@@ -155,19 +162,6 @@ async function follow(world: World, run: Run, options: FollowOptions): Promise<v
   await sink.flush({ isFinal: true })
   await badRecords.flush()
   if (!stopsAtEnd) await reader.storeCheckpoints()
-}
-
-/** Adds to the advice of a new table the settings that only the old one has. Without them a left-out field is written. */
-async function withRememberedRules({ sink: { lake }, table }: Run, error: Error): Promise<Error> {
-  if (!/\bnew table\b/.test(error.message)) return error
-  const found = await lake.catalog.load(table).catch(() => undefined)
-  const rules = found === undefined ? [] : new TableColumns(lake, table, found.metadata).rememberedRules
-  if (rules.length === 0) return error
-
-  const advice = lake.advise(...rules.map(([path, text]) => [COLUMN_SETTING + path, text] as const))
-  return new Error(`${error.message}\nA new table lacks the settings that this one remembers, so also ${advice}`, {
-    cause: error
-  })
 }
 
 async function rememberRules({ sink: { lake }, table }: Run): Promise<void> {

@@ -45,6 +45,18 @@ export function describesSpec(text: string, schema: TableSchema, { fields }: Par
   return terms.length === fields.length && terms.every(isSame)
 }
 
+/** The list that gives this spec. `names` are those of the columns, by their ids. */
+export function formatSpec({ fields }: PartitionSpec, names: ReadonlyMap<number, string>): string {
+  const terms = fields.flatMap(({ transform, 'source-id': id }) => {
+    const name = names.get(id)
+    if (name === undefined || transform === 'void') return []
+
+    const [kind, size] = transform.split(/[[\]]/)
+    return kind === 'identity' ? name : `${kind}(${size === undefined ? name : `${name},${size}`})`
+  })
+  return terms.join()
+}
+
 function splitTerms(text: string): string[] {
   const terms = text.split(/,(?![^()]*\))/).map((term) => term.trim())
   return terms.filter(Boolean)
