@@ -80,6 +80,7 @@ scenario(
 scenario('the topics of another cluster keep their records when it gets the settings', {}, async (site) => {
   const saved = { 'log.retention.ms': '5000000', 'log.cleanup.policy': 'compact', 'message.max.bytes': '2000000' }
   await site.configure(CLUSTER, saved)
+  await site.admin.createAcls([ANN_READS])
   for (const name of ['orders', 'ledger']) await site.create(name)
   await site.backUp()
 
@@ -92,6 +93,7 @@ scenario('the topics of another cluster keep their records when it gets the sett
   assert.deepEqual((await site.observe('ledger')).effective, { ...effective, 'max.message.bytes': '2000000' })
   assert.match(site.story.join(), /log.retention.ms=5000000 of all brokers is not restored/)
   assert.match(site.story.join(), /All brokers get message.max.bytes=2000000, also for other topics/)
+  assert.match(site.story.join(), /also if it has revoked them: ACLs of User:ann/)
 
   await site.replaceCluster()
   await site.restore({ topics: ['ledger'] })

@@ -37,7 +37,7 @@ export async function planCluster(
   }
 
   const brokers = present.with(additions.configs.find(({ type }) => type === 'BROKER')?.configs ?? {})
-  if (isNew) await warnOfFewReplicas(planning, others, brokers)
+  await warnOfFewReplicas(planning, others, brokers)
   const earlierPieces = isNew ? await planEarlierPieces(planning, others, { present, future: brokers }) : []
   return { replication, additions, earlierPieces, brokers }
 }

@@ -35,6 +35,11 @@ async function findAdditions(job: Planning, saved: SavedSettings, ofCluster: Con
   }
 }
 
+function listRights({ acls, quotas }: Pick<Additions, 'acls' | 'quotas'>): string[] {
+  const ofPrincipals = new Set(acls.map(({ principal }) => `ACLs of ${principal}`))
+  return [...ofPrincipals, ...quotas.map(({ entity }) => `quotas of ${quotaEntityKey(entity)}`)]
+}
+
 /** Names what a cluster in use does not get. `queues` do get the settings of their groups. */
 export async function reportWithheld(
   job: Planning,
@@ -48,8 +53,7 @@ export async function reportWithheld(
   const settings = configs.filter((resource) => !isOfQueue(resource))
   const withheld = [
     ...settings.map(({ name, configs }) => `${listSettings(configs)} of ${name || 'all brokers'}`),
-    ...new Set(acls.map(({ principal }) => `ACLs of ${principal}`)),
-    ...quotas.map(({ entity }) => `quotas of ${quotaEntityKey(entity)}`)
+    ...listRights({ acls, quotas })
   ]
 
   const rule = `The cluster is in use, because ${sign}. So it keeps its settings, ACLs and quotas as they are`
@@ -78,6 +82,11 @@ export function spareOtherTopics(
     if (resource.type !== 'BROKER') return resource
     return { ...resource, configs: Object.fromEntries(Object.entries(resource.configs).filter(isHarmless)) }
   })
+
+  const rights = listRights(additions)
+  if (rights.length > 0) {
+    reporter.warn(`The cluster gets these, also if it has revoked them: ${rights.join(', ')}. --topic adds none.`)
+  }
   return { ...additions, configs }
 }
 

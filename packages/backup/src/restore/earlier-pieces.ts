@@ -8,7 +8,7 @@ import { findExisting } from './marks.ts'
 import { listSettings } from './targets.ts'
 import { findAtRisk } from './topic-settings.ts'
 
-/** An earlier piece from before the growth of the old cluster has fewer replicas than new topics will get. */
+/** Names the topics with fewer replicas than new ones will get, such as an earlier piece from before a growth. */
 export async function warnOfFewReplicas(job: Job, topics: readonly string[], future: Brokers): Promise<void> {
   const usual = future.highest(DEFAULT_FACTOR)
 
