@@ -34,9 +34,13 @@ export class RememberedOptions {
       if (needsKey) options.push(['iceberg.tables.default-id-columns', key.join()])
 
       if (partitions !== '') options.push(['iceberg.tables.default-partition-by', partitions])
-      return options.length === 0
-        ? []
-        : [`A new table lacks the settings that this one remembers, so also ${advise(...options)}`]
+      if (options.length === 0) return []
+
+      const hasUnit = rememberedRules.some(([, text]) => text.includes(':'))
+      const advice = `A new table lacks the settings that this one remembers, so also ${advise(...options)}`
+      return hasUnit
+        ? [advice, 'A unit of time then applies to all records, also if earlier ones have another.']
+        : [advice]
     }
   }
 
