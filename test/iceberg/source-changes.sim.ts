@@ -95,6 +95,17 @@ test('a record with the old key does not overwrite what another partition has br
   )
 })
 
+test('a table does not follow its records to a key that several of its rows share', async () => {
+  const copy = new Copy()
+  await copy.run([1, 2].map((id) => ({ key: { id }, value: { id, shop: 1 } })))
+
+  const byShop = { key: { shop: 1 }, value: { id: 3, shop: 1 } }
+  await assert.rejects(copy.run([byShop], REKEY), /same values in \(shop\). To keep \(id\), .*default-id-columns=id/)
+
+  const { rows } = await copy.run([], { ...REKEY, 'iceberg.tables.default-id-columns': 'id' })
+  assert.equal(rows.length, 3)
+})
+
 test('a renamed column of the key keeps its rows', async () => {
   const copy = new Copy()
   await copy.run([put('id', { id: 1, n: 0 })])

@@ -2,7 +2,7 @@
 // on request, and only if each of its rows can be found by the new key. Otherwise rows would overwrite each other, or
 // stay for ever.
 
-import { ConfigError, type SinkRecord } from '@odradek/connect'
+import { ConfigError, isChangeEvent, type SinkRecord } from '@odradek/connect'
 import { REKEY_SETTING, RENAME_SETTING } from './columns/rules.ts'
 import { tupleText } from './data/primitives.ts'
 import { columnValue, hasAnyId, requireColumn } from './data/schema.ts'
@@ -81,8 +81,29 @@ export async function findNewKey(
   if (isLate)
     throw new ConfigError(`${change}, but ${table.name} has later records of other partitions. So ${startAgain}`)
 
+  // A database's key is unique, and so is one that extends the table's.
+  const wantedIds = wanted.map((path) => newIds.get(path) as number)
+  const isUnique = isChangeEvent(record.value) || tableKey.every((name) => wanted.includes(name))
+  if (!isUnique && (await hasEqualKeys(readKeys(lake, table, schema, wantedIds)))) {
+    const keep = advise(rekey, [ID_COLUMNS, tableKey.join()])
+    throw new ConfigError(
+      `${change}, but several rows of ${table.name} have the same values in ${listed(wanted)}. To keep ${listed(tableKey)}, ${keep}`
+    )
+  }
+
   if (!isAllowed) throw new ConfigError(`${change}. To go on with that key in ${table.name}, ${advise(rekey)}`)
-  return wanted.map((path) => newIds.get(path) as number)
+  return wantedIds
+}
+
+/** Looks only at the first COMPARED_ROWS_MAX rows. */
+async function hasEqualKeys(rows: AsyncIterable<(Primitive | null)[]>): Promise<boolean> {
+  const keys = new Set<string>()
+  for await (const values of rows) {
+    const text = tupleText(values)
+    if (keys.has(text)) return true
+    if (keys.add(text).size >= COMPARED_ROWS_MAX) break
+  }
+  return false
 }
 
 /**
