@@ -334,7 +334,8 @@ test('the advice of a new table names the settings that only the old one remembe
   await topic.follow({ ...settings, 'iceberg.tables.default-partition-by': 'id' })
   assert.match(topic.warnings.join('\n'), /Only a new table.*so also set .*pin=omit.* and \S+default-id-columns=id$/s)
 
-  topic.logs[0].push('{"id":"a","pin":2}')
+  await topic.follow({ ...settings, 'iceberg.tables.column.pin': 'auto' })
+  topic.logs[0].push('{"id":"a"}')
   const failure = topic.follow({ ...settings, ...UPSERTS })
   await assert.rejects(
     failure,
