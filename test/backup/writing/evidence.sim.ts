@@ -552,6 +552,32 @@ scenario('a topic whose first records are compacted away is not taken for its de
 })
 
 scenario(
+  'a time after a topic was set back has the restored topic, once that has a record of its own',
+  async (site) => {
+    const pause = async (): Promise<number> => {
+      await site.sleep(1000)
+      return site.now - 500
+    }
+    await create(site)
+    await write(site, 'kept=1')
+    await site.backUp()
+    await write(site, 'discarded=1')
+    await site.backUp()
+
+    await site.delete('orders')
+    await site.restore({ topics: ['orders'], backup: 1 })
+    const uncertainMs = await pause()
+    await write(site, 'new=1')
+    const asOfMs = await pause()
+    await write(site, 'later=1')
+    await site.backUp()
+
+    assert.equal(await restored(site, { asOfMs }), 'kept=1 new=1')
+    await assert.rejects(restored(site, { asOfMs: uncertainMs }), /--partial takes the earlier topic, from backup 2/)
+  }
+)
+
+scenario(
   'a return to older files is noticed, whichever jobs and locations come between',
   async (site) => {
     await create(site, {}, 'other')
