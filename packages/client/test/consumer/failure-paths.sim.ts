@@ -1,7 +1,7 @@
 // What a consumer does after each error of its coordinator and leaders, and after errors of the program.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { ApiKey, ErrorCode, FetchResponse, OffsetFetchResponse } from '@odradek/protocol'
+import { ApiKey, ErrorCode, FetchResponse, MetadataResponse, OffsetFetchResponse } from '@odradek/protocol'
 import type { SimulatedCluster } from '@odradek/testkit/cluster'
 import type { Consumer, ConsumerOptions } from '../../src/index.ts'
 import { type Application, withApplication } from '../support/application.ts'
@@ -172,6 +172,28 @@ scenario('a deleted topic fails a commit of the program, and not an automatic on
   assert.deepEqual(scene.warnings, [])
   await assert.rejects(consumer.commitSync(OFFSETS), { code: 'UNKNOWN_TOPIC_OR_PARTITION' })
 })
+
+scenario(
+  'a position in a deleted topic is not committed to a new one that the consumer has not seen',
+  async (scene) => {
+    const { admin } = scene.cluster
+    const consumer = scene.consumer()
+    consumer.assign([FIRST])
+    await scene.poll(consumer)
+    await admin.deleteTopics(['t'])
+    await assert.rejects(consumer.commitSync(), { code: 'UNKNOWN_TOPIC_OR_PARTITION' })
+
+    const staleMetadata = scene.application.wire.rewrite(MetadataResponse, (response) => ({
+      ...response,
+      topics: [{ name: 't', errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION }]
+    }))
+    await admin.createTopics([{ name: 't', numPartitions: 1 }])
+    await assert.rejects(consumer.commitSync(), { code: 'UNKNOWN_TOPIC_OR_PARTITION' })
+
+    staleMetadata.remove()
+    assert.equal(await scene.application.committed(FIRST), undefined)
+  }
+)
 
 scenario('a response without the group is not taken for a group without offsets', async (scene) => {
   scene.application.wire.rewrite(OffsetFetchResponse, () => ({ groups: [] }))

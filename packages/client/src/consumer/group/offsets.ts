@@ -103,7 +103,7 @@ export class OffsetStore {
     const { cluster, groupId } = this.#options
     const target = { coordinator: groupId, type: 'group' } as const
     return cluster.retry(`Fetching the committed offsets of group ${groupId}`, options, async (signal) => {
-      const ids = topicIds(cluster, partitions)
+      const ids = topicIds(partitions, (topic) => cluster.topicId(topic))
       let version = 0
       const body = (chosen: number) => {
         version = chosen
@@ -152,7 +152,7 @@ export class OffsetStore {
     try {
       await cluster.retry(`Committing offsets of group ${groupId}`, options, async (signal) => {
         tries--
-        // Asks whether a deleted topic exists again. Without an id, the commit would go by name to the new one.
+        // Asks whether a deleted topic exists again: a broker before Kafka 4.2 takes commits only by name.
         const hasDeletedTopic = owned.some(({ topic, topicId }) => topicId !== undefined && !cluster.topicId(topic))
         if (hasDeletedTopic) await cluster.metadata(distinctTopics(owned), { refresh: true, signal })
 
@@ -202,7 +202,9 @@ export class OffsetStore {
     signal: AbortSignal
   ): Promise<OffsetCommitResponse> {
     const { cluster, groupId } = this.#options
-    const ids = topicIds(cluster, offsets)
+    // A deleted topic keeps its id here, so that the broker refuses its offsets also if it has just been created again.
+    const ownIds = new Map(offsets.map(({ topic, topicId }) => [topic, topicId]))
+    const ids = topicIds(offsets, (topic) => cluster.topicId(topic) ?? ownIds.get(topic))
     const topics = byTopic(offsets).map(([name, list]) => ({
       name,
       topicId: ids?.get(name),
@@ -221,15 +223,24 @@ export class OffsetStore {
       const response = await cluster.attempt(target, OffsetCommitRequest, OffsetCommitResponse, body, bounds)
       // The cluster may no longer know these ids.
       const nameByTopicId = new Map(topics.map(({ name, topicId }) => [topicId, name]))
-      return {
-        ...response,
-        topics: response.topics.map((each) => ({ ...each, name: each.name || (nameByTopicId.get(each.topicId) ?? '') }))
-      }
+      const named = response.topics.map((each) => ({
+        ...each,
+        name: each.name || (nameByTopicId.get(each.topicId) ?? '')
+      }))
+      return { ...response, topics: named.map((each) => (cluster.topicId(each.name) ? each : asUnknownName(each))) }
     } catch (cause) {
       this.#inDoubtUntilMs = cluster.world.clock.monotonicMs() + DOUBT_TIMES * cluster.requestTimeoutMs
       throw cause
     }
   }
+}
+
+/** A program gets the same error for a deleted topic, whether its commit went by id or by name. */
+function asUnknownName(topic: OffsetCommitResponse['topics'][number]): OffsetCommitResponse['topics'][number] {
+  const partitions = topic.partitions.map((each) =>
+    each.errorCode === ErrorCode.UNKNOWN_TOPIC_ID ? { ...each, errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION } : each
+  )
+  return { ...topic, partitions }
 }
 
 function distinctTopics(partitions: readonly TopicPartition[]): string[] {
@@ -258,10 +269,13 @@ function lostError(): KafkaError {
 }
 
 /** Undefined unless all ids are known, because a request uses either names or ids. */
-function topicIds(cluster: Cluster, partitions: readonly TopicPartition[]): ReadonlyMap<string, string> | undefined {
+function topicIds(
+  partitions: readonly TopicPartition[],
+  findId: (topic: string) => string | undefined
+): ReadonlyMap<string, string> | undefined {
   const ids = new Map<string, string>()
   for (const { topic } of partitions) {
-    const id = cluster.topicId(topic)
+    const id = findId(topic)
     if (id === undefined) return undefined
     ids.set(topic, id)
   }
