@@ -112,7 +112,10 @@ for (const isAutomatic of [true, false])
       const commit = watch(store.commit(OFFSETS, { isAutomatic }))
       await brokers.advance(isAutomatic ? 0 : 30_000)
       if (isAutomatic || isRecreated) assert.deepEqual([commit.state, brokers.count('OffsetCommit')], ['done', 1])
-      else assert.deepEqual([commit.state, brokers.requests('OffsetCommit')[1].version], ['UNKNOWN_TOPIC_ID', 9])
+      else {
+        assert.equal(commit.state, 'UNKNOWN_TOPIC_OR_PARTITION')
+        assert.equal(brokers.requests('OffsetCommit')[1].version, 10, 'the repeated commit still names the id')
+      }
     })
 
 test('committed offsets are requested until they are stable, and no error counts as a missing offset', async (t) => {
