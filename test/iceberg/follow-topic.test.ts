@@ -339,7 +339,7 @@ test('the advice of a new table names the settings that only the old one remembe
   const failure = topic.follow({ ...settings, ...UPSERTS })
   await assert.rejects(
     failure,
-    /NEW_TABLE and \S+id=string.*so also set \S+pin=omit and \S+partition-by=bucket\(id,4\)$/s
+    /NEW_TABLE and \S+id=string.*If pin was once left out.*pin=omit\n.*so also set \S+partition-by=bucket\(id,4\)$/s
   )
 })
 

@@ -84,10 +84,11 @@ export async function findNewKey(
   // A database's key is unique, and so is one that extends the table's.
   const wantedIds = wanted.map((path) => newIds.get(path) as number)
   const isUnique = isChangeEvent(record.value) || tableKey.every((name) => wanted.includes(name))
-  if (!isUnique && (await hasEqualKeys(readKeys(lake, table, schema, wantedIds)))) {
+  const obstacle = isUnique ? undefined : await findEqualKeys(readKeys(lake, table, schema, wantedIds))
+  if (obstacle !== undefined) {
     const keep = advise(rekey, [ID_COLUMNS, tableKey.join()])
     throw new ConfigError(
-      `${change}, but several rows of ${table.name} have the same values in ${listed(wanted)}. To keep ${listed(tableKey)}, ${keep}`
+      `${change}, but ${table.name} ${obstacle} in ${listed(wanted)}. To keep ${listed(tableKey)}, ${keep}`
     )
   }
 
@@ -95,15 +96,15 @@ export async function findNewKey(
   return wantedIds
 }
 
-/** Looks only at the first COMPARED_ROWS_MAX rows. */
-async function hasEqualKeys(rows: AsyncIterable<(Primitive | null)[]>): Promise<boolean> {
+/** Why the keys do not tell the rows apart, as the middle of a sentence. Undefined if they all differ. */
+async function findEqualKeys(rows: AsyncIterable<(Primitive | null)[]>): Promise<string | undefined> {
   const keys = new Set<string>()
   for await (const values of rows) {
     const text = tupleText(values)
-    if (keys.has(text)) return true
-    if (keys.add(text).size >= COMPARED_ROWS_MAX) break
+    if (keys.has(text)) return 'has several rows with the same values'
+    if (keys.add(text).size > COMPARED_ROWS_MAX) return 'has too many rows to check that they differ'
   }
-  return false
+  return undefined
 }
 
 /**

@@ -133,16 +133,17 @@ export class TableColumns {
     return this.newRules.length > 0 || this.#carried.changes > 0 || this.omitted.needsPlan
   }
 
-  /**
-   * The rules that the table has, and that the settings do not give. A field whose rule was taken back, and that has no
-   * column, counts as left out: earlier records of the topic still have it.
-   */
+  /** The rules that the table has, and that the settings do not give. */
   get rememberedRules(): [path: string, text: string][] {
-    const names = this.schema?.fields.flatMap(fieldNames) ?? []
-    return Object.entries(this.#stored.rules ?? {}).flatMap(([path, text]): [string, string][] => {
-      if (text !== NO_RULE) return Object.hasOwn(this.#givenRules, path) ? [] : [[path, text]]
-      return path.includes('.') || names.includes(path) ? [] : [[path, 'omit']]
-    })
+    const isRemembered = ([path, text]: [string, string]) => text !== NO_RULE && !Object.hasOwn(this.#givenRules, path)
+    return Object.entries(this.#stored.rules ?? {}).filter(isRemembered)
+  }
+
+  /** The fields without a column whose rule is `auto`. That is how a rule to leave a field out is taken back. */
+  get possiblyOmitted(): string[] {
+    const paths = this.schema === undefined ? [] : [...columnIds(this.schema).keys()]
+    const rules = Object.entries(this.#stored.rules ?? {})
+    return rules.filter(([path, text]) => text === NO_RULE && !paths.includes(path)).map(([path]) => path)
   }
 
   /** What a user should know of the rules that the table has not stored yet. */

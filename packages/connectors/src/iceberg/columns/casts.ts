@@ -183,11 +183,6 @@ function temporalCast(type: TemporalType, options: CastOptions): Cast {
     const unit = count && (ownUnit ?? options.unit ?? plainUnit(count, type, options))
     const moment = unit && countToMoment(count, unit)
 
-    // A time in January 1970 is a count of a coarser unit than the declared one.
-    const isFine = ownUnit === undefined && options.unit !== undefined && options.unit !== 'seconds'
-    const isNear = typeof moment === 'bigint' && moment > 0n && moment < 31n * UNIT_NANOS.days
-    if (isFine && isNear && type !== 'time') return undefined
-
     // Such a number counts a finer unit than the declared one, or is a date in digits, such as 20240813.
     const isFar = typeof moment === 'bigint' && (moment > PLAIN_NANOS_MAX || moment < -PLAIN_NANOS_MAX)
     return isFar && ownUnit === undefined && (options.unit !== undefined || (type === 'date' && options.isDeclared))

@@ -15,7 +15,7 @@ export class RememberedOptions {
   learn(lake: Lake, name: string, metadata: TableMetadata): void {
     const { settings, advise } = lake
     const { idColumns, partitionBy } = settings.forTable(name)
-    const { schema, ownKeyIds, rememberedRules } = new TableColumns(lake, name, metadata)
+    const { schema, ownKeyIds, rememberedRules, possiblyOmitted } = new TableColumns(lake, name, metadata)
 
     const paths = new Map(Array.from(schema ? columnIds(schema) : [], ([path, id]) => [id, path]))
 
@@ -34,13 +34,18 @@ export class RememberedOptions {
       if (needsKey) options.push(['iceberg.tables.default-id-columns', key.join()])
 
       if (partitions !== '') options.push(['iceberg.tables.default-partition-by', partitions])
-      if (options.length === 0) return []
 
-      const hasUnit = rememberedRules.some(([, text]) => text.includes(':'))
-      const advice = `A new table lacks the settings that this one remembers, so also ${advise(...options)}`
-      return hasUnit
-        ? [advice, 'A unit of time then applies to all records, also if earlier ones have another.']
-        : [advice]
+      const lines = possiblyOmitted.map(
+        (path) =>
+          `If ${path} was once left out, earlier records have it. To keep it out, ${advise([COLUMN_SETTING + path, 'omit'])}`
+      )
+      if (options.length > 0) {
+        lines.push(`A new table lacks the settings that this one remembers, so also ${advise(...options)}`)
+      }
+      if (rememberedRules.some(([, text]) => text.includes(':'))) {
+        lines.push('A unit of time then applies to all records, also if earlier ones have another.')
+      }
+      return lines
     }
   }
 

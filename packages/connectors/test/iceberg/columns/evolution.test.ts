@@ -97,11 +97,6 @@ test('a date in digits is not taken for a count of days', () => {
   assert.throws(() => write(table, '{"day":20240813}'), /does not fit the column's type date/)
 })
 
-test('seconds are not taken for the milliseconds that a rule declares', () => {
-  const table = withRules({ at: 'timestamptz:ms' })
-  assert.throws(() => write(table, '{"at":1700000000}'), /If it counts seconds/)
-})
-
 test('milliseconds are not taken for the seconds that a rule declares', () => {
   const table = withRules({ at: 'timestamptz:s' })
   assert.deepEqual(write(table, '{"at":1700000000}'), [{ at: 17e14 }])
