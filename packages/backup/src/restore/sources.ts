@@ -5,7 +5,6 @@ import { decodeRecords } from '@odradek/protocol'
 import type { ListedBackup } from '../archive/archive.ts'
 import { type Manifest, type SavedLog, type SavedTopic, savedLogs } from '../archive/manifest.ts'
 import { type OffsetCommit, offsetCommits } from '../coordinator-logs.ts'
-import { hasCode } from '../steps.ts'
 import { reportLeftOut, reportPruned, warnOfHolds, warnOfNamesakes, warnOfVanished } from './absent-topics.ts'
 import { type Copy, History, leftOutTopics } from './history.ts'
 import type { Planning } from './options.ts'
@@ -108,10 +107,10 @@ async function chooseSource(planning: Planning, history: History, name: string):
   // Kafka does not record when a topic was created, so its first record stands for that.
   const beginning = await findBeginning(planning, savedLogs(after.topic))
   if (before !== undefined) {
-    // A record that is older than the backup of a namesake was restored or copied, so a later one has to tell.
+    // A record that is older than the backup of a namesake was restored or copied. Later ones may have been, too.
     const wasRestored = beginning.firstMs <= before.manifest.timeMs
-    if (wasRestored) return (await wasInUse(planning, { before, after }, asOfMs)) ? ofAfter : ofBefore
-    if (!mayBeginBy(beginning, asOfMs)) return ofBefore
+    if (wasRestored) reportUnknownRestoreTime(planning, { before, after })
+    if (wasRestored || !mayBeginBy(beginning, asOfMs)) return ofBefore
     if (beginning.firstMs <= asOfMs) return ofAfter
 
     const advice = `For the earlier topic, use --backup ${before.manifest.number}`
@@ -124,40 +123,12 @@ async function chooseSource(planning: Planning, history: History, name: string):
   return undefined
 }
 
-/** Whether a restored topic had got a record of its own by the time. If not, that is a gap. */
-async function wasInUse(
-  planning: Planning,
-  { before, after }: { before: Copy; after: Copy },
-  asOfMs: number
-): Promise<boolean> {
-  // A producer's clock may be ahead, so a restored record can be later than its backup.
-  let restoredUntilMs = before.manifest.timeMs
-  for await (const timeMs of batchTimes(planning, before.topic)) restoredUntilMs = Math.max(restoredUntilMs, timeMs)
-
-  const event = `${before.topic.name} was deleted and restored before backup ${after.manifest.number}`
-  for await (const timeMs of batchTimes(planning, after.topic)) {
-    if (timeMs <= restoredUntilMs || timeMs > asOfMs) continue
-
-    planning.reporter.warn(`${event}. The later topic is taken, because it had a new record by the time.`)
-    return true
-  }
-
-  const advice = `--partial takes the earlier topic, from backup ${before.manifest.number}`
-  planning.gaps.add(`${event}, and nothing shows whether that was before the time. ${advice}.`)
-  return false
-}
-
-/** The highest timestamp of each batch of records. It ends where a log is damaged, which the later scan reports. */
-async function* batchTimes({ archive }: Planning, topic: SavedTopic): AsyncGenerator<number> {
-  for (const log of savedLogs(topic)) {
-    try {
-      for await (const batches of archive.read(log)) {
-        yield* batches.filter(({ isControl }) => !isControl).map(({ maxTimestamp }) => maxTimestamp)
-      }
-    } catch (error) {
-      if (!hasCode(error, 'BACKUP_DAMAGED')) throw error
-    }
-  }
+function reportUnknownRestoreTime({ gaps }: Planning, { before, after }: { before: Copy; after: Copy }): void {
+  const [earlier, later] = [before, after].map(({ manifest }) => manifest.number)
+  gaps.add(
+    `${before.topic.name} was deleted and restored between backups ${earlier} and ${later}, and nothing shows when. ` +
+      `--partial takes the earlier topic, also with records that the restore has left out. For the later one, use --backup ${later} without --as-of.`
+  )
 }
 
 /** A topic has fewer partitions than before when the cluster has returned to older files. */
