@@ -552,12 +552,8 @@ scenario('a topic whose first records are compacted away is not taken for its de
 })
 
 scenario(
-  'a time after a topic was set back has the restored topic, once that has a record of its own',
+  'a time around the restore of a deleted topic is refused, and names the backups of both topics',
   async (site) => {
-    const pause = async (): Promise<number> => {
-      await site.sleep(1000)
-      return site.now - 500
-    }
     await create(site)
     await write(site, 'kept=1')
     await site.backUp()
@@ -566,14 +562,14 @@ scenario(
 
     await site.delete('orders')
     await site.restore({ topics: ['orders'], backup: 1 })
-    const uncertainMs = await pause()
     await write(site, 'new=1')
-    const asOfMs = await pause()
-    await write(site, 'later=1')
+    await site.sleep(1000)
+    const asOfMs = site.now - 500
     await site.backUp()
 
-    assert.equal(await restored(site, { asOfMs }), 'kept=1 new=1')
-    await assert.rejects(restored(site, { asOfMs: uncertainMs }), /--partial takes the earlier topic, from backup 2/)
+    const refusal = /restored between backups 2 and 3.* --partial takes the earlier topic.* use --backup 3 without/
+    await assert.rejects(restored(site, { asOfMs }), refusal)
+    assert.equal(await restored(site, { backup: 3 }), 'kept=1 new=1')
   }
 )
 
