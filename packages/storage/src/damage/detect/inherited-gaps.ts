@@ -11,7 +11,9 @@ import { KEY_BYTES_MAX, KEYS_MAX, type Outcome, trackOutcome } from '../repair/d
 export async function compareGaps(log: PartitionLog, copies: readonly ReadCopy[]): Promise<void> {
   const { damage } = log
   const gaps = damage.gaps.filter(({ endOffset }) => endOffset > log.localLogStartOffset)
-  const holes = damage.isCompacted ? await findCompactedHoles(log, gaps, copies) : await findMissingRanges(log, gaps, copies)
+  const holes = damage.isCompacted
+    ? await findCompactedHoles(log, gaps, copies)
+    : await findMissingRanges(log, gaps, copies)
 
   const unreplayed: OffsetSpan[] = []
   for (const hole of holes) {
@@ -27,7 +29,11 @@ export async function compareGaps(log: PartitionLog, copies: readonly ReadCopy[]
 }
 
 /** The gaps of which the copies have all offsets. */
-async function findMissingRanges(log: PartitionLog, gaps: OffsetSpan[], copies: readonly ReadCopy[]): Promise<OffsetSpan[]> {
+async function findMissingRanges(
+  log: PartitionLog,
+  gaps: OffsetSpan[],
+  copies: readonly ReadCopy[]
+): Promise<OffsetSpan[]> {
   const holes: OffsetSpan[] = []
   for (const gap of gaps) {
     const result = await tryCopy(async () => {
