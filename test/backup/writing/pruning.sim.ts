@@ -211,7 +211,7 @@ scenario('the --keep of a job with --topic leaves the backups of the whole clust
   assert.deepEqual(site.warnings, [])
 })
 
-scenario('a time whose backups are pruned is refused, except for a topic that has lost nothing', async (site) => {
+scenario('a time whose backups are pruned is refused, and --partial takes what is left', async (site) => {
   for (const name of ['orders', 'whole', 'gone']) {
     await create(site, {}, name)
     await write(site, 'a=1 b=2', name)
@@ -225,8 +225,30 @@ scenario('a time whose backups are pruned is refused, except for a topic that ha
 
   await assert.rejects(restored(site, { asOfMs }), /orders-0 lacks the offsets 0 to/)
   await assert.rejects(site.restore({ asOfMs, skippedTopics: ['orders'] }), /are pruned, so topics/)
-  assert.equal(await restored(site, { asOfMs, topics: ['whole'] }), 'a=1 b=2')
+  await assert.rejects(restored(site, { asOfMs, topics: ['whole'] }), /nothing shows that whole was not deleted/)
+  assert.equal(await restored(site, { asOfMs, topics: ['whole'], isPartial: true }), 'a=1 b=2')
   assert.equal(await restored(site, { asOfMs, isPartial: true }), 'b=2')
+})
+
+scenario('a young topic that was set back is not taken for the one of a pruned backup', async (site) => {
+  const hourly = { topics: ['orders'], ...KEEP_ONE }
+  await site.backUp()
+  await create(site, { 'retention.ms': '86400000' })
+  await write(site, 'kept=1')
+  await site.sleep(1000)
+  const setBackMs = site.now - 500
+  await write(site, 'discarded=1')
+  await site.sleep(1000)
+  const asOfMs = site.now - 500
+  await site.backUp(hourly)
+
+  await site.delete('orders')
+  await site.restore({ topics: ['orders'], asOfMs: setBackMs })
+  assert.match(site.warnings.join('\n'), /settings of backup 2, which is after that time: retention.ms=86400000/)
+
+  await site.backUp()
+  assert.ok((await site.backUp(hourly)).pruned.includes(2), 'the only backup of the earlier topic is pruned')
+  await assert.rejects(restored(site, { asOfMs }), /are pruned, so nothing shows that orders was not deleted/)
 })
 
 scenario('a half restored topic holds off pruning, also when the backup does not want it', async (site) => {

@@ -9,9 +9,12 @@ type Chosen = Copy & { readonly earlier?: Manifest }
 
 const OLDER_BACKUPS_MAX = 100
 
-/** Adds the gap of a time whose backups are pruned: the next one lacks the topics that were deleted since that time. */
-export function reportPruned({ gaps, options }: Planning, history: History, backups: readonly ListedBackup[]): void {
-  const { previous, next } = history
+/** Adds the gap of a time whose backups are pruned, since only they knew the topics of that time. */
+export function reportPruned(
+  { gaps, options }: Planning,
+  { previous, next }: History,
+  { backups, consequence }: { readonly backups: readonly ListedBackup[]; readonly consequence: string }
+): void {
   if (next === undefined || previous?.timeMs === options.asOfMs) return
 
   const firstNumber = (previous?.number ?? 0) + 1
@@ -19,7 +22,7 @@ export function reportPruned({ gaps, options }: Planning, history: History, back
   if (between.length >= next.number - firstNumber) return
 
   const where = previous === undefined ? 'before' : `between ${describeBackup(previous)} and`
-  gaps.add(`The backups ${where} ${describeBackup(next)} are pruned, so topics of that time may be missing.`)
+  gaps.add(`The backups ${where} ${describeBackup(next)} are pruned, so ${consequence}.`)
 }
 
 /** Names each topic of the cluster that `base` lacks. One that its user did not choose to leave out is a gap. */

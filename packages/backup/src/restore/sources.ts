@@ -37,11 +37,17 @@ export async function chooseSources(
 
   const isWholeCluster = topics === undefined
   if (isWholeCluster) {
-    reportPruned(planning, history, backups)
+    reportPruned(planning, history, { backups, consequence: 'topics of that time may be missing' })
     reportLeftOut(planning, { base, sources, namesakes: history.namesakes })
   } else {
     sources.push(...(await chooseSetAside(planning, history, sources)))
     await warnOfNamesakes(planning, sources, backups)
+
+    // Old timestamps do not prove that a topic existed: it may have been restored from a backup that is pruned.
+    for (const { topic } of sources.filter(isOnlyInLaterBackup)) {
+      const consequence = `nothing shows that ${topic.name} was not deleted and restored after that time`
+      reportPruned(planning, history, { backups, consequence })
+    }
   }
 
   await warnOfHolds(planning, { sources, base }, backups)
@@ -68,6 +74,12 @@ function checkNamesAreSaved(
 /** The same topic in the backup before the wanted time. */
 export function earlierTopic({ topic, earlier }: Source): SavedTopic | undefined {
   return earlier?.topics.find(({ topicId }) => topicId === topic.topicId)
+}
+
+/** Whether the source is restored as of a time, and the backup before that time has not seen it. */
+function isOnlyInLaterBackup(source: Source): boolean {
+  const wasListed = source.earlier?.leftOut?.topics.some(({ topicId }) => topicId === source.topic.topicId)
+  return source.asOfMs !== Infinity && earlierTopic(source) === undefined && !wasListed
 }
 
 /** The topics with the jobs that were set aside from the named ones. The groups' positions count those as finished. */

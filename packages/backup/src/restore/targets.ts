@@ -76,6 +76,12 @@ export function createTarget(planning: Planning, source: Source, brokers: Broker
     reporter.warn(`${name} gets its settings of backup ${manifest.number}. They changed before the next one.`)
   }
 
+  const hasLaterSettings = source.asOfMs !== Infinity && earlier === undefined
+  if (hasLaterSettings && Object.keys(saved.configs).length > 0) {
+    const origin = `backup ${manifest.number}, which is after that time`
+    reporter.warn(`${name} gets the settings of ${origin}: ${listSettings(saved.configs)}. --config replaces one.`)
+  }
+
   const own = { ...saved.configs, ...options.configs }
   const withoutOwn = (values: Configs): Configs =>
     Object.fromEntries(Object.entries(values).filter(([setting]) => !(setting in own)))
