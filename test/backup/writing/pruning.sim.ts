@@ -251,6 +251,34 @@ scenario('a young topic that was set back is not taken for the one of a pruned b
   await assert.rejects(restored(site, { asOfMs }), /are pruned, so nothing shows that orders was not deleted/)
 })
 
+scenario('a restore of all as of a time names a topic that the next backup saw, and that none has', async (site) => {
+  await create(site)
+  await site.backUp()
+  await create(site, {}, 'young')
+  await write(site, 'a=1', 'young')
+  await site.sleep(1000)
+  const asOfMs = site.now - 500
+  await site.backUp({ topics: ['orders'] })
+  await site.delete('orders', 'young')
+
+  await assert.rejects(site.restore({ asOfMs }), /Backup 2 has left out young, which may have existed at that time/)
+})
+
+scenario("a young topic as of a time keeps the brokers' retention of the backup before it", async (site) => {
+  await site.backUp()
+  await create(site)
+  await write(site, 'a=1')
+  await site.sleep(1000)
+  const asOfMs = site.now - 500
+  const shorter = [{ name: 'log.retention.ms', op: 'SET', value: '3600000' }] as const
+  await site.admin.incrementalAlterConfigs([{ type: 'BROKER', name: '', ops: shorter }])
+  await site.sleep(1000)
+  await site.backUp()
+
+  assert.equal(await restored(site, { asOfMs }), 'a=1')
+  assert.match(site.warnings.join('\n'), /gets as its own what it had from the old brokers: retention.ms=604800000/)
+})
+
 scenario('a half restored topic holds off pruning, also when the backup does not want it', async (site) => {
   await create(site)
   await write(site, 'a=1 b=2 c=3')

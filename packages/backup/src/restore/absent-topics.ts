@@ -25,6 +25,19 @@ export function reportPruned(
   gaps.add(`The backups ${where} ${describeBackup(next)} are pruned, so ${consequence}.`)
 }
 
+/** Adds a gap for each topic that the backup after the time has seen, and that no backup around that time has. */
+export function reportUnsaved({ gaps }: Planning, { previous, next, before, after }: History): void {
+  if (next === undefined || previous === undefined) return
+
+  const isReported = (name: string): boolean => leftOutTopics(previous).some((topic) => topic.name === name)
+  for (const { name, reason } of leftOutTopics(next)) {
+    if (reason === 'excluded' || before.has(name) || after.has(name) || isReported(name)) continue
+    gaps.add(
+      `Backup ${next.number} has left out ${name}, which may have existed at that time. No backup has that topic.`
+    )
+  }
+}
+
 /** Names each topic of the cluster that `base` lacks. One that its user did not choose to leave out is a gap. */
 export function reportLeftOut(
   { gaps, options, reporter }: Planning,

@@ -5,7 +5,14 @@ import { decodeRecords } from '@odradek/protocol'
 import type { ListedBackup } from '../archive/archive.ts'
 import { type Manifest, type SavedLog, type SavedTopic, savedLogs } from '../archive/manifest.ts'
 import { type OffsetCommit, offsetCommits } from '../coordinator-logs.ts'
-import { reportLeftOut, reportPruned, warnOfHolds, warnOfNamesakes, warnOfVanished } from './absent-topics.ts'
+import {
+  reportLeftOut,
+  reportPruned,
+  reportUnsaved,
+  warnOfHolds,
+  warnOfNamesakes,
+  warnOfVanished
+} from './absent-topics.ts'
 import { type Copy, History, leftOutTopics } from './history.ts'
 import type { Planning } from './options.ts'
 import { unlessDamaged } from './pieces.ts'
@@ -38,6 +45,7 @@ export async function chooseSources(
   const isWholeCluster = topics === undefined
   if (isWholeCluster) {
     reportPruned(planning, history, { backups, consequence: 'topics of that time may be missing' })
+    if (history.previous?.timeMs !== planning.options.asOfMs) reportUnsaved(planning, history)
     reportLeftOut(planning, { base, sources, namesakes: history.namesakes })
   } else {
     sources.push(...(await chooseSetAside(planning, history, sources)))

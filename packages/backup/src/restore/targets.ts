@@ -10,7 +10,13 @@ import { createMark, findExisting } from './marks.ts'
 import type { Planning } from './options.ts'
 import { chooseFactor } from './replication.ts'
 import { earlierTopic, type Source } from './sources.ts'
-import { findShortened, findUnknownLimits, findValuesToKeep, interimSettings } from './topic-settings.ts'
+import {
+  findEarlierRetention,
+  findShortened,
+  findUnknownLimits,
+  findValuesToKeep,
+  interimSettings
+} from './topic-settings.ts'
 
 export interface Target {
   readonly name: string
@@ -86,7 +92,9 @@ export function createTarget(planning: Planning, source: Source, brokers: Broker
   const withoutOwn = (values: Configs): Configs =>
     Object.fromEntries(Object.entries(values).filter(([setting]) => !(setting in own)))
 
-  const kept = withoutOwn(findValuesToKeep(saved, manifest, brokers))
+  const inherited = findValuesToKeep(saved, manifest, brokers)
+  const ofEarlierBackup = hasLaterSettings ? findEarlierRetention(source.earlier, brokers, inherited) : {}
+  const kept = withoutOwn({ ...inherited, ...ofEarlierBackup })
   if (Object.keys(kept).length > 0) {
     reporter.warn(`${name} gets as its own what it had from the old brokers: ${listSettings(kept)}.`)
   }

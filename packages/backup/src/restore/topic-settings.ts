@@ -65,6 +65,21 @@ export function findValuesToKeep(topic: SavedTopic, manifest: Manifest, brokers:
   return findAtRisk(findKnownValues(topic, manifest), brokers)
 }
 
+/**
+ * The brokers' retention at the backup `earlier`, where it is longer than both the new brokers' and that in `kept`.
+ * A topic that only a later backup has may have lost its retention by a mistake after the wanted time.
+ */
+export function findEarlierRetention(earlier: Manifest | undefined, brokers: Brokers, kept: Configs): Configs {
+  if (earlier === undefined || earlier.version === 1) return {}
+
+  const ofCluster = inheritFrom(savedClusterConfigs(earlier))
+  const values: Configs = Object.assign(ofCluster, ...earlier.topics.map(({ inherited }) => inherited))
+  const longer = ['retention.ms', 'retention.bytes'].filter(
+    (name) => !(name in kept) || amount(values[name]) > amount(kept[name])
+  )
+  return findAtRisk(Object.fromEntries(longer.map((name) => [name, values[name]])), brokers)
+}
+
 /** Whether topics would keep their records less safely than they do, if all brokers got these dynamic settings. */
 export function isLessSafe(ofCluster: Configs, brokers: Brokers): boolean {
   const changed = brokers.with(ofCluster).inherited
