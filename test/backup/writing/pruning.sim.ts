@@ -244,7 +244,10 @@ scenario('a young topic that was set back is not taken for the one of a pruned b
 
   await site.delete('orders')
   await site.restore({ topics: ['orders'], asOfMs: setBackMs })
-  assert.match(site.warnings.join('\n'), /settings of backup 2, which is after that time: retention.ms=86400000/)
+  assert.match(
+    site.warnings.join('\n'),
+    /they come from backup 2. It gets cleanup.policy=delete, retention.ms=86400000/
+  )
 
   await site.backUp()
   assert.ok((await site.backUp(hourly)).pruned.includes(2), 'the only backup of the earlier topic is pruned')
@@ -262,9 +265,12 @@ scenario('a restore of all as of a time names a topic that the next backup saw, 
   await site.delete('orders', 'young')
 
   await assert.rejects(site.restore({ asOfMs }), /Backup 2 has left out young, which may have existed at that time/)
+  await site.restore({ asOfMs, skippedTopics: ['young'] })
+  assert.equal(await contents(site, 'orders'), '')
 })
 
 scenario("a young topic as of a time keeps the brokers' retention of the backup before it", async (site) => {
+  await create(site, {}, 'older')
   await site.backUp()
   await create(site)
   await write(site, 'a=1')

@@ -26,12 +26,13 @@ export function reportPruned(
 }
 
 /** Adds a gap for each topic that the backup after the time has seen, and that no backup around that time has. */
-export function reportUnsaved({ gaps }: Planning, { previous, next, before, after }: History): void {
+export function reportUnsaved({ gaps, options }: Planning, { previous, next, before, after }: History): void {
   if (next === undefined || previous === undefined) return
 
   const isReported = (name: string): boolean => leftOutTopics(previous).some((topic) => topic.name === name)
   for (const { name, reason } of leftOutTopics(next)) {
-    if (reason === 'excluded' || before.has(name) || after.has(name) || isReported(name)) continue
+    const isUnwanted = reason === 'excluded' || options.skippedTopics?.includes(name)
+    if (isUnwanted || before.has(name) || after.has(name) || isReported(name)) continue
     gaps.add(
       `Backup ${next.number} has left out ${name}, which may have existed at that time. No backup has that topic.`
     )

@@ -33,7 +33,7 @@ export async function chooseSources(
   const history = await History.read(planning, backups)
   const base = (history.previous ?? history.next)!
   const saved = new Set([...history.before.keys(), ...history.after.keys()])
-  checkNamesAreSaved(planning, { saved, base })
+  checkNamesAreSaved(planning, { saved, around: [base, history.next ?? base] })
 
   const wanted = [...new Set(topics ?? saved)].filter((name) => !skippedTopics.includes(name))
   const sources: Source[] = []
@@ -66,10 +66,10 @@ export async function chooseSources(
 /** Refuses a name in --topic or --skip-topic that no backup has. */
 function checkNamesAreSaved(
   { archive, gaps, options }: Planning,
-  { saved, base }: { saved: ReadonlySet<string>; base: Manifest }
+  { saved, around }: { saved: ReadonlySet<string>; around: readonly Manifest[] }
 ): void {
   const { topics = [], skippedTopics = [] } = options
-  const isLeftOut = (name: string) => leftOutTopics(base).some((topic) => topic.name === name)
+  const isLeftOut = (name: string) => around.flatMap(leftOutTopics).some((topic) => topic.name === name)
   const named = [...topics, ...skippedTopics.filter((name) => !isLeftOut(name))]
   const unknown = named.filter((name) => !saved.has(name))
   if (unknown.length === 0) return

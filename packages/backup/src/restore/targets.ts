@@ -3,20 +3,14 @@ import { isDeepStrictEqual } from 'node:util'
 import { counted, OdradekError } from '@odradek/base'
 import { KafkaError } from '@odradek/client'
 import { ErrorCode, RELEASED_SETTINGS } from '@odradek/protocol'
-import type { Configs } from '../archive/manifest.ts'
+import type { Configs, Manifest } from '../archive/manifest.ts'
 import type { Job } from '../job.ts'
 import { type Brokers, MIN_ISR } from './brokers.ts'
 import { createMark, findExisting } from './marks.ts'
 import type { Planning } from './options.ts'
 import { chooseFactor } from './replication.ts'
 import { earlierTopic, type Source } from './sources.ts'
-import {
-  findEarlierRetention,
-  findShortened,
-  findUnknownLimits,
-  findValuesToKeep,
-  interimSettings
-} from './topic-settings.ts'
+import { findShortened, findUnknownLimits, findValuesToKeep, inheritAsIn, interimSettings } from './topic-settings.ts'
 
 export interface Target {
   readonly name: string
@@ -82,19 +76,13 @@ export function createTarget(planning: Planning, source: Source, brokers: Broker
     reporter.warn(`${name} gets its settings of backup ${manifest.number}. They changed before the next one.`)
   }
 
-  const hasLaterSettings = source.asOfMs !== Infinity && earlier === undefined
-  if (hasLaterSettings && Object.keys(saved.configs).length > 0) {
-    const origin = `backup ${manifest.number}, which is after that time`
-    reporter.warn(`${name} gets the settings of ${origin}: ${listSettings(saved.configs)}. --config replaces one.`)
-  }
-
   const own = { ...saved.configs, ...options.configs }
   const withoutOwn = (values: Configs): Configs =>
     Object.fromEntries(Object.entries(values).filter(([setting]) => !(setting in own)))
 
-  const inherited = findValuesToKeep(saved, manifest, brokers)
-  const ofEarlierBackup = hasLaterSettings ? findEarlierRetention(source.earlier, brokers, inherited) : {}
-  const kept = withoutOwn({ ...inherited, ...ofEarlierBackup })
+  const isOnlyLater = source.asOfMs !== Infinity && earlier === undefined
+  const ofTime = isOnlyLater ? inheritAsIn(source.earlier, saved) : saved
+  const kept = withoutOwn(findValuesToKeep(ofTime, manifest, brokers))
   if (Object.keys(kept).length > 0) {
     reporter.warn(`${name} gets as its own what it had from the old brokers: ${listSettings(kept)}.`)
   }
@@ -110,9 +98,23 @@ export function createTarget(planning: Planning, source: Source, brokers: Broker
 
   const configs = { ...lifted, ...kept, ...own }
   const effective = { ...brokers.inherited[0], ...configs }
+  if (isOnlyLater) warnOfLaterSettings(planning, name, { manifest, effective })
+
   const mark = createMark(source, options)
   const interim = { ...interimSettings({ configs, effective }), 'retention.ms': String(mark) }
   return { name, source, mark, replicationFactor, configs, effective, interim }
+}
+
+/** A mistake after the wanted time may be among these settings, and nothing shows that. */
+function warnOfLaterSettings(
+  { reporter }: Job,
+  name: string,
+  { manifest, effective }: { manifest: Manifest; effective: Configs }
+): void {
+  const removing = ['cleanup.policy', 'retention.ms', 'retention.bytes'].map((key) => `${key}=${effective[key]}`)
+  reporter.warn(
+    `No backup before that time has the settings of ${name}, so they come from backup ${manifest.number}. It gets ${removing.join(', ')}. If it had others then, give them with --config.`
+  )
 }
 
 export function listSettings(configs: Configs): string {

@@ -65,19 +65,16 @@ export function findValuesToKeep(topic: SavedTopic, manifest: Manifest, brokers:
   return findAtRisk(findKnownValues(topic, manifest), brokers)
 }
 
-/**
- * The brokers' retention at the backup `earlier`, where it is longer than both the new brokers' and that in `kept`.
- * A topic that only a later backup has may have lost its retention by a mistake after the wanted time.
- */
-export function findEarlierRetention(earlier: Manifest | undefined, brokers: Brokers, kept: Configs): Configs {
-  if (earlier === undefined || earlier.version === 1) return {}
+/** A topic that `earlier` lacks, with what it would have inherited then, as far as the topics of that backup show it. */
+export function inheritAsIn(earlier: Manifest | undefined, topic: SavedTopic): SavedTopic {
+  if (earlier === undefined || topic.inherited === undefined) return topic
 
-  const ofCluster = inheritFrom(savedClusterConfigs(earlier))
-  const values: Configs = Object.assign(ofCluster, ...earlier.topics.map(({ inherited }) => inherited))
-  const longer = ['retention.ms', 'retention.bytes'].filter(
-    (name) => !(name in kept) || amount(values[name]) > amount(kept[name])
-  )
-  return findAtRisk(Object.fromEntries(longer.map((name) => [name, values[name]])), brokers)
+  const inherited = { ...topic.inherited }
+  for (const name of Object.keys(DURABILITY)) {
+    const witness = earlier.topics.find((other) => other.inherited !== undefined && !(name in other.configs))
+    if (witness !== undefined) inherited[name] = witness.inherited?.[name] ?? TOPIC_DEFAULTS[name]
+  }
+  return { ...topic, inherited }
 }
 
 /** Whether topics would keep their records less safely than they do, if all brokers got these dynamic settings. */
