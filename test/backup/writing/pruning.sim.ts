@@ -269,21 +269,26 @@ scenario('a restore of all as of a time names a topic that the next backup saw, 
   assert.equal(await contents(site, 'orders'), '')
 })
 
-scenario("a young topic as of a time keeps the brokers' retention of the backup before it", async (site) => {
-  await create(site, {}, 'older')
-  await site.backUp()
-  await create(site)
-  await write(site, 'a=1')
-  await site.sleep(1000)
-  const asOfMs = site.now - 500
-  const shorter = [{ name: 'log.retention.ms', op: 'SET', value: '3600000' }] as const
-  await site.admin.incrementalAlterConfigs([{ type: 'BROKER', name: '', ops: shorter }])
-  await site.sleep(1000)
-  await site.backUp()
+scenario(
+  'a young topic as of a time gets a retention that was shortened later, and the restore says so',
+  async (site) => {
+    await site.backUp()
+    await create(site)
+    await write(site, 'a=1')
+    await site.sleep(1000)
+    const asOfMs = site.now - 500
+    const shorter = [{ name: 'log.retention.ms', op: 'SET', value: '3600000' }] as const
+    await site.admin.incrementalAlterConfigs([{ type: 'BROKER', name: '', ops: shorter }])
+    await site.sleep(1000)
+    await site.backUp()
 
-  assert.equal(await restored(site, { asOfMs }), 'a=1')
-  assert.match(site.warnings.join('\n'), /gets as its own what it had from the old brokers: retention.ms=604800000/)
-})
+    assert.equal(await restored(site, { asOfMs }), 'a=1')
+    assert.match(
+      site.warnings.join('\n'),
+      /they come from backup 2. It gets cleanup.policy=delete, retention.ms=3600000/
+    )
+  }
+)
 
 scenario('a half restored topic holds off pruning, also when the backup does not want it', async (site) => {
   await create(site)

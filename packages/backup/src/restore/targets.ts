@@ -10,7 +10,7 @@ import { createMark, findExisting } from './marks.ts'
 import type { Planning } from './options.ts'
 import { chooseFactor } from './replication.ts'
 import { earlierTopic, type Source } from './sources.ts'
-import { findShortened, findUnknownLimits, findValuesToKeep, inheritAsIn, interimSettings } from './topic-settings.ts'
+import { findShortened, findUnknownLimits, findValuesToKeep, interimSettings } from './topic-settings.ts'
 
 export interface Target {
   readonly name: string
@@ -80,9 +80,7 @@ export function createTarget(planning: Planning, source: Source, brokers: Broker
   const withoutOwn = (values: Configs): Configs =>
     Object.fromEntries(Object.entries(values).filter(([setting]) => !(setting in own)))
 
-  const isOnlyLater = source.asOfMs !== Infinity && earlier === undefined
-  const ofTime = isOnlyLater ? inheritAsIn(source.earlier, saved) : saved
-  const kept = withoutOwn(findValuesToKeep(ofTime, manifest, brokers))
+  const kept = withoutOwn(findValuesToKeep(saved, manifest, brokers))
   if (Object.keys(kept).length > 0) {
     reporter.warn(`${name} gets as its own what it had from the old brokers: ${listSettings(kept)}.`)
   }
@@ -98,6 +96,7 @@ export function createTarget(planning: Planning, source: Source, brokers: Broker
 
   const configs = { ...lifted, ...kept, ...own }
   const effective = { ...brokers.inherited[0], ...configs }
+  const isOnlyLater = source.asOfMs !== Infinity && earlier === undefined
   if (isOnlyLater) warnOfLaterSettings(planning, name, { manifest, effective })
 
   const mark = createMark(source, options)

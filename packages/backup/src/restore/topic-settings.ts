@@ -65,18 +65,6 @@ export function findValuesToKeep(topic: SavedTopic, manifest: Manifest, brokers:
   return findAtRisk(findKnownValues(topic, manifest), brokers)
 }
 
-/** A topic that `earlier` lacks, with what it would have inherited then, as far as the topics of that backup show it. */
-export function inheritAsIn(earlier: Manifest | undefined, topic: SavedTopic): SavedTopic {
-  if (earlier === undefined || topic.inherited === undefined) return topic
-
-  const inherited = { ...topic.inherited }
-  for (const name of Object.keys(DURABILITY)) {
-    const witness = earlier.topics.find((other) => other.inherited !== undefined && !(name in other.configs))
-    if (witness !== undefined) inherited[name] = witness.inherited?.[name] ?? TOPIC_DEFAULTS[name]
-  }
-  return { ...topic, inherited }
-}
-
 /** Whether topics would keep their records less safely than they do, if all brokers got these dynamic settings. */
 export function isLessSafe(ofCluster: Configs, brokers: Brokers): boolean {
   const changed = brokers.with(ofCluster).inherited
