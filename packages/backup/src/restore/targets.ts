@@ -112,7 +112,7 @@ function warnOfLaterSettings(
 ): void {
   const removing = ['cleanup.policy', 'retention.ms', 'retention.bytes'].map((key) => `${key}=${effective[key]}`)
   reporter.warn(
-    `No backup before that time has the settings of ${name}, so they come from backup ${manifest.number}. It gets ${removing.join(', ')}. If it had others then, give them with --config.`
+    `No backup before that time has the settings of ${name}, so they come from backup ${manifest.number}. It gets ${removing.join(', ')}. If it had others then, restore it by itself with --topic and --config.`
   )
 }
 
