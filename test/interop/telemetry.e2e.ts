@@ -30,7 +30,10 @@ test("metrics of Java's producer are in /metrics", { timeout: 120_000 }, async (
     '--topic',
     'pushed',
     '--command-property',
-    'client.id=java'
+    'client.id=java',
+    // After a push that has timed out, Java waits five minutes. The tool's own limit is 1.5 s.
+    '--request-timeout-ms',
+    '60000'
   ]
   const producer = spawn(
     'java',
