@@ -23,6 +23,8 @@ const EDGE_MS = 10_000
 const SETTLE_MS = 50
 /** The real time for the requests that clients were about to send when an advance began, such as acknowledgements. */
 const GRACE_MS = 25
+/** A shorter delay is lost by rounding, so a timer for the rest of a wait would never reach its end. */
+const DELAY_MS_MIN = 0.001
 
 export class TestClock implements Clock, Timers {
   #leapMs = 0
@@ -46,7 +48,8 @@ export class TestClock implements Clock, Timers {
 
   schedule(delayMs: number, callback: () => void): TimerHandle {
     if (!(delayMs >= 0)) throw new RangeError(`a timer's delay must be ≥ 0: ${delayMs}`)
-    const timer = new TestTimer({ dueMs: this.monotonicMs() + delayMs, delayMs }, callback, this.#pending)
+    const dueMs = this.monotonicMs() + (delayMs > 0 ? Math.max(delayMs, DELAY_MS_MIN) : 0)
+    const timer = new TestTimer({ dueMs, delayMs }, callback, this.#pending)
     timer.arm(delayMs)
     return timer
   }

@@ -39,3 +39,14 @@ test('a timer that is late and lets the sockets go first can still be cancelled'
   await passing
   assert.deepEqual(fired, [2])
 })
+
+test("the rest of a wait that rounding has left moves a test's clock, also while the machine's stands", async (t) => {
+  t.mock.method(performance, 'now', () => 6120.08513)
+  const clock = new TestClock()
+  const startMs = clock.monotonicMs()
+  let firedMs = startMs
+  clock.schedule(1e-13, () => (firedMs = clock.monotonicMs()))
+
+  await clock.advance(1)
+  assert.ok(firedMs > startMs, 'a timer that waits for the rest again would fire without end')
+})
