@@ -228,10 +228,19 @@ async function readUpserts({ dir, catalog, ours, producer, settings, until, meta
     Number((await metadata(table)).snapshots.at(-1)?.summary[`total-${what}-deletes`])
   assert.ok((await count('ours.deletes', 'equality')) > 0)
   assert.deepEqual(await catalog.wrongFilters('ours.deletes'), [])
+
   // pyiceberg refuses equality deletes, so it has to wait for the merge.
   await until(ours, async () => {
     assert.equal(await count('ours.merged', 'equality'), 0)
-    assert.ok((await count('ours.merged', 'position')) > 0)
+
+    // A merge of small files leaves no deletes at all. One more delete is then applied by its position.
+    if ((await count('ours.merged', 'position')) === 0) {
+      const [id] = model.keys()
+      model.delete(id)
+      await producer.sendBatch('changes', [{ key: String(id), value: null }])
+      await until(ours, isCurrent)
+      assert.fail('the table has no position deletes yet')
+    }
     const scans = merged.map((table) => ({ table }))
     for (const { rows } of await readWithPython(catalog.uri, scans)) assertCurrent(rows)
   })
