@@ -6,6 +6,7 @@ import type {
   CoordinatorReadResult
 } from '@odradek/coordinator'
 import { ErrorCode } from '@odradek/protocol'
+import { RecordsLoan } from '@odradek/storage'
 import type { World } from '@odradek/world'
 import { countAppend } from '../metrics/traffic.ts'
 import type { ReplicaManager } from '../replica/replica-manager.ts'
@@ -13,6 +14,8 @@ import type { ReplicaManager } from '../replica/replica-manager.ts'
 type Listener = Parameters<CoordinatorLog['listen']>[1]
 
 const NOTHING: readonly Buffer[] = []
+/** Coordinators reuse no buffers, so a log without readers needs no copy of their batches. */
+const ENDLESS_LOAN = new RecordsLoan(() => undefined)
 
 export class ReplicatedLog implements CoordinatorLog {
   readonly #world: World
@@ -32,7 +35,7 @@ export class ReplicatedLog implements CoordinatorLog {
     const errorCode = replica.checkLeader()
     if (errorCode !== ErrorCode.NONE) return { errorCode, baseOffset: -1 }
     if (replica.isUnderMinIsr) return { errorCode: ErrorCode.NOT_ENOUGH_REPLICAS, baseOffset: -1 }
-    const result = replica.append(batch, { origin: 'coordinator', now: this.#world.clock.now() })
+    const result = replica.append(batch, { origin: 'coordinator', now: this.#world.clock.now(), loan: ENDLESS_LOAN })
     countAppend(this.#replicas, this.#topic, result, batch.length)
     return result
   }

@@ -14,16 +14,13 @@ import { batchNextOffset, batchSize } from '../segment/batch-walk.ts'
 const SLAB_BYTES = 2 * 1024 * 1024
 /** Neighbouring entries of a slab are merged up to this size, so that finding a batch inside stays fast. */
 const MERGED_BYTES_MAX = 8192
-/**
- * A slab with this many entries counts as full, because each takes about 200 bytes of the heap, however small its batch
- * is.
- */
+/** A slab with this many entries counts as full, because each takes 100 bytes of the heap, however small its batch is. */
 const SLAB_ENTRIES_MAX = 4096
-/**
- * A log may bypass the cache when this part of the budget was appended and this time has passed since its last reader.
- */
-const UNREAD_SHARE = 1 / 64
+/** A log may bypass the cache when it had no reader for this time, and has one of the two amounts below unread. */
 const UNREAD_MS = 5_000
+const UNREAD_SHARE = 1 / 64
+/** Thousands of logs with small appends would never reach their share of the bytes. */
+const UNREAD_ENTRIES = 4
 
 interface Slab {
   /** Empty once it may be reused, so that this happens only once. */
@@ -42,7 +39,9 @@ interface Entry {
   tail: LogTail | undefined
   firstOffset: number
   nextOffset: number
-  buffer: Buffer
+  /** Positions in the slab. A view for each entry would double its memory. */
+  start: number
+  end: number
 }
 
 export class TailCache {
@@ -74,13 +73,12 @@ export class TailCache {
     this.#free.length = 0
   }
 
-  /** @internal for LogTail: copies `records`, and returns the copy and its slab. */
-  adopt(records: Buffer): { slab: Slab; buffer: Buffer } {
+  /** @internal for LogTail: copies `records` to the end of the used bytes of a slab. */
+  adopt(records: Buffer): Slab {
     const slab = this.#slabFor(records.length)
-    const start = slab.used
-    records.copy(slab.buffer, start)
+    slab.buffer.set(records, slab.used)
     slab.used += records.length
-    return { slab, buffer: slab.buffer.subarray(start, slab.used) }
+    return slab
   }
 
   /** @internal for LogTail */
@@ -140,6 +138,7 @@ export class LogTail {
   #entries: Entry[] = []
   #head = 0
   #unreadBytes = 0
+  #unreadEntries = 0
   #readAtMs = Number.NEGATIVE_INFINITY
 
   /** `isWritten` tells whether the file has everything below an offset. */
@@ -156,6 +155,7 @@ export class LogTail {
   /** A reader has needed records in memory, from the cache or from the file. */
   onRead(nowMs: number): void {
     this.#unreadBytes = 0
+    this.#unreadEntries = 0
     this.#readAtMs = nowMs
   }
 
@@ -163,7 +163,9 @@ export class LogTail {
    * Returns true when the next records are not worth a copy. The tail is then empty, because it must not have a gap.
    */
   skips(nowMs: number): boolean {
-    if (this.#unreadBytes < this.#cache.budgetBytes * UNREAD_SHARE || nowMs - this.#readAtMs < UNREAD_MS) return false
+    const isMuchUnread =
+      this.#unreadEntries >= UNREAD_ENTRIES || this.#unreadBytes >= this.#cache.budgetBytes * UNREAD_SHARE
+    if (!isMuchUnread || nowMs - this.#readAtMs < UNREAD_MS) return false
     if (this.#entries.length > 0) this.clear()
     return true
   }
@@ -171,22 +173,22 @@ export class LogTail {
   /** Copies `records` and returns the copy, which is then written to the file. */
   push(records: Buffer, firstOffset: number, nextOffset: number): Buffer {
     this.#unreadBytes += records.length
-    const { slab, buffer } = this.#cache.adopt(records)
+    const slab = this.#cache.adopt(records)
+    const end = slab.used
+    const start = end - records.length
+
     const entries = this.#entries // read after `adopt`, which may evict and move entries
     const last = this.#head < entries.length ? entries[entries.length - 1] : undefined
-    if (
-      last !== undefined &&
-      last.buffer.length + buffer.length <= MERGED_BYTES_MAX &&
-      areNeighbours(last.buffer, buffer)
-    ) {
-      last.buffer = joined(last.buffer, buffer)
+    if (last?.slab === slab && last.end === start && end - last.start <= MERGED_BYTES_MAX) {
+      last.end = end
       last.nextOffset = nextOffset
-      return buffer
+    } else {
+      const entry: Entry = { slab, tail: this, firstOffset, nextOffset, start, end }
+      entries.push(entry)
+      slab.entries.push(entry)
+      this.#unreadEntries++
     }
-    const entry: Entry = { slab, tail: this, firstOffset, nextOffset, buffer }
-    entries.push(entry)
-    slab.entries.push(entry)
-    return buffer
+    return slab.buffer.subarray(start, end)
   }
 
   /** @internal for TailCache: `entry` is the oldest one. */
@@ -221,7 +223,6 @@ export class LogTail {
 
     // The list removes its first entries only from time to time, so they must not keep their slabs alive.
     entry.tail = undefined
-    entry.buffer = NO_BYTES
     entry.slab = NO_SLAB
   }
 
@@ -235,7 +236,9 @@ export class LogTail {
     let sizeInBytes = 0
     let nextOffset = offset
     for (let i = this.#find(offset); i < this.#entries.length; i++) {
-      const { slab, buffer, nextOffset: entryEnd } = this.#entries[i]
+      const entry = this.#entries[i]
+      const { slab, nextOffset: entryEnd } = entry
+      const buffer = slab.buffer.subarray(entry.start, entry.end)
       const start = i > this.#head && buffers.length > 0 ? 0 : batchStart(buffer, nextOffset)
       let end = buffer.length
       let next = entryEnd
@@ -301,11 +304,11 @@ export function sliceBatches(
   return { end, next }
 }
 
-export function areNeighbours(first: Buffer, second: Buffer): boolean {
+function areNeighbours(first: Buffer, second: Buffer): boolean {
   return first.buffer === second.buffer && first.byteOffset + first.length === second.byteOffset
 }
 
-export function joined(first: Buffer, second: Buffer): Buffer {
+function joined(first: Buffer, second: Buffer): Buffer {
   return Buffer.from(first.buffer, first.byteOffset, first.length + second.length)
 }
 
