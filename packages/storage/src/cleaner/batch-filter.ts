@@ -86,6 +86,6 @@ function staysRecord(batch: RecordBatch, reader: RecordReader, context: FilterCo
   // A compacted topic refuses records without a key. A topic that became compacted later may contain some, which are
   // removed.
   if (reader.keyLength < 0) return false
-  if (offset < context.keys.get(reader.buffer, reader.keyStart, reader.keyStart + reader.keyLength)) return false
+  if (context.keys.isReplaced(reader.buffer, reader.keyStart, reader.keyStart + reader.keyLength, offset)) return false
   return reader.valueLength >= 0 || !isPastHorizon(batch, context)
 }

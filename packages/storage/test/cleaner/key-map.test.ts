@@ -30,9 +30,28 @@ test('the latest offset of each key is that of a Map, for keys from no byte to m
   for (const [key, offset] of expected) assert.equal(keys.get(...framed(Buffer.from(key, 'latin1'))), offset)
 })
 
+test('a record is replaced when a later one has its key, before the added ones, among them, and far after the first', () => {
+  const offsets = [0, 2 ** 27 - 150, 2 ** 40].flatMap((base) => Array.from({ length: 300 }, (_, at) => 50 + base + at))
+  const keyAt = (offset: number) => Buffer.from(`order-${offset % 7 === 0 ? offset : (offset * 31) % 97}`)
+  const keys = new KeyMap(1 << 20)
+  const latest = new Map<string, number>()
+  for (const offset of offsets) {
+    keys.put(...framed(keyAt(offset)), offset)
+    latest.set(String(keyAt(offset)), offset)
+  }
+
+  const all = [...Array(50).keys(), ...offsets]
+  const replaced = all.filter((offset) => keys.isReplaced(...framed(keyAt(offset)), offset))
+  assert.deepEqual(
+    replaced,
+    all.filter((offset) => offset < (latest.get(String(keyAt(offset))) ?? -1))
+  )
+  assert.ok(replaced.length > 500 && replaced.length < all.length - 150)
+})
+
 test('keys with the same hash are told apart', () => {
   // The multiplier of seed 0 is 2^20, and 2^11 times 2^20 is 1 modulo the prime.
-  const [one, other] = [Buffer.of(0, 8, 0, 0), Buffer.of(0, 0, 1, 0)]
+  const [one, other] = [Buffer.of(1, 0, 0, 0), Buffer.of(0, 0, 0, 8)]
   const keys = new KeyMap(1 << 20)
   keys.put(one, 0, 4, 5)
   assert.equal(keys.get(other, 0, 4), -1)
