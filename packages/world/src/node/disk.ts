@@ -5,12 +5,12 @@ import { promisify } from 'node:util'
 import { systemErrorCode } from '../disk-error.ts'
 import { FILE_IN_USE, patientDisk } from '../patient-disk.ts'
 import type { Disk, DiskFile, Logger, OpenMode } from '../ports.ts'
-import { nodeClock, nodeScheduler, nodeTimers } from './clock.ts'
-import { NodeFile, type NodeFileOptions, runInLoop, toFileStat } from './file.ts'
+import { nodeClock, nodeTimers } from './clock.ts'
+import { NodeFile, type NodeFileOptions, runInLane, toFileStat } from './file.ts'
 import { isolateDirectories } from './isolated-disk.ts'
 import { type LinuxCalls, loadLinuxCalls } from './linux-calls.ts'
 import type { LoopWatch } from './loop-watch.ts'
-import { writesInLoop } from './write-placement.ts'
+import { handlesFilesInLoop, writesInLoop } from './write-placement.ts'
 
 const { O_CREAT, O_EXCL, O_RDONLY, O_RDWR } = fs.constants
 const FLAGS: Record<OpenMode, number> = {
@@ -54,7 +54,12 @@ export function createNodeDisk(logger?: Logger, { zeroCopy = false, watch }: Nod
   }
   const disk: Disk = {
     ...stateless,
-    open: (path, mode) => openFile(path, mode, { watch, onBlocked, linuxCalls }),
+    open(path, mode) {
+      const options = { watch, onBlocked, linuxCalls }
+      // Files are created in folders in use. Other files may be old, so that their lookup needs the disk.
+      if (mode !== 'create' || !handlesFilesInLoop(options)) return openFile(path, mode, options)
+      return runInLane(path, options, () => new NodeFile(path, fs.openSync(path, FLAGS[mode], 0o644), options))
+    },
     mkdir: (path) =>
       writesInLoop(0, { watch })
         ? runInLane(path, { watch, onBlocked }, () => makeFolder(path))
@@ -72,10 +77,6 @@ export function createNodeDisk(logger?: Logger, { zeroCopy = false, watch }: Nod
       )
   }
   return patientDisk(disk, { clock: nodeClock, timers: nodeTimers, logger }, FILE_IN_USE)
-}
-
-function runInLane<T>(path: string, options: NodeFileOptions, operation: () => T): Promise<T> {
-  return nodeScheduler.run('disk', () => runInLoop(path, options, operation))
 }
 
 const stateless: Omit<Disk, 'open' | 'mkdir' | 'writeFileAtomic'> = {

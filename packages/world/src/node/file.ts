@@ -5,10 +5,11 @@
 import * as fs from 'node:fs'
 import { createDiskError } from '../disk-error.ts'
 import type { DiskError, DiskFile, FileStat, PageCache } from '../ports.ts'
+import { nodeScheduler } from './clock.ts'
 import type { LinuxCalls } from './linux-calls.ts'
 import type { LoopWatch } from './loop-watch.ts'
 import { NodePageCache } from './page-cache.ts'
-import { type DiskUse, readsInLoop, writesInLoop } from './write-placement.ts'
+import { type DiskUse, handlesFilesInLoop, LOOP_BYTES_MAX, readsInLoop, writesInLoop } from './write-placement.ts'
 
 type Callback<T> = (error: NodeJS.ErrnoException | null, value?: T) => void
 
@@ -35,6 +36,8 @@ export class NodeFile implements DiskFile {
   readonly #options: NodeFileOptions
   #pageCache: NodePageCache | undefined
   #inFlight = 0
+  /** The end of the last byte that was read or written. */
+  #usedBytes = 0
   #closing: Promise<void> | undefined
   #onIdle: (() => void) | undefined
 
@@ -45,6 +48,7 @@ export class NodeFile implements DiskFile {
   }
 
   read(position: number, target: Buffer, offset: number, length: number): Promise<number> {
+    this.#usedBytes = Math.max(this.#usedBytes, position + length)
     return this.#run((done) => {
       // The result comes in a later turn all the same, so that a loop of reads cannot hold up other work.
       if (this.#readCached(position, target.subarray(offset, offset + length))) setImmediate(done, null, length)
@@ -62,6 +66,7 @@ export class NodeFile implements DiskFile {
   write(position: number, buffers: readonly Buffer[]): Promise<void> {
     let bytes = 0
     for (const buffer of buffers) bytes += buffer.length
+    this.#usedBytes = Math.max(this.#usedBytes, position + bytes)
     let written = 0
     if (this.#closing === undefined && buffers.length <= BUFFERS_MAX && writesInLoop(bytes, this.#options)) {
       try {
@@ -103,14 +108,24 @@ export class NodeFile implements DiskFile {
 
   close(): Promise<void> {
     this.#closing ??= new Promise((resolve, reject) => {
+      const onClosed: Callback<void> = (error) => (error ? reject(withPath(error, this.path)) : resolve())
       const close = (): void => {
         if (this.#pageCache?.keepsDescriptor() === true) resolve()
-        else fs.close(this.#fd, (error) => (error ? reject(withPath(error, this.path)) : resolve()))
+        else this.#closeDescriptor(onClosed)
       }
       if (this.#inFlight === 0) close()
       else this.#onIdle = close
     })
     return this.#closing
+  }
+
+  /** Closing a large file may take long: it frees a deleted one, and sends what was written to a network disk. */
+  #closeDescriptor(done: Callback<void>): void {
+    if (this.#usedBytes > LOOP_BYTES_MAX || !handlesFilesInLoop(this.#options)) {
+      fs.close(this.#fd, done)
+      return
+    }
+    runInLane(this.path, this.#options, () => fs.closeSync(this.#fd)).then(() => done(null), done)
   }
 
   #run<T>(start: (done: Callback<T>) => void): Promise<T> {
@@ -129,11 +144,16 @@ export class NodeFile implements DiskFile {
 }
 
 /** Runs a synchronous operation on `path`, so that a disk that holds it up is logged. */
-export function runInLoop<T>(path: string, { watch, onBlocked }: NodeFileOptions, operation: () => T): T {
+function runInLoop<T>(path: string, { watch, onBlocked }: NodeFileOptions, operation: () => T): T {
   const beganMs = performance.now()
   const result = watch === undefined ? operation() : watch.run(operation)
   onBlocked?.(path, performance.now() - beganMs)
   return result
+}
+
+/** Like `runInLoop`, in turns with the other work of the event loop. */
+export function runInLane<T>(path: string, options: NodeFileOptions, operation: () => T): Promise<T> {
+  return nodeScheduler.run('disk', () => runInLoop(path, options, operation))
 }
 
 export function toFileStat(stats: fs.Stats): FileStat {

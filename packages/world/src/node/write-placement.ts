@@ -2,7 +2,7 @@
 // hanging disk then stops the whole process. All other writes run on libuv's threads.
 
 /** A longer copy would delay other requests. */
-const LOOP_BYTES_MAX = 64 * 1024
+export const LOOP_BYTES_MAX = 64 * 1024
 
 export interface DiskUse {
   /** False when the node must go on while this disk hangs. */
@@ -13,6 +13,11 @@ export interface DiskUse {
 
 export function writesInLoop(bytes: number, { mayBlock = true, watch }: DiskUse): boolean {
   return mayBlock && (watch?.isBusy ?? true) && bytes <= LOOP_BYTES_MAX
+}
+
+/** Opening and closing small files may wait for the disk too, so they need a watch that reports that. */
+export function handlesFilesInLoop(use: DiskUse): boolean {
+  return use.watch !== undefined && writesInLoop(0, use)
 }
 
 /** For a read that gives up where it would have to wait, and so may run in the event loop on any disk. */

@@ -49,6 +49,26 @@ test('only a busy node has small file operations in its event loop, and all of t
   await file.close()
 })
 
+test('a busy node creates and closes small files in its event loop, and reports their failures', async (t) => {
+  const { folder, watch, complete } = setUp(t, 'OFF')
+  const disk = createNodeDisk(undefined, { watch })
+  const run = t.mock.method(watch, 'run')
+  const countInLoop = async (mode: 'create' | 'read', readBytes: number): Promise<number> => {
+    run.mock.resetCalls()
+    const file = await disk.open(`${folder}/index`, mode)
+    await file.read(0, Buffer.alloc(readBytes), 0, readBytes)
+    await file.close()
+    await assert.rejects(file.stat(), { code: 'EBADF' })
+    return run.mock.callCount()
+  }
+
+  assert.equal(await countInLoop('create', 8), 0)
+  complete(BUSY_OPERATIONS)
+  assert.equal(await countInLoop('create', 8), 2)
+  assert.equal(await countInLoop('read', 65_537), 0)
+  await assert.rejects(disk.open(`${folder}/missing/index`, 'create'), { code: 'ENOENT' })
+})
+
 test('a busy node keeps large writes, synced files and isolated directories out of its event loop', async (t) => {
   const { folder, watch, complete } = setUp(t, 'OFF')
   const disk = createNodeDisk(undefined, { watch })
@@ -59,7 +79,7 @@ test('a busy node keeps large writes, synced files and isolated directories out 
     [disk, 65_537],
     [isolated, 1]
   ] as const) {
-    const file = await used.open(`${folder}/log`, 'create')
+    const file = await used.open(`${folder}/log`, used === disk ? 'exclusive' : 'create')
     await file.write(0, [Buffer.alloc(bytes - 1), Buffer.alloc(1)])
     await file.close()
     await used.writeFileAtomic(`${folder}/${bytes}`, Buffer.alloc(bytes), { sync: false, isPrivate: true })
