@@ -5,6 +5,7 @@ import { mkdtempDisposableSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
+import { promisify } from 'node:util'
 import { Kafka, startKafka } from 'odradek'
 
 const bin = join(import.meta.dirname, '../../packages/odradek/bin/odradek.mjs')
@@ -44,4 +45,14 @@ test('a group commits no record that was not written', async () => {
   const groups = await kafka.admin().listConsumerGroupOffsets(['g'])
   assert.equal(groups.get('g')?.offsets.get('orders-0')?.offset ?? 0, 0)
   assert.equal(code, 1)
+})
+
+test('kafka-storage fails when its new cluster id was not written', async () => {
+  const storage = join(import.meta.dirname, '../../packages/cli/bin/kafka-storage.mjs')
+  const line = `ulimit -f 0; '${process.execPath}' '${storage}' random-uuid > out`
+
+  await assert.rejects(promisify(execFile)('sh', ['-c', line], { cwd: folder.path }), {
+    code: 1,
+    stderr: /^The output is incomplete: EFBIG/
+  })
 })

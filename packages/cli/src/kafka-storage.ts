@@ -10,6 +10,7 @@ import { createNodeProviderSources, createNodeWorld } from '@odradek/world/node'
 import { dependenciesText, versionMappingText } from './release-features.ts'
 import { type Arguments, parseCommandLine, UsageError } from './tool/command-line.ts'
 import type { Command, CommandLine } from './tool/command-line-definition.ts'
+import { StandardOutput } from './tool/standard-output.ts'
 import { isFormattedStandalone, markStandalone, namesZooKeeper, standaloneSettings } from './zookeeper/standalone.ts'
 
 export interface ToolIo {
@@ -17,8 +18,13 @@ export interface ToolIo {
   err(text: string): void
 }
 
+let output: StandardOutput | undefined
+
 const processIo: ToolIo = {
-  out: (text) => void process.stdout.write(text),
+  out(text) {
+    output ??= new StandardOutput()
+    output.write(text)
+  },
   err: (text) => void process.stderr.write(text)
 }
 
