@@ -7,6 +7,7 @@ import { type DecodeLimits, Reader, type UnknownTaggedField } from './reader.ts'
 import { clientSchemas, type MessageSchema, messageSchema, parseVersions, planSchema, versionError } from './schema.ts'
 import { Writer } from './writer.ts'
 
+export { encodedOnce } from './compile-encode.ts'
 export { DecodeLimitError, type DecodeLimits, type UnknownTaggedField } from './reader.ts'
 export { Writer } from './writer.ts'
 
@@ -47,7 +48,7 @@ export interface MessageCodec<T> {
  */
 export type ExactMessage = { [field: string]: unknown; unknownTaggedFields?: UnknownTaggedField[] }
 
-const SIZE_HINT_MAX = 65_536
+const SIZE_HINT_MAX = 262_144
 const SLACK_MAX = 4096
 
 class CompiledCodec<T> implements MessageCodec<T> {

@@ -7,6 +7,17 @@ import { encodeSupport, type Writer } from './writer.ts'
 
 export type EncodeFunction = (value: unknown, writer: Writer) => void
 
+/** The lists whose elements may be {@link encodedOnce}. They have no byte fields, which a writer would pass on. */
+const LISTS_OF_CONSTANTS = new Set(['MetadataResponse.topics'])
+
+/**
+ * Lets a list element that never changes keep its encoding for each version. The property is not enumerable, so a
+ * changed copy of the element does not get it.
+ */
+export function encodedOnce<T extends object>(element: T): T {
+  return Object.defineProperty(element, 'encodings', { value: [] })
+}
+
 export function compileEncoder(plan: StructPlan, version: number): EncodeFunction {
   return new Function('support', encoderSource(plan, version))(encodeSupport) as EncodeFunction
 }
@@ -236,8 +247,22 @@ class EncodeEmitter {
     if (size !== undefined) {
       this.#fixed(field, element, 0, name.slice(0, -field.name.length))
       this.lines.push(`p += ${size}`)
-    } else this.#element({ ...field, nullable: false }, element, name)
+    } else if (LISTS_OF_CONSTANTS.has(name)) this.#elementOnce({ ...field, nullable: false }, element, name)
+    else this.#element({ ...field, nullable: false }, element, name)
     this.lines.push('}')
+  }
+
+  /** Emits the code for an element that may keep its encodings: see `encodedOnce`. */
+  #elementOnce(field: FieldPlan, v: string, name: string): void {
+    const encodings = this.#name('k')
+    const mark = this.#name('m')
+    const encoding = `${encodings}[${this.#version}]`
+    this.lines.push(
+      `const ${encodings} = ${v}.encodings, ${mark} = w.mark(p)`,
+      `if (${encodings} !== undefined && ${encoding} !== undefined) { p = w.repeat(${encoding}, p); b = w.b; continue }`
+    )
+    this.#element(field, v, name)
+    this.lines.push(`if (${encodings} !== undefined) ${encoding} = w.since(${mark}, p)`)
   }
 
   #tagged(plan: StructPlan, value: string, path: string): void {

@@ -165,9 +165,16 @@ function readInt16(bytes: Buffer, position: number, what: string): number {
   return bytes.readInt16BE(position)
 }
 
+/** A small message must not keep a larger buffer than this in memory. */
+const SHARED_BYTES_MAX = 4096
+/** Keys and values are small and many, so they share buffers. A writer that has thrown is not used again. */
+let spareWriter: Writer | undefined
+
 function withInt16<T>(prefix: number, codec: MessageCodec<T>, value: Input<T>, version: number): Buffer {
-  const writer = new Writer()
+  const writer = spareWriter ?? new Writer()
+  spareWriter = undefined
   writer.int16(prefix)
   codec.encodeInto(writer, value, version)
-  return writer.finish()[0]
+  if (writer.b.length <= SHARED_BYTES_MAX) spareWriter = writer
+  return writer.take()
 }

@@ -63,6 +63,13 @@ export class Writer {
     return this.#chunks
   }
 
+  /** Returns what was written since the last call, in a writer that passes nothing on. The writer can be used again. */
+  take(): Buffer {
+    const bytes = this.b.subarray(this.#start, this.p)
+    this.#start = this.p
+    return bytes
+  }
+
   int8(value: number): void {
     this.#ensure(1)
     this.b[this.p++] = value
@@ -210,10 +217,26 @@ export class Writer {
     return p
   }
 
+  /** Returns a position that stays valid when the buffer grows, but not when bytes are passed on. */
+  mark(p: number): number {
+    return p - this.#start
+  }
+
+  /** The bytes after `mark` as Latin-1 text, which takes a fraction of a Buffer's memory. */
+  since(mark: number, p: number): string {
+    return this.b.toString('latin1', this.#start + mark, p)
+  }
+
+  /** Writes a result of `since` again. */
+  repeat(bytes: string, p: number): number {
+    p = this.#room(p, bytes.length)
+    return p + this.b.write(bytes, p, 'latin1')
+  }
+
   /** Begins a tagged field after its tag; returns a mark for `endTag`. */
   beginTag(p: number): number {
     this.#copyDepth++
-    const mark = p - this.#start
+    const mark = this.mark(p)
     this.p = this.#room(p, 1) + 1
     return mark
   }

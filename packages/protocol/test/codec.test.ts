@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { AssertionError, DecodeError, LONG_MAX, LONG_MIN, OdradekError, ZERO_UUID } from '@odradek/base'
-import { codec, type ExactMessage, exactCodec } from '../src/codec.ts'
+import { codec, type ExactMessage, encodedOnce, exactCodec } from '../src/codec.ts'
 import {
   ApiVersionsResponse,
   ConsumerGroupMemberMetadataValue,
@@ -398,4 +398,20 @@ test('the encoder accepts lists of buffers wherever it accepts bytes', () => {
   const exact = exactCodec('SaslAuthenticateRequest').encode({ authBytes } as ExactMessage, 0)
   assert.equal(exact.toString('hex'), '00000003616263')
   assert.equal(SaslAuthenticateRequest.create({ authBytes }).authBytes.toString(), 'abc')
+})
+
+test('an element that is encoded once has the right bytes in each version, and a changed copy has its own', () => {
+  const partitions = (count: number) =>
+    Array.from({ length: count }, (_, partitionIndex) => ({ partitionIndex, leaderId: -1, replicaNodes: [1, 200] }))
+  const plain = [0, 3, 20_000, 1].map((count) => ({ name: `tópic-${count}`, partitions: partitions(count) }))
+  const constant = plain.map((topic) => encodedOnce({ ...topic }))
+  const bytes = (topics: typeof plain, version: number) =>
+    Buffer.concat(MetadataResponse.encodeChunks({ topics }, version))
+
+  for (const version of [0, 12, 5, 0, 12]) assert.ok(bytes(constant, version).equals(bytes(plain, version)))
+  assert.ok(bytes([{ ...constant[1], name: 'other' }], 12).equals(bytes([{ ...plain[1], name: 'other' }], 12)))
+
+  // The fields are not read again.
+  constant[0].name = 'changed'
+  assert.ok(bytes(constant, 12).equals(bytes(plain, 12)))
 })

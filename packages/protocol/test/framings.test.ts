@@ -18,6 +18,20 @@ import { LeaderChangeMessage, OffsetCommitValue, TopicRecord, VotersRecord } fro
 
 const hex = (text: string) => Buffer.from(text, 'hex')
 
+test('values keep their bytes while others are encoded, also after one that has failed halfway', () => {
+  const values = Array.from({ length: 300 }, (_, offset) => ({ offset, metadata: 'm'.repeat((offset * 37) % 3000) }))
+  const encoded = values.map((value) => {
+    if (value.offset % 3 === 0)
+      assert.throws(() => encodeVersioned(OffsetCommitValue, { metadata: 'x', topicId: 'no id' }, 4))
+    return encodeVersioned(OffsetCommitValue, value, 4)
+  })
+
+  assert.deepEqual(
+    encoded,
+    values.map((value) => Buffer.concat([hex('0004'), OffsetCommitValue.encode(value, 4)]))
+  )
+})
+
 test('a metadata record starts with its frame version, type and version', () => {
   const bytes = encodeMetadataRecordFrame(TopicRecord, { name: 't' }, 0)
   assert.equal(bytes.subarray(0, 3).toString('hex'), '010200')

@@ -1,7 +1,7 @@
 // Topics as a Metadata response has them. Exporters and clients ask about the same thousands of partitions again and
-// again, so a description is kept until its topic or a broker changes.
+// again, so a description is kept with its bytes until its topic or a broker changes.
 import type { MetadataImage, PartitionRegistration, TopicImage } from '@odradek/metadata'
-import { ErrorCode, type Input, type MetadataResponse } from '@odradek/protocol'
+import { ErrorCode, encodedOnce, type Input, type MetadataResponse } from '@odradek/protocol'
 import { OPERATIONS_NOT_ASKED } from '../access/gate.ts'
 import type { RequestContext } from '../request/handler.ts'
 import { advertisedEndpoint, type Endpoints, offlineReplicas } from './endpoints.ts'
@@ -42,14 +42,14 @@ export class TopicDescriptions {
     const known = this.#known.get(topic)
     if (known !== undefined) return known
 
-    const description = {
+    const description = encodedOnce({
       errorCode: ErrorCode.NONE,
       name: topic.name,
       topicId: topic.id,
       isInternal: isInternalTopic(topic.name),
       partitions: topic.partitions.map((partition, index) => this.#describePartition(index, partition)),
       topicAuthorizedOperations: OPERATIONS_NOT_ASKED
-    }
+    })
     this.#known.set(topic, description)
     return description
   }
