@@ -62,14 +62,9 @@ export class SnapshotRegistry {
       if (snapshot === target) break
       this.#snapshots.pop()
     }
-    // The snapshot is replaced by a new object, because collections cache the delta of the snapshot that they last
-    // wrote to.
-    this.#snapshots.pop()
-    const renewed = new Snapshot(epoch)
-    const older = this.#snapshots.at(-1)
-    if (older !== undefined) older.next = renewed
-    this.#snapshots.push(renewed)
-    this.#newest = renewed
+    target.deltas.clear()
+    target.next = undefined
+    this.#newest = target
   }
 
   /** Deletes the snapshots older than `epoch`; the others stay. */
@@ -77,8 +72,7 @@ export class SnapshotRegistry {
     let count = 0
     while (count < this.#snapshots.length && this.#snapshots[count].epoch < epoch) count++
     for (const snapshot of this.#snapshots.splice(0, count)) {
-      // A collection that has not changed since still refers to this snapshot, which would keep every later one alive
-      // through `next`.
+      // A dead snapshot in V8's old generation would keep every later one alive until the next full collection.
       snapshot.next = undefined
       snapshot.deltas.clear()
     }

@@ -31,9 +31,6 @@ class MapDelta<K, V> implements Delta {
 export class TimelineMap<K, V> {
   readonly #registry: SnapshotRegistry
   readonly #map = new Map<K, V>()
-  // The delta written last, and its snapshot: saves the look-up while the snapshot stays the newest.
-  #snapshot: Snapshot | undefined
-  #delta: MapDelta<K, V> | undefined
 
   constructor(registry: SnapshotRegistry) {
     this.#registry = registry
@@ -116,15 +113,11 @@ export class TimelineMap<K, V> {
 
   #remember(key: K, before: V | undefined): void {
     const snapshot = this.#registry.newest as Snapshot
-    let delta = this.#delta
-    if (this.#snapshot !== snapshot || delta === undefined) {
-      delta = this.#deltaAt(snapshot)
-      if (delta === undefined) {
-        delta = new MapDelta(this.#map)
-        snapshot.deltas.set(this, delta)
-      }
-      this.#snapshot = snapshot
-      this.#delta = delta
+    // The map keeps no reference to its delta, which would outlive the snapshot with all its old values.
+    let delta = this.#deltaAt(snapshot)
+    if (delta === undefined) {
+      delta = new MapDelta(this.#map)
+      snapshot.deltas.set(this, delta)
     }
     if (!delta.old.has(key)) delta.old.set(key, before === undefined && !this.#map.has(key) ? ABSENT : (before as V))
   }

@@ -43,16 +43,16 @@ function handleOffsetCommit(
       continue
     }
 
-    const named = { ...topic, name: image.name, topicId: image.id }
+    const { name, id: topicId } = image
     const partitions = splitKnown(image, topic.partitions)
-    if (partitions.known.length > 0) known.push({ ...named, partitions: partitions.known })
+    if (partitions.known.length > 0) known.push({ name, topicId, partitions: partitions.known })
     if (partitions.unknown.length > 0)
-      refused.push(failed({ ...named, partitions: partitions.unknown }, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION))
+      refused.push(failed({ name, topicId, partitions: partitions.unknown }, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION))
   }
   if (known.length === 0) return { topics: refused }
 
   const response = broker.groups.commitOffsets(groupContext(context), { ...request, topics: known })
-  if (refused.length === 0 && known.length === 1) return response
+  if (refused.length === 0) return response
 
   const merge = ({ topics }: OffsetCommitResponse): Response => ({
     topics: mergeTopics(refused, topics, (topic) => (usesTopicIds ? topic.topicId : topic.name))

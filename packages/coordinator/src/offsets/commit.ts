@@ -73,7 +73,7 @@ export function commitOffsets(
     }))
   }))
   state.metrics.offsetCommits += records.length
-  return { records, response: OffsetCommitResponseCodec.create({ topics }) }
+  return { records, response: { throttleTimeMs: 0, topics } }
 }
 
 /** The records belong to the producer's transaction, and become valid with its marker. */
