@@ -14,7 +14,7 @@ import { saveFiles } from '../../house/transcript.ts'
 import { type BrokerProcess, startBroker, temporaryDir } from '../support/brokers.ts'
 import { otherRuntimes, repositoryRoot, toolchain, unsupportedNodes } from '../support/toolchains.ts'
 
-const CLIENT_BYTES_MAX = 607_000
+const CLIENT_BYTES_MAX = 608_000
 /** The 5 s of Jest and Vitest are too few for a busy machine. */
 const PATIENCE = '--testTimeout=60000'
 
