@@ -51,6 +51,8 @@ if (!(minutes > 0 && pauseMs >= 0)) {
 
 using folder = mkdtempDisposableSync(join(tmpdir(), 'odradek-soak-'))
 
+const sum = (figures: readonly number[]): number => figures.reduce((total, figure) => total + figure, 0)
+
 async function sampleNode(node: BrokerProcess): Promise<Record<string, number>> {
   const file = join(folder.path, `${node.pid}.json`)
   rmSync(file, { force: true })
@@ -65,15 +67,14 @@ async function sampleNode(node: BrokerProcess): Promise<Record<string, number>> 
     'buffers, MB': sample.bufferBytes / 1e6,
     'open files': sample.openFiles,
     timers: sample.timers,
-    'series of metrics': lines.filter((line) => /^\w/.test(line)).length,
-    ...Object.fromEntries(INTERNAL_TOPICS.map((topic) => [`${topic}, kB`, topicBytes(node.dataDir, topic) / 1e3]))
+    'series of metrics': lines.filter((line) => /^\w/.test(line)).length
   }
 }
 
 function topicBytes(dataDir: string, topic: string): number {
   const logs = readdirSync(dataDir).filter((name) => name.startsWith(`${topic}-`))
   const files = logs.flatMap((log) => readdirSync(join(dataDir, log)).map((name) => join(dataDir, log, name)))
-  return files.reduce((sum, file) => sum + (statSync(file, { throwIfNoEntry: false })?.size ?? 0), 0)
+  return sum(files.map((file) => statSync(file, { throwIfNoEntry: false })?.size ?? 0))
 }
 
 const env = {
@@ -86,18 +87,23 @@ await createReadyTopic(cluster, LASTING_TOPIC, 3)
 
 // The figures are sums over the nodes, taken between two visits.
 const series = new Map<string, number[]>()
+const addFigure = (name: string, figure: number) => series.set(name, [...(series.get(name) ?? []), figure])
+const nodes = cluster.ids.map((id) => cluster.node(id))
 const beganMs = performance.now()
 let visits = 0
 for (let sample = 1; sample <= SAMPLES; sample++) {
-  while (performance.now() - beganMs < (minutes * 60_000 * sample) / SAMPLES) {
+  // The internal topics grow and shrink each minute. One size for each sample would always meet the same phase.
+  const sizes: number[][] = []
+  do {
     await visit(cluster.bootstrapServers, visits++)
     await sleep(pauseMs)
-  }
+    sizes.push(INTERNAL_TOPICS.map((topic) => sum(nodes.map(({ dataDir }) => topicBytes(dataDir, topic)))))
+  } while (performance.now() - beganMs < (minutes * 60_000 * sample) / SAMPLES)
 
-  const ofNodes = await Promise.all(cluster.ids.map((id) => sampleNode(cluster.node(id))))
-  for (const name of Object.keys(ofNodes[0])) {
-    series.set(name, [...(series.get(name) ?? []), ofNodes.reduce((sum, figures) => sum + figures[name], 0)])
-  }
+  const ofNodes = await Promise.all(nodes.map(sampleNode))
+  for (const name of Object.keys(ofNodes[0])) addFigure(name, sum(ofNodes.map((figures) => figures[name])))
+  for (const [index, topic] of INTERNAL_TOPICS.entries())
+    addFigure(`${topic}, kB`, sum(sizes.map((bytes) => bytes[index])) / sizes.length / 1e3)
   console.error(`${visits} visits: ${Array.from(series.values(), (figures) => show(figures[sample - 1])).join(' ')}`)
 }
 
