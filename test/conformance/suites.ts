@@ -1,5 +1,5 @@
 // The releases of Apache Kafka whose tests are run: their jars from Maven, the adapter compiled against them, and the
-// names of their tests. All of it is made once, in .cache.
+// names of their tests. All of it is made once, in the toolchain cache.
 import { globSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { delimiter, dirname, join } from 'node:path'
 import {

@@ -1,13 +1,14 @@
-// Finds the toolchains that the interop tests drive (Java with Maven, Python, Go) and prepares what they need in
-// `.cache/` of the checkout, once. An absent toolchain skips a test with a message; under CI=true it fails it.
+// Finds the toolchains that the interop tests drive (Java with Maven, Python, Go) and prepares what they need on
+// first use, in `cacheDir`. An absent toolchain skips a test with a message; under CI=true it fails it.
 import { spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { existsSync, globSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { tmpdir, userInfo } from 'node:os'
 import { delimiter, dirname, join } from 'node:path'
 
 export const repositoryRoot = join(import.meta.dirname, '../../..')
-const cacheDir = join(repositoryRoot, '.cache')
+/** Shared by all checkouts of a user. The name of each entry therefore includes its version or a hash of its inputs. */
+export const cacheDir: string = process.env.ODRADEK_TEST_CACHE ?? join(userInfo().homedir, '.cache/odradek/tests')
 
 /** The part of node:test's context that is needed here. */
 export interface SkippableTest {
@@ -48,7 +49,7 @@ export function run(
   return result.stdout
 }
 
-/** Makes `.cache/<name>` by `make(temporary folder)`, once; a half-made folder never stays. */
+/** Makes `<cacheDir>/<name>` by `make(temporary folder)`, once; a half-made folder never stays. */
 export function cached(name: string, make: (dir: string) => void): string {
   const dir = join(cacheDir, name)
   if (existsSync(dir)) return dir
@@ -395,9 +396,9 @@ const goBuilds = new Set<string>()
 
 /** Builds test/interop/go/<name> once for this process and returns the binary's path. */
 export function builtGo(name: string): string {
-  const out = join(cacheDir, 'go-bin', name)
+  const out = join(repositoryRoot, '.cache/go-bin', name)
   if (goBuilds.has(name)) return out
-  mkdirSync(join(cacheDir, 'go-bin'), { recursive: true })
+  mkdirSync(dirname(out), { recursive: true })
   const cwd = join(repositoryRoot, 'test/interop/go')
   // The Go module with the prebuilt librdkafka also has its headers.
   run('go', ['mod', 'download', 'github.com/confluentinc/confluent-kafka-go/v2'], { cwd })
