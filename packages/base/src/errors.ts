@@ -1,4 +1,12 @@
 import type { OdradekErrorCode } from './error-codes.ts'
+import type { ErrorReason, ErrorReasons } from './error-reasons.ts'
+
+/** A reason always comes with the fields that error-reasons.ts declares for it. */
+export type ReasonOptions =
+  | { readonly reason?: undefined; readonly details?: undefined }
+  | { [R in ErrorReason]: { readonly reason: R; readonly details: ErrorReasons[R] } }[ErrorReason]
+
+export type OdradekErrorOptions = { readonly cause?: unknown; readonly retriable?: boolean } & ReasonOptions
 
 /**
  * An operational failure: socket, disk, timeout, bad configuration, hostile bytes. `code` is unique in the project and
@@ -8,11 +16,19 @@ export class OdradekError extends Error {
   override readonly name: string = 'OdradekError'
   readonly code: OdradekErrorCode
   readonly retriable: boolean
+  /** The specific cause, where one `code` covers several. Unlike the message, it is stable across releases. */
+  declare readonly reason?: string
+  /** The fields that belong to `reason`. */
+  declare readonly details?: Readonly<Record<string, unknown>>
 
-  constructor(code: OdradekErrorCode, message: string, options: { cause?: unknown; retriable?: boolean } = {}) {
+  constructor(code: OdradekErrorCode, message: string, options: OdradekErrorOptions = {}) {
     super(message, options.cause === undefined ? undefined : { cause: options.cause })
     this.code = code
     this.retriable = options.retriable ?? false
+    if (options.reason !== undefined) {
+      this.reason = options.reason
+      this.details = options.details
+    }
   }
 }
 

@@ -9,7 +9,7 @@ export class RegistryError extends OdradekError {
   readonly status: number
   readonly errorCode: number
   /** What the registry said, without the request and the status. */
-  readonly reason: string
+  override readonly reason: string
 
   constructor(message: string, { status, errorCode, reason }: { status: number; errorCode: number; reason?: string }) {
     super('REGISTRY_REFUSED', message, { retriable: isPassing(status) })

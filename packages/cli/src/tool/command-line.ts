@@ -20,7 +20,7 @@ export type ParsedCommandLine = { readonly help: string } | { readonly command: 
 /** Invalid arguments. The message contains the usage and the error; `reason` is only the error. */
 export class UsageError extends OdradekError {
   override readonly name = 'UsageError'
-  readonly reason: string
+  override readonly reason: string
   constructor(level: Level, reason: string, suggestions: readonly string[] = []) {
     const didYouMean =
       suggestions.length === 0 ? '' : `\n\nDid you mean:\n${suggestions.map((name) => `\t${name}`).join('\n')}`

@@ -91,7 +91,7 @@ export interface ValidatedRecords {
 /** Thrown inside the validation, and returned as a value by it. */
 export class Rejection extends RecordDecodeError {
   readonly recordErrors: readonly RecordError[]
-  readonly reason: RejectionReason | undefined
+  override readonly reason: RejectionReason | undefined
 
   constructor(
     errorCode: number,
