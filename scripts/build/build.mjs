@@ -237,11 +237,20 @@ async function buildPublished(emitted, to) {
     if (file !== 'lib') cpSync(join(root, file), join(to, file), { recursive: true })
 }
 
-/** The package `odradek` for an image, with the serdes of a schema registry in its node_modules. */
-export async function buildForImage(to) {
+/**
+ * The package `odradek` for an image, with the serdes of a schema registry in its node_modules. If `built` is given, both
+ * are copied from that output of `npm run build`.
+ */
+export async function buildForImage(to, built) {
+  const registry = join(to, 'node_modules/@odradek/schema-registry')
+  if (built !== undefined) {
+    cpSync(join(built, 'odradek'), to, { recursive: true })
+    cpSync(join(built, 'schema-registry'), registry, { recursive: true })
+    return
+  }
+
   const emitted = await emit(to)
   await buildPublished(emitted, to)
-  const registry = join(to, 'node_modules/@odradek/schema-registry')
   mkdirSync(registry, { recursive: true })
   await buildOther(emitted, registry, 'schema-registry')
   rmSync(emitted, { recursive: true })

@@ -1,6 +1,6 @@
 // npm run image [-- --out FILE --name NAME --folder DIR]: an image of Odradek for containers, made without Docker, as a
 // tarball that `docker load`, `podman load` and `ctr image import` take. --folder writes its file system to a folder
-// instead, for inspection or a chroot.
+// instead, for inspection or a chroot. --built DIR reuses the output of `npm run build`.
 //
 // Its first layer has Node and a small shell, taken from this machine with the libraries that they need: Linux with
 // glibc. The second has the built package. Settings of the image are those of deploy/Dockerfile, which makes the same
@@ -244,7 +244,8 @@ const { values } = parseArgs({
   options: {
     out: { type: 'string', default: join(root, 'dist/odradek-image.tar') },
     name: { type: 'string', default: 'odradek' },
-    folder: { type: 'string' }
+    folder: { type: 'string' },
+    built: { type: 'string' }
   }
 })
 if (process.platform !== 'linux') {
@@ -254,7 +255,7 @@ if (process.platform !== 'linux') {
 installMissing()
 const built = mkdtempSync(join(tmpdir(), 'odradek-image-'))
 try {
-  await buildForImage(built)
+  await buildForImage(built, values.built)
   const layers = [baseLayer(), productLayer(built)]
   if (values.folder !== undefined) layOut(layers, resolve(values.folder))
   else {

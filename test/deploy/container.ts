@@ -4,6 +4,7 @@ import { chownSync, existsSync, mkdirSync, readFileSync, rmdirSync, writeFileSyn
 import { dirname, join } from 'node:path'
 import { eventually } from '@odradek/testkit'
 import { HostProcess, type TestHost } from '@odradek/testkit/hosts'
+import { sharedBuild } from '../interop/support/shared-build.ts'
 
 const repository = join(import.meta.dirname, '../..')
 const dockerfile = readFileSync(join(repository, 'deploy/Dockerfile'), 'utf8')
@@ -21,7 +22,7 @@ export interface ContainerSpec {
 /** Writes the files of the image to a new folder. The test files of one run share a build, and each gets a copy. */
 export function unpackImage(folder: string): void {
   const cwd = process.env.TEST_RUN_DIR ?? dirname(folder)
-  const build = [process.execPath, join(repository, 'scripts/build/image.mjs')]
+  const build = [process.execPath, join(repository, 'scripts/build/image.mjs'), '--built', sharedBuild()]
   const once = '[ -d image ] || { rm -rf image.tmp && "$@" --folder image.tmp && mv image.tmp image; }'
   execFileSync('flock', ['image.lock', 'sh', '-c', once, 'sh', ...build], { cwd, stdio: 'pipe' })
   execFileSync('cp', ['-a', 'image', folder], { cwd })

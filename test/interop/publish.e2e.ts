@@ -1,4 +1,4 @@
-// The packages as they are installed: as a tarball and from the repository, into empty projects, and used there by ES
+// The packages as they are installed: from tarballs into empty projects, and used there by ES
 // modules, CommonJS and TypeScript, by the oldest supported Node, and by Bun and Deno.
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
@@ -15,44 +15,27 @@ import {
   truncateSync,
   writeFileSync
 } from 'node:fs'
-import { delimiter, dirname, join } from 'node:path'
+import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { before, describe, test } from 'node:test'
 import { VERSION } from '@odradek/base'
 import { Kafka } from '@odradek/client'
 import { eventually } from '@odradek/testkit'
 import { testShop } from '../queue/shop.ts'
-import { testApplications } from './node/applications.ts'
-import { type BrokerProcess, freePort, startBroker, temporaryDir } from './support/brokers.ts'
+import { installed, project, roundTrip, runIn } from './node/projects.ts'
+import { type BrokerProcess, freePort, startBroker } from './support/brokers.ts'
 import { ProcessCluster } from './support/cluster.ts'
 import { runProcess } from './support/java-tools.ts'
 import { hasLineClients, LINES_TOPIC, LineClients } from './support/line-clients.ts'
-import { otherRuntimes, repositoryRoot, ToolchainMissing, toolchain } from './support/toolchains.ts'
+import { sharedBuild } from './support/shared-build.ts'
+import { otherRuntimes, repositoryRoot, toolchain } from './support/toolchains.ts'
 
 interface Manifest {
   readonly dependencies: Readonly<Record<string, string>>
 }
 
-const project = temporaryDir('published')
 const packs = join(project, 'dist/packs')
 const tsc = join(repositoryRoot, 'node_modules/typescript/bin/tsc')
-
-const roundTrip = `
-async function main() {
-  const broker = await startKafka({ topics: ['orders'] })
-  const kafka = new Kafka({ brokers: broker.bootstrapServers })
-  const { offset } = await kafka.producer().send(topic('orders', { value: string() }), { value: 'three' })
-  const consumer = kafka.consumer({ groupId: 'published', autoOffsetReset: 'earliest' })
-  for await (const record of consumer.stream(topic('orders', { value: string() }))) {
-    console.log(offset + ' ' + record.value)
-    break
-  }
-  await consumer.close()
-  await kafka.close()
-  await broker[Symbol.asyncDispose]()
-}
-main()
-`
 
 /** The interface of kafkajs, as an application in CommonJS has it. */
 const shim = `
@@ -164,33 +147,6 @@ export async function use(): Promise<number> {
 }
 `
 
-/** A project with the packages that npm installs for `wanted`; offline unless `args` allow a network. */
-async function installed(
-  name: string,
-  wanted: readonly string[],
-  args = ['--offline', '--omit=optional', '--ignore-scripts']
-): Promise<string> {
-  const folder = join(project, name)
-  if (!existsSync(folder)) {
-    mkdirSync(folder)
-    writeFileSync(join(folder, 'package.json'), '{ "name": "empty", "private": true }\n')
-  }
-  const npm = ['install', '--prefix', folder, '--no-audit', '--no-fund', ...args, ...wanted]
-  const { exitCode, stdout, stderr } = await runProcess('npm', npm, { timeoutMs: 600_000 })
-  // Without a registry npm cannot fetch the build tools.
-  if (/ENOTFOUND|ECONNREFUSED|ETIMEDOUT|EAI_AGAIN|ENOTCACHED/.test(stderr)) throw new ToolchainMissing(stderr)
-  assert.equal(exitCode, 0, stdout + stderr)
-  return folder
-}
-
-/** Runs a program as a user's shell would: commands find this Node, and `node --test` prints its usual report. */
-async function runIn(program: string, args: string[]): Promise<string> {
-  const env = { PATH: `${dirname(process.execPath)}${delimiter}${process.env.PATH}`, NODE_TEST_CONTEXT: undefined }
-  const { exitCode, stdout, stderr } = await runProcess(program, args, { timeoutMs: 60_000, env })
-  assert.equal(exitCode, 0, stdout + stderr)
-  return stdout
-}
-
 /**
  * Runs `odradek start` with `node`, calls `use` with the addresses that it prints, and expects a clean stop and no
  * errors.
@@ -231,13 +187,7 @@ describe('the package odradek', () => {
   let needed: string[] = []
   const file = (name: string) => join(folder, name)
   before(async () => {
-    const built = await runProcess(
-      process.execPath,
-      [join(repositoryRoot, 'scripts/build/build.mjs'), '--pack', '--out', join(project, 'dist')],
-      { timeoutMs: 600_000 }
-    )
-    assert.equal(built.exitCode, 0, built.stdout + built.stderr)
-    assert.ok(built.stdout.includes(`npm install ${join(packs, `odradek-${VERSION}.tgz`)}\n`), built.stdout)
+    cpSync(sharedBuild(), join(project, 'dist'), { recursive: true })
     // A registry has the dependencies of the package; here they come from the checkout, without a network.
     const { dependencies } = JSON.parse(readFileSync(join(project, 'dist/odradek/package.json'), 'utf8')) as Manifest
     const all = new Set(Object.keys(dependencies))
@@ -282,15 +232,6 @@ describe('the package odradek', () => {
       readdirSync(file('node_modules')).filter((name) => !name.startsWith('.')),
       ['odradek', ...needed].sort()
     )
-  })
-
-  test('can be installed from the repository as well', async (t) => {
-    // The last commit, as npm clones it.
-    const install = await installed('repository', [`git+file://${repositoryRoot}`], []).catch((error: Error) => error)
-    if (install instanceof Error) return toolchain(t, 'Building the repository with npm', () => raise(install))
-    cpSync(file('module.mjs'), join(install, 'module.mjs'))
-    assert.equal(await runIn(process.execPath, [join(install, 'module.mjs')]), '0 three\n')
-    assert.match(await runIn(join(install, 'node_modules/.bin/odradek'), ['--version']), /^odradek /)
   })
 
   for (const [what, name] of [
@@ -574,14 +515,6 @@ describe('the package odradek', () => {
   })
 })
 
-describe('applications, with the default settings of their tools', { concurrency: 2 }, () => {
-  testApplications(packs, () => {
-    cpSync(join(import.meta.dirname, 'fixtures/applications'), join(project, 'applications'), { recursive: true })
-    const wanted = [join(packs, `odradek-${VERSION}.tgz`), `kafkajs@file:${join(packs, 'odradek-kafkajs-2.2.4.tgz')}`]
-    return installed('applications', wanted, ['--prefer-offline', '--ignore-scripts'])
-  })
-})
-
 describe('the other packages', () => {
   test('@odradek/client is the client alone, on Node, Bun and Deno', async (t) => {
     const folder = await installed('client', [join(packs, `odradek-client-${VERSION}.tgz`)])
@@ -622,7 +555,3 @@ describe('the other packages', () => {
     assert.equal(await runIn(process.execPath, [join(folder, 'use.mjs')]), 'jsonSchema protobuf avro\n')
   })
 })
-
-function raise(error: Error): never {
-  throw error
-}

@@ -1,0 +1,35 @@
+// The slow ways to consume the package: installation from a Git URL, and frameworks and bundlers.
+import assert from 'node:assert/strict'
+import { cpSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { describe, test } from 'node:test'
+import { VERSION } from '@odradek/base'
+import { testApplications } from './node/applications.ts'
+import { installed, project, roundTrip, runIn } from './node/projects.ts'
+import { sharedBuild } from './support/shared-build.ts'
+import { repositoryRoot, toolchain } from './support/toolchains.ts'
+
+const packs = join(sharedBuild(), 'packs')
+
+test('the package can be installed from the repository', async (t) => {
+  // npm clones the last commit.
+  const folder = await installed('repository', [`git+file://${repositoryRoot}`], []).catch((error: Error) => error)
+  if (folder instanceof Error) return toolchain(t, 'Building the repository with npm', () => raise(folder))
+
+  const program = join(folder, 'module.mjs')
+  writeFileSync(program, `import { Kafka, startKafka, string, topic } from 'odradek'\n${roundTrip}`)
+  assert.equal(await runIn(process.execPath, [program]), '0 three\n')
+  assert.match(await runIn(join(folder, 'node_modules/.bin/odradek'), ['--version']), /^odradek /)
+})
+
+describe('applications, with the default settings of their tools', { concurrency: 2 }, () => {
+  testApplications(packs, () => {
+    cpSync(join(import.meta.dirname, 'fixtures/applications'), join(project, 'applications'), { recursive: true })
+    const wanted = [join(packs, `odradek-${VERSION}.tgz`), `kafkajs@file:${join(packs, 'odradek-kafkajs-2.2.4.tgz')}`]
+    return installed('applications', wanted, ['--prefer-offline', '--ignore-scripts'])
+  })
+})
+
+function raise(error: Error): never {
+  throw error
+}
