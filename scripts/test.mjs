@@ -1,4 +1,4 @@
-// npm test [-- --all --only unit,golden,sim,fuzz,e2e] [--broker apache] [PATH_PART …]: see run-tests.ts.
+// npm test: installs what is missing, and starts test/run-tests.ts. `npm test -- --help` lists the arguments.
 // `--broker apache` gives Apache Kafka to the tests that start a broker in its own process.
 import { join } from 'node:path'
 import { installMissing, root, runInNode } from './setup.mjs'

@@ -1,5 +1,6 @@
 // npm run release [-- --out FOLDER]: builds the tarballs, the Helm chart and the image of this version, and tries the
-// files that it wrote. It needs Linux with glibc, helm and unshare, and uploads nothing.
+// files that it wrote. It needs Linux with glibc, helm and unshare, and uploads nothing. It runs only after
+// `npm test -- --all` has passed with the same sources.
 import { execFileSync, spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -70,7 +71,7 @@ function releaseChart(out) {
 
 function releaseImage(out, work) {
   const image = join(out, `odradek-image-${version}.tar`)
-  run('node', ['scripts/build/image.mjs', '--out', image])
+  run('node', ['scripts/build/image.mjs', '--built', join(work, 'built'), '--out', image])
 
   // Unpack the layers in their order, as an engine does.
   const folder = join(work, 'image')
@@ -101,13 +102,16 @@ function writeChecksums(out) {
 }
 
 const { values } = parseArgs({ options: { out: { type: 'string', default: join(root, 'dist/release') } } })
+installMissing()
+const fullSuite = spawnSync(findNode(), [join(root, 'scripts/test/full-suite.ts')], { stdio: 'inherit' })
+if (fullSuite.status !== 0) process.exit(1)
+
 const missing = ['helm', 'unshare', 'ip', 'chroot'].filter((program) => spawnSync(program, ['--help']).error)
 if (missing.length > 0) {
   console.error(`A release needs these programs on the PATH: ${missing.join(', ')}`)
   process.exit(1)
 }
 
-installMissing()
 run('node', ['scripts/generate/version.ts', '--check'])
 
 // The files reach their folder only when all have passed.

@@ -4,6 +4,7 @@ import { createHook } from 'node:async_hooks'
 import { describe, test } from 'node:test'
 import { setTimeout as sleep, setImmediate as turn } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
+import { recordCpuTime } from './cpu-time.ts'
 import { withTracking } from './tracking.ts'
 
 const CLOSING_TURNS = 5
@@ -31,5 +32,6 @@ for (const file of files) {
   describe(file, () => withTracking(() => import(pathToFileURL(file).href)))
   // A suite cannot be awaited, but the test behind it can.
   await test(import.meta.filename)
+  recordCpuTime(file)
   if (!(await isQuiet())) break
 }

@@ -15,6 +15,7 @@ if (isBackground) lowerPriority()
 resolveSourcesQuickly()
 // A URL keeps the TypeScript sources out of the looser type check of this file.
 if (isTestFile) await import(new URL('./tracking.ts', import.meta.url).href)
+if (isTestFile) await import(new URL('./cpu-time.ts', import.meta.url).href)
 if (isMainThread && process.env.METADATA_DELAY_MS) await import(new URL('./late-metadata.ts', import.meta.url).href)
 
 if (isMainThread && (process.env.FUZZ_SECONDS ?? process.env.ODRADEK_TEST_SECONDS) === undefined) {

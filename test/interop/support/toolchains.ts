@@ -3,12 +3,12 @@
 import { spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { existsSync, globSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync } from 'node:fs'
-import { tmpdir, userInfo } from 'node:os'
+import { homedir, tmpdir } from 'node:os'
 import { delimiter, dirname, join } from 'node:path'
 
 export const repositoryRoot = join(import.meta.dirname, '../../..')
 /** Shared by all checkouts of a user. The name of each entry therefore includes its version or a hash of its inputs. */
-export const cacheDir: string = process.env.ODRADEK_TEST_CACHE ?? join(userInfo().homedir, '.cache/odradek/tests')
+export const cacheDir: string = process.env.ODRADEK_TEST_CACHE ?? join(homedir(), '.cache/odradek/tests')
 
 /** The part of node:test's context that is needed here. */
 export interface SkippableTest {
@@ -47,6 +47,13 @@ export function run(
     )
   }
   return result.stdout
+}
+
+/** Two Mavens cannot share a local repository, so test files take turns where `flock` exists. */
+function maven(args: string[], options: { cwd?: string } = {}): void {
+  const lock = process.platform === 'linux' ? ['flock', join(cacheDir, 'maven.lock')] : []
+  const [command, ...rest] = [...lock, 'mvn', '-q', '-B', ...args]
+  run(command, rest, options)
 }
 
 /** Makes `<cacheDir>/<name>` by `make(temporary folder)`, once; a half-made folder never stays. */
@@ -90,7 +97,7 @@ export const kafkaLibs = once((): string => {
   const dir =
     process.env.KAFKA_LIBS ||
     cached(name, (target) => {
-      run('mvn', ['-q', '-B', '-f', pom, 'dependency:copy-dependencies', `-DoutputDirectory=${target}`])
+      maven(['-f', pom, 'dependency:copy-dependencies', `-DoutputDirectory=${target}`])
     })
   javaVersion()
   return dir
@@ -157,7 +164,7 @@ export function kafkaReleaseClassPath(version: string): string {
   const pom = join(repositoryRoot, 'test/interop/java/release.xml')
   const dir = cached(`kafka-${version}-${hashOf(readFileSync(pom))}`, (target) => {
     const options = [`-Dkafka=${version}`, `-DoutputDirectory=${target}`]
-    run('mvn', ['-q', '-B', '-f', pom, 'dependency:copy-dependencies', ...options])
+    maven(['-f', pom, 'dependency:copy-dependencies', ...options])
   })
   return join(dir, '*')
 }
@@ -170,15 +177,7 @@ export const oldClientVersions: readonly string[] = ['2.1.1', '3.3.2']
 export function oldClientsClassPath(version: string): string {
   const pom = join(repositoryRoot, 'test/interop/java/old-clients.xml')
   const dir = cached(`kafka-clients-${version}`, (target) => {
-    run('mvn', [
-      '-q',
-      '-B',
-      '-f',
-      pom,
-      `-Dclients=${version}`,
-      'dependency:copy-dependencies',
-      `-DoutputDirectory=${target}`
-    ])
+    maven(['-f', pom, `-Dclients=${version}`, 'dependency:copy-dependencies', `-DoutputDirectory=${target}`])
   })
   return join(dir, '*')
 }
@@ -187,7 +186,7 @@ export function oldClientsClassPath(version: string): string {
 export function zooKeeperClassPath(): string {
   const pom = join(repositoryRoot, 'test/interop/java/zookeeper.xml')
   const dir = cached(`zookeeper-${hashOf(readFileSync(pom))}`, (target) => {
-    run('mvn', ['-q', '-B', '-f', pom, 'dependency:copy-dependencies', `-DoutputDirectory=${target}`])
+    maven(['-f', pom, 'dependency:copy-dependencies', `-DoutputDirectory=${target}`])
   })
   return join(dir, '*')
 }
@@ -196,7 +195,7 @@ export function zooKeeperClassPath(): string {
 export function kafka28ClassPath(): string {
   const pom = join(repositoryRoot, 'test/interop/java/kafka28.xml')
   const dir = cached(`kafka28-${hashOf(readFileSync(pom))}`, (target) => {
-    run('mvn', ['-q', '-B', '-f', pom, 'dependency:copy-dependencies', `-DoutputDirectory=${target}`])
+    maven(['-f', pom, 'dependency:copy-dependencies', `-DoutputDirectory=${target}`])
   })
   return join(dir, '*')
 }
@@ -204,7 +203,7 @@ export function kafka28ClassPath(): string {
 function mavenClassPath(name: string): string {
   const pom = join(repositoryRoot, `test/interop/java/${name}.xml`)
   const dir = cached(`${name}-${hashOf(readFileSync(pom))}`, (target) => {
-    run('mvn', ['-q', '-B', '-f', pom, 'dependency:copy-dependencies', `-DoutputDirectory=${target}`])
+    maven(['-f', pom, 'dependency:copy-dependencies', `-DoutputDirectory=${target}`])
   })
   return join(dir, '*')
 }
@@ -309,7 +308,7 @@ export function bullMqFolder(): string {
 export function connectClassPath(): string {
   const pom = join(repositoryRoot, 'test/interop/java/connect.xml')
   const dir = cached(`kafka-connect-${hashOf(readFileSync(pom))}`, (target) => {
-    run('mvn', ['-q', '-B', '-f', pom, 'dependency:copy-dependencies', `-DoutputDirectory=${target}`])
+    maven(['-f', pom, 'dependency:copy-dependencies', `-DoutputDirectory=${target}`])
   })
   return join(dir, '*')
 }
@@ -328,7 +327,7 @@ export function nessieServer(): { java: string; jar: string } {
   const version = '0.99.0'
   const dir = cached(`nessie-server-${version}`, (target) => {
     const artifact = `org.projectnessie.nessie:nessie-quarkus:${version}:jar:runner`
-    run('mvn', ['-q', '-B', 'dependency:copy', `-Dartifact=${artifact}`, `-DoutputDirectory=${target}`])
+    maven(['dependency:copy', `-Dartifact=${artifact}`, `-DoutputDirectory=${target}`])
     run('micromamba', ['create', '-q', '-y', '-p', join(target, 'env'), '-c', 'conda-forge', 'openjdk=21'])
   })
   return { java: join(dir, 'env/lib/jvm/bin/java'), jar: join(dir, `nessie-quarkus-${version}-runner.jar`) }
@@ -345,7 +344,7 @@ export function debeziumPlugins(): string {
         `-Ddebezium=${version}`,
         `-DoutputDirectory=${join(target, connector)}`
       ]
-      run('mvn', ['-q', '-B', '-f', pom, 'dependency:copy-dependencies', ...options])
+      maven(['-f', pom, 'dependency:copy-dependencies', ...options])
     }
   })
 }
@@ -466,7 +465,7 @@ export function apicurioJar(): string {
   const version = '3.0.9'
   const dir = cached(`apicurio-${version}`, (target) => {
     const artifact = `io.apicurio:apicurio-registry-app:${version}:tar.gz:all`
-    run('mvn', ['-q', '-B', 'dependency:copy', `-Dartifact=${artifact}`, `-DoutputDirectory=${target}`], {
+    maven(['dependency:copy', `-Dartifact=${artifact}`, `-DoutputDirectory=${target}`], {
       cwd: target
     })
     const archive = join(target, `apicurio-registry-app-${version}-all.tar.gz`)
@@ -477,62 +476,14 @@ export function apicurioJar(): string {
   return join(dir, `apicurio-registry-app-${version}-runner.jar`)
 }
 
-/**
- * The slow preparations, which the runner starts ahead of the tests. The lists can run beside each other; two Mavens
- * cannot.
- */
-export const downloads: Readonly<Record<string, readonly (() => unknown)[]>> = {
-  java: [
-    kafkaLibs,
-    quickJava43,
-    connectClassPath,
-    debeziumPlugins,
-    icebergClassPath,
-    zooKeeperClassPath,
-    kafka44ClassPath,
-    quickJava44,
-    tieredClassPath,
-    kafka28ClassPath,
-    kafka21ClassPath,
-    mskClassPath,
-    apicurioJar,
-    apacheTestsClassPath,
-    ...oldClientVersions.map((version) => () => oldClientsClassPath(version))
-  ],
-  python: [
-    'requirements.txt',
-    'requirements-schema.txt',
-    'requirements-zookeeper.txt',
-    'file-readers.txt',
-    'iceberg.txt'
-  ].map((file) => () => pythonWithClients(file)),
-  others: [
-    otherRuntimes,
-    unsupportedNodes,
-    awsProvidersFolder,
-    registryClientsFolder,
-    eventSamplesFolder,
-    seaweedProgram,
-    ...['registry', 'franz', 'franzread', 'franztxn', 'sarama'].map((name) => () => builtGo(name))
-  ]
-}
-
 /** Returns the result of `find`; without the toolchain skips `test` (undefined) or, under CI=true, throws. */
 export function toolchain<T>(test: SkippableTest, what: string, find: () => T): T | undefined {
-  return found(find, (reason) => {
-    if (process.env.CI === 'true') throw new Error(`${what} is needed under CI=true: ${reason}`)
-    test.skip(`${what} is not present: ${reason.split('\n')[0]}`)
-  })
-}
-
-function found<T>(find: () => T, onMissing: (reason: string) => void): T | undefined {
   try {
     return find()
   } catch (error) {
     if (!(error instanceof ToolchainMissing)) throw error
-    onMissing(error.message)
+    if (process.env.CI === 'true') throw new Error(`${what} is needed under CI=true: ${error.message}`)
+    test.skip(`${what} is not present: ${error.message.split('\n')[0]}`)
     return undefined
   }
 }
-
-if (import.meta.main) for (const download of downloads[process.argv[2]]) found(download, console.error)
