@@ -1,6 +1,7 @@
 // Reads the complete topics of global tables, for as long as the application runs. All of them are loaded before the
 // first task starts. A store on disk is written together with a checkpoint, the id and the offsets of its topic, and
 // continues from there after a restart.
+
 import type { Uuid } from '@odradek/base'
 import {
   type Admin,
@@ -24,6 +25,8 @@ import type { StateFolder } from '../state/disk/state-folder.ts'
 import { OwnStorage } from '../state/own-storage.ts'
 import type { TaskStorage } from '../state/task-storage.ts'
 import { SLICE_MS, TimeSlices } from '../thread/time-slices.ts'
+import { listEndOffsets } from './restorer.ts'
+import { RENEW_MS, verifyState } from './verify-state.ts'
 
 interface GlobalStoresOptions extends GlobalOptions {
   readonly admin: Admin
@@ -57,7 +60,8 @@ export class GlobalStores {
   #metrics: { readonly thread: ThreadMetrics; readonly task: TaskMetrics } | undefined
   #opening: Promise<void> | undefined
   #nextWriteMs = 0
-  #isClosing = false
+  #nextRenewalMs = 0
+  readonly #closing = new AbortController()
   /** A processor that has failed may have changed its store halfway. */
   #isWritable = false
   #loop: Promise<void> | undefined
@@ -69,6 +73,10 @@ export class GlobalStores {
     this.task = new GlobalTask(options)
     if (this.task.topics.length === 0) return
     this.#consumer = kafka.consumer({ ...options.consumer, autoOffsetReset: 'earliest', allowAutoCreateTopics: false })
+  }
+
+  get #isClosing(): boolean {
+    return this.#closing.signal.aborted
   }
 
   /** Resolves when the stores have everything up to the current end of the topics. */
@@ -84,6 +92,7 @@ export class GlobalStores {
       topicPartitions.push(...partitions.map(({ partition }) => ({ topic, partition })))
     }
 
+    const nowMs = this.#world.clock.now()
     const [begins, ends, described] = await Promise.all([
       consumer.beginningOffsets(topicPartitions),
       consumer.endOffsets(topicPartitions),
@@ -100,7 +109,12 @@ export class GlobalStores {
       const count = topicPartitions.filter((topicPartition) => topicPartition.topic === topic).length
       const of = (found: typeof ends): number[] =>
         Array.from({ length: count }, (_, at) => found.get(partitionKey(topic, at)) ?? 0)
-      this.#resume(topic, { topic: `${topic}:${described.get(topic)?.topicId}`, offsets: of(begins) }, of(ends))
+      await this.#resume(
+        topic,
+        { topic: `${topic}:${described.get(topic)?.topicId}`, offsets: of(begins) },
+        of(ends),
+        nowMs
+      )
     }
     consumer.assign(topicPartitions)
     for (const topicPartition of topicPartitions)
@@ -161,23 +175,63 @@ export class GlobalStores {
   /**
    * Continues at the checkpoint of the topic's store, or empties the store when the checkpoint does not fit the topic.
    */
-  #resume(topic: string, first: Checkpoint, ends: readonly number[]): void {
-    const store = this.#storeForTopic({ topic })
-    const text = this.#storage?.readCheckpoint(store)
-    this.#checkpoints.set(topic, first)
-    if (text === undefined) return
-    const [id, ...numbers] = text.split(' ')
+  async #resume(topic: string, first: Checkpoint, ends: readonly number[], atMs: number): Promise<void> {
+    const name = this.#storeForTopic({ topic })
+    const storage = this.#storage as TaskStorage
+    const [stored, ...numbers] = storage.readCheckpoint(name)?.split(' ') ?? []
     const offsets = numbers.map(Number)
-    const fits = id === first.topic && offsets.every((offset, at) => offset >= first.offsets[at] && offset <= ends[at])
-    if (fits) Object.assign(first.offsets, offsets)
-    else {
-      this.#storage?.clear(store)
-      this.task.get(store)?.onCleared?.()
+    const local = {
+      name,
+      topic,
+      details: storage.details(name),
+      topicId: { stored, current: first.topic },
+      partitions: offsets.map((offset, at) => ({
+        offset,
+        startOffset: first.offsets[at] ?? 0,
+        endOffset: ends[at] ?? 0
+      })),
+      clear: () => {
+        storage.clear(name)
+        this.task.get(name)?.onCleared?.()
+      }
+    }
+    const isReused = await verifyState({ admin: this.#options.admin, world: this.#world }, local, this.#closing.signal)
+    local.details.onEndOffsets(ends, atMs)
+    const resumed = first.offsets.map((start, at) => (isReused ? Math.max(start, offsets[at] ?? 0) : start))
+    this.#checkpoints.set(topic, { topic: first.topic, offsets: resumed })
+  }
+
+  /** Records in the checkpoints that the stores are up to date, even if their topics get no records. */
+  async #renewCheckpoints(consumer: Consumer): Promise<void> {
+    const { clock } = this.#world
+    this.#nextRenewalMs = Number.POSITIVE_INFINITY
+    if (this.#storage?.offsetSum === undefined) return
+
+    const nowMs = clock.now()
+    // After a failure the checkpoints keep their earlier time, which is safe.
+    const ends = await listEndOffsets(this.#options.admin, consumer.assignment(), {
+      signal: this.#closing.signal
+    }).catch(() => undefined)
+    for (const [topic, { offsets }] of ends === undefined ? [] : this.#checkpoints) {
+      const endOffsets = offsets.map((_, partition) => ends?.get(partitionKey(topic, partition)) ?? 0)
+      this.#storage.details(this.#storeForTopic({ topic })).onEndOffsets(endOffsets, nowMs)
+    }
+    this.#nextRenewalMs = clock.monotonicMs() + RENEW_MS
+  }
+
+  /** Moves the checkpoints past trailing transaction markers, which would look like missed records after a restart. */
+  async #skipMarkers(consumer: Consumer): Promise<void> {
+    for (const topicPartition of consumer.assignment()) {
+      if (this.#isClosing || consumer.currentLag(topicPartition) !== 0) continue
+      const { offsets } = this.#checkpoints.get(topicPartition.topic) as Checkpoint
+      offsets[topicPartition.partition] = await consumer.position(topicPartition, { signal: this.#closing.signal })
     }
   }
 
   #write(): void {
     if (!this.#isWritable || !this.task.isIdle) return
+    for (const [topic, { offsets }] of this.#checkpoints)
+      this.#storage?.details(this.#storeForTopic({ topic })).onPosition(offsets)
     const texts = [...this.#checkpoints].map(
       ([topic, each]) => [this.#storeForTopic({ topic }), [each.topic, ...each.offsets].join(' ')] as const
     )
@@ -222,7 +276,7 @@ export class GlobalStores {
   }
 
   async close(): Promise<void> {
-    this.#isClosing = true
+    this.#closing.abort()
     await Promise.allSettled([this.#opening, this.#loop])
     await this.#consumer?.close()
     for (const step of [() => this.#write(), () => this.task.close(), () => this.#storage?.close()]) {
@@ -238,6 +292,7 @@ export class GlobalStores {
   async #run(consumer: Consumer): Promise<void> {
     try {
       while (!this.#isClosing) {
+        if (this.#world.clock.monotonicMs() >= this.#nextRenewalMs) void this.#renewCheckpoints(consumer)
         await this.#read(consumer)
         await new Promise<void>((resolve) => this.#world.timers.defer(resolve))
       }
@@ -276,6 +331,7 @@ export class GlobalStores {
     this.task.punctuate()
     if (!(await this.#finishRecords())) return records
     this.#isWritable = true
+    await this.#skipMarkers(consumer)
 
     const isWriteDue = this.#world.clock.monotonicMs() >= this.#nextWriteMs
     if (isWriteDue || (this.#storage?.unwrittenBytes ?? 0) > UNWRITTEN_BYTES_MAX) this.#write()

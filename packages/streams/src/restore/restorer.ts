@@ -1,4 +1,5 @@
 // Fills stores from their changelogs, before their task runs.
+
 import {
   type Admin,
   type CallOptions,
@@ -11,7 +12,9 @@ import {
 import type { World } from '@odradek/world'
 import { requireSettled } from '../errors.ts'
 import type { ReadOptions } from '../runtime/options.ts'
+import type { CheckpointDetails } from '../state/checkpoint.ts'
 import type { StateStore } from '../state/state-store.ts'
+import { readTopicIds, verifyState } from './verify-state.ts'
 
 export interface ChangelogHost {
   readonly world: World
@@ -24,6 +27,9 @@ export interface Restoration extends TopicPartition {
   readonly store: StateStore
   /** A source topic serves as changelog: its records after the committed offset are still to be processed. */
   readonly isSource: boolean
+  /** The application writes the changelog in transactions. */
+  readonly isTransactional: boolean
+  readonly details: CheckpointDetails
   /** The next offset that the store does not have. */
   readonly position: number
   /** The offset to stop at. */
@@ -63,26 +69,58 @@ export async function listEndOffsets(
 
 /** Lets the consumer continue where each store is, and returns the ends of the changelogs. */
 export async function seekToStores(
-  { admin }: ChangelogHost,
+  host: ChangelogHost,
   consumer: Consumer,
   changelogs: readonly Restoration[],
   signal: AbortSignal
 ): Promise<Map<string, number>> {
+  const nowMs = host.world.clock.now()
   const begins = await consumer.beginningOffsets(changelogs, { signal })
-  const ends = await listEndOffsets(admin, changelogs, { signal })
+  const ends = await listEndOffsets(host.admin, changelogs, { signal })
+  const topicIds = await readTopicIds(
+    host,
+    changelogs.map(({ topic }) => topic),
+    signal
+  )
   signal.throwIfAborted()
+
   consumer.assign(changelogs)
   for (const changelog of changelogs) {
-    const key = partitionKey(changelog.topic, changelog.partition)
-    const begin = begins.get(key) ?? 0
-    if (changelog.position < begin || changelog.position > Math.min(ends.get(key) ?? 0, changelog.upTo)) {
-      if (changelog.position > 0) changelog.clear()
-      changelog.advance(begin, 0)
+    const { topic, partition, store, details, isTransactional, position: offset } = changelog
+    const startOffset = begins.get(partitionKey(topic, partition)) ?? 0
+    const endOffset = ends.get(partitionKey(topic, partition)) ?? 0
+    const local = {
+      name: store.name,
+      topic,
+      details,
+      isTransactional,
+      topicId: { stored: details.topicId, current: topicIds.get(topic) },
+      partitions: [{ offset, startOffset, endOffset: Math.min(endOffset, changelog.upTo) }],
+      clear: () => changelog.clear()
     }
+    await verifyState(host, local, signal)
+    details.onEndOffsets([endOffset], nowMs)
+    changelog.advance(Math.max(changelog.position, startOffset), 0)
     consumer.seek(changelog, changelog.position)
   }
   consumer.resume(changelogs)
   return ends
+}
+
+/** Records in the checkpoints that the stores are up to date, even if their changelogs get no records. */
+export async function renewCheckpoints(
+  { admin, world }: ChangelogHost,
+  changelogs: readonly Restoration[],
+  signal: AbortSignal
+): Promise<void> {
+  const nowMs = world.clock.now()
+  const ends = await listEndOffsets(admin, changelogs, { signal })
+  for (const { topic, partition, details, isTransactional, position } of changelogs) {
+    const endOffset = ends.get(partitionKey(topic, partition))
+    if (endOffset === undefined || !details.isFollowed) continue
+    details.onEndOffsets([endOffset - (isTransactional ? 1 : 0)], nowMs)
+    details.onPosition([position])
+  }
 }
 
 /** Polls once, and returns the number of records for each store that got some. A changelog is paused at its `upTo`. */

@@ -1,14 +1,16 @@
 // Stores of the user under the stores of this package, which add serdes, cache and changelog. Such a store gets changes
 // only after Kafka has committed them, and then a checkpoint: it is never ahead of its changelog, and needs no
 // transactions of its own.
+
 import { ignoreRejection, isThenable, storeUnavailable, topologyInvalid } from '../errors.ts'
 import type { TaskId } from '../processor/task-id.ts'
 import { fromLatin1, toLatin1 } from './bytes.ts'
+import type { CheckpointDetails } from './checkpoint.ts'
 import { DiskBytes, type DiskMap } from './disk/disk-bytes.ts'
 import { BY_TIME } from './segments.ts'
 import type { Entry, Range, SortedBytes } from './sorted-bytes.ts'
 import type { BytesStore, StoreBuilder } from './state-store.ts'
-import type { Checkpoints, TaskStorage } from './task-storage.ts'
+import type { Checkpoints, MemoryStorage, TaskStorage } from './task-storage.ts'
 
 const required = ['get', 'put', 'delete', 'range', 'clear', 'approximateNumEntries'] as const
 /** Two tasks with one store would read and delete each other's entries. */
@@ -45,6 +47,10 @@ export class OwnStorage implements TaskStorage {
     return bytes
   }
 
+  get memory(): MemoryStorage {
+    return this.#builtIn.memory
+  }
+
   get offsetSum(): number | undefined {
     return this.#builtIn.offsetSum
   }
@@ -72,6 +78,8 @@ export class OwnStorage implements TaskStorage {
     }
     this.#opened.set(name, opened)
     opened.checkpoint = settled(name, store.checkpoint?.()) ?? ''
+    const details = this.#builtIn.details(name, opened.checkpoint || '0')
+    opened.map.owner = { details, hasChangelog: isRestorable, clear: () => this.clear(name) }
     // Entries without a checkpoint may have been deleted since, and compaction removes such deletions from the
     // changelog.
     if (isRestorable && opened.checkpoint === '') opened.map.clear()
@@ -84,6 +92,10 @@ export class OwnStorage implements TaskStorage {
 
   readCheckpoint(store: string): string | undefined {
     return this.#opened.get(store)?.checkpoint || this.#builtIn.readCheckpoint(store)
+  }
+
+  details(store: string): CheckpointDetails {
+    return this.#builtIn.details(store)
   }
 
   storeOffset(store: string): number {
@@ -133,6 +145,7 @@ export class OwnStorage implements TaskStorage {
       opened.checkpoint = ''
       opened.map.clear()
       opened.index?.clear()
+      this.details(name).onCleared()
     }
   }
 

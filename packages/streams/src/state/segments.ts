@@ -1,15 +1,16 @@
 // Entries with a time, stored in segments as in the Java library, and sorted by segment and key. A segment expires as a
 // whole and is hidden at once. Its entries are removed a few at a time, with later writes and between records.
-import { longIn, longText } from './bytes.ts'
+
+import { longText } from './bytes.ts'
 import { DiskBytes, type OuterChanges } from './disk/disk-bytes.ts'
 import { KeyGroups } from './key-groups.ts'
+import { type KeySchema, listSegments, openLayout, SEGMENT_MS_MIN } from './segment-layout.ts'
 import { type Entry, MemoryBytes, type SortedBytes } from './sorted-bytes.ts'
 import type { StoreTime } from './store-time.ts'
 
 /** The part of a store with its keys in the order of time. It is opened before the entries. */
 export const BY_TIME = 'by-time'
 
-const SEGMENT_MS_MIN = 60_000
 /** Memory for copies of segments, for each store on disk. */
 const COPIES_BYTES_MAX = 16_000_000
 /** The approximate memory of an entry beside its key and value. */
@@ -87,6 +88,7 @@ export interface SegmentRange {
 export interface SegmentsOptions {
   readonly time: StoreTime
   readonly retentionMs: number
+  readonly schema: KeySchema
   /** Its keys begin with the time of an entry, and are removed with its segment. */
   readonly byTime: SortedBytes | undefined
   /** The store never reads an entry that is older than the retention, although its segment still exists. */
@@ -117,12 +119,12 @@ export class Segments implements OuterChanges {
   #hasExpiredSegments = false
   readonly time: StoreTime
 
-  constructor(map: SortedBytes, { time, retentionMs, byTime, hidesExpired }: SegmentsOptions) {
+  constructor(map: SortedBytes, { time, retentionMs, schema, byTime, hidesExpired }: SegmentsOptions) {
     this.#byTime = byTime
     this.#map = map
     this.#retentionMs = retentionMs
-    this.#segmentMs = Math.max(Math.trunc(retentionMs / 2), SEGMENT_MS_MIN)
-    this.#live = segmentsIn(map)
+    this.#segmentMs = openLayout(map, { retentionMs, byTime, schema })
+    this.#live = listSegments(map)
     this.time = time
     for (const segment of this.#live) time.onRestored((segment + 1) * this.#segmentMs - 1)
     if (hidesExpired && byTime === undefined && retentionMs < SEGMENT_MS_MIN)
@@ -284,13 +286,4 @@ function removeBelow(map: SortedBytes, to: string): boolean {
     if (--left === 0) return true
   }
   return false
-}
-
-function segmentsIn(map: SortedBytes): number[] {
-  const found: number[] = []
-  for (let from = ''; ; from = longText(found[found.length - 1] + 1)) {
-    const { value: entry } = map.entries({ from }).next()
-    if (entry === undefined) return found
-    found.push(longIn(entry[0], 0))
-  }
 }

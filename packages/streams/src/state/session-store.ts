@@ -5,6 +5,7 @@ import type { RecordHeader } from '@odradek/protocol'
 import { Windowed } from '../dsl/windows.ts'
 import { fromLatin1, longIn, longText, toLatin1 } from './bytes.ts'
 import { CachedStore } from './cached-store.ts'
+import type { KeySchema } from './segment-layout.ts'
 import { BY_TIME, Segments } from './segments.ts'
 import type { SortedBytes } from './sorted-bytes.ts'
 import type { ChangelogRecord, StoreContext } from './state-store.ts'
@@ -34,6 +35,11 @@ export interface SessionStoreOptions {
 
 const noBytes = Buffer.alloc(0)
 
+const schema: KeySchema = {
+  time: (key) => windowIn(key).end,
+  indexKey: (key) => key.slice(-16) + key.slice(0, -16)
+}
+
 export abstract class SessionBase<K, Raw, V>
   extends CachedStore<K, Raw, Windowed<K>, V>
   implements ReadOnlySessionStore<K, V>
@@ -52,6 +58,7 @@ export abstract class SessionBase<K, Raw, V>
     this.#segments = new Segments(context.open(), {
       time: new StoreTime(context),
       retentionMs: this.#options.retentionMs,
+      schema,
       byTime: this.#byTime
     })
   }
@@ -169,7 +176,7 @@ export abstract class SessionBase<K, Raw, V>
 
   #write(key: string, stored: Buffer | null): void {
     const { end } = windowIn(key)
-    const timeFirst = key.slice(-16) + key.slice(0, -16)
+    const timeFirst = schema.indexKey(key)
     if (stored === null) {
       this.#segments.delete(end, key)
       this.#byTime?.delete(timeFirst)

@@ -42,10 +42,10 @@ const TEXT_BYTES_MAX = 4096
  * iteration.
  */
 export class MemoryBytes implements SortedBytes {
-  readonly #values = new Map<string, Buffer | string>()
-  readonly #chunks: string[][] = []
+  #values = new Map<string, Buffer | string>()
+  #chunks: string[][] = []
   /** Keys that are not in a chunk yet. */
-  readonly #unsorted = new Set<string>()
+  #unsorted = new Set<string>()
   /** Most stores are never iterated, and need no order. */
   #isOrdered = false
   readonly #isUnbounded: boolean
@@ -104,6 +104,18 @@ export class MemoryBytes implements SortedBytes {
   /** In no order. */
   keys(): IterableIterator<string> {
     return this.#values.keys()
+  }
+
+  /** Moves all entries to an empty map without copying them, and returns that map. */
+  moveTo<T extends MemoryBytes>(target: T): T {
+    target.#values = this.#values
+    target.#chunks = this.#chunks
+    target.#unsorted = this.#unsorted
+    target.#isOrdered = this.#isOrdered
+    this.#values = new Map()
+    this.#chunks = []
+    this.#unsorted = new Set()
+    return target
   }
 
   close(): void {

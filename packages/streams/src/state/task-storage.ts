@@ -1,4 +1,5 @@
 // The storage of one task's stores, and the position of each store in its changelog.
+import { CheckpointDetails } from './checkpoint.ts'
 import { MemoryBytes, type SortedBytes } from './sorted-bytes.ts'
 import type { StoreBuilder } from './state-store.ts'
 
@@ -6,6 +7,8 @@ import type { StoreBuilder } from './state-store.ts'
 export type Checkpoints = ReadonlyMap<string, number | string>
 
 export interface TaskStorage {
+  /** Holds the task's in-memory stores. */
+  readonly memory: MemoryStorage
   /** The sum of the changelog offsets in the folder of the task; undefined without a folder. */
   readonly offsetSum?: number
   /** The memory that the next commit frees. */
@@ -15,6 +18,11 @@ export interface TaskStorage {
   isOnDisk(store: string): boolean
   /** The last committed one; undefined for a store that starts empty. */
   readCheckpoint(store: string): string | undefined
+  /**
+   * Returns the same object on every call. The first call for a custom store passes the `position` that this store
+   * reports.
+   */
+  details(store: string, position?: string): CheckpointDetails
   /** The next offset of the changelog for the store. */
   storeOffset(store: string): number
   /** Makes changes and positions durable. */
@@ -29,14 +37,44 @@ export interface TaskStorage {
   close(): Promise<void>
 }
 
+/** A map that its storage empties, not its task, so that it can outlive the task. */
+class StoreBytes extends MemoryBytes {
+  isChanged = false
+
+  override set(key: string, value: Buffer): void {
+    this.isChanged = true
+    super.set(key, value)
+  }
+
+  override delete(key: string): void {
+    this.isChanged = true
+    super.delete(key)
+  }
+
+  override close(): void {}
+
+  clear(): void {
+    super.close()
+  }
+}
+
+export interface MemoryStore {
+  /** By part. */
+  readonly maps: Map<string | undefined, StoreBytes>
+  readonly details: CheckpointDetails
+  checkpoint?: string
+}
+
 /** State in memory is lost with the process and restored from changelogs. */
 export class MemoryStorage implements TaskStorage {
   readonly unwrittenBytes = 0
-  readonly #maps = new Map<string, MemoryBytes[]>()
+  readonly memory: MemoryStorage = this
+  readonly #stores = new Map<string, MemoryStore>()
 
-  open({ name }: StoreBuilder): SortedBytes {
-    const map = new MemoryBytes({ isUnbounded: true })
-    this.#maps.set(name, [...(this.#maps.get(name) ?? []), map])
+  open({ name }: StoreBuilder, part?: string): SortedBytes {
+    const { maps } = this.#store(name)
+    const map = maps.get(part) ?? new StoreBytes({ isUnbounded: true })
+    maps.set(part, map)
     return map
   }
 
@@ -44,19 +82,62 @@ export class MemoryStorage implements TaskStorage {
     return false
   }
 
-  readCheckpoint(): undefined {
-    return undefined
+  readCheckpoint(store: string): string | undefined {
+    return this.#stores.get(store)?.checkpoint
   }
 
-  storeOffset(): number {
-    return 0
+  details(store: string): CheckpointDetails {
+    return this.#store(store).details
   }
 
-  commit(): void {}
-
-  clear(store: string): void {
-    for (const map of this.#maps.get(store) ?? []) map.close()
+  storeOffset(store: string): number {
+    return Number(this.readCheckpoint(store) ?? 0)
   }
 
-  async close(): Promise<void> {}
+  commit(checkpoints: Checkpoints): void {
+    for (const [name, checkpoint] of checkpoints) {
+      const store = this.#stores.get(name)
+      if (store === undefined || store.maps.size === 0) continue
+      store.checkpoint = String(checkpoint)
+      for (const map of store.maps.values()) map.isChanged = false
+    }
+  }
+
+  /** Removes and returns those of the named stores that are unchanged since their checkpoint. */
+  detach(names: readonly string[]): Map<string, MemoryStore> {
+    const detached = new Map<string, MemoryStore>()
+    for (const name of names) {
+      const store = this.#stores.get(name)
+      if (store?.checkpoint === undefined || [...store.maps.values()].some(({ isChanged }) => isChanged)) continue
+      // An asynchronous call of the closed task may still write to the old maps.
+      const maps = new Map(
+        [...store.maps].map(([part, map]) => [part, map.moveTo(new StoreBytes({ isUnbounded: true }))])
+      )
+      detached.set(name, { ...store, maps })
+      this.#stores.delete(name)
+    }
+    return detached
+  }
+
+  /** Call it before the stores are opened. */
+  attach(stores: ReadonlyMap<string, MemoryStore>): void {
+    for (const [name, store] of stores) this.#stores.set(name, store)
+  }
+
+  clear(name: string): void {
+    const store = this.#store(name)
+    for (const map of store.maps.values()) map.clear()
+    store.checkpoint = undefined
+    store.details.onCleared()
+  }
+
+  async close(): Promise<void> {
+    for (const name of this.#stores.keys()) this.clear(name)
+  }
+
+  #store(name: string): MemoryStore {
+    const store = this.#stores.get(name) ?? { maps: new Map(), details: new CheckpointDetails() }
+    this.#stores.set(name, store)
+    return store
+  }
 }

@@ -7,6 +7,7 @@ import { Windowed } from '../dsl/windows.ts'
 import { fromLatin1, intText, longIn, longText, readLong, toLatin1 } from './bytes.ts'
 import { CachedStore } from './cached-store.ts'
 import { timestamped, type ValueAndTimestamp } from './key-value-store.ts'
+import type { KeySchema } from './segment-layout.ts'
 import { BY_TIME, Segments } from './segments.ts'
 import type { SortedBytes } from './sorted-bytes.ts'
 import type { ChangelogRecord, StoreContext } from './state-store.ts'
@@ -49,6 +50,11 @@ const noBytes = Buffer.alloc(0)
 /** The length of start and sequence after the key. */
 const SUFFIX = 12
 
+const schema: KeySchema = {
+  time: (key) => longIn(key, key.length - SUFFIX),
+  indexKey: (key) => key.slice(-SUFFIX, -4) + key.slice(0, -SUFFIX) + key.slice(-4)
+}
+
 export abstract class WindowBase<K, Raw, V>
   extends CachedStore<K, Raw, Windowed<K>, V>
   implements ReadOnlyWindowStore<K, V>
@@ -69,6 +75,7 @@ export abstract class WindowBase<K, Raw, V>
     this.#segments = new Segments(context.open(), {
       time: new StoreTime(context),
       retentionMs: this.options.retentionMs,
+      schema,
       byTime: this.#byTime,
       hidesExpired: true
     })
@@ -195,7 +202,7 @@ export abstract class WindowBase<K, Raw, V>
   }
 
   #write(key: string, stored: Buffer | null, start: number): void {
-    const timeFirst = this.#byTime === undefined ? '' : longText(start) + key.slice(0, -SUFFIX) + key.slice(-4)
+    const timeFirst = this.#byTime === undefined ? '' : schema.indexKey(key)
     if (stored === null) {
       this.#segments.delete(start, key)
       this.#byTime?.delete(timeFirst)

@@ -1,6 +1,7 @@
 // The tasks of one thread: running ones, those whose stores are being restored, and standbys, which copy the state of a
 // task of another instance.
 // In Apache Kafka: TaskManager.
+
 import type { OdradekError } from '@odradek/base'
 import { partitionKey, type TopicPartition } from '@odradek/client'
 import { formatTaskId, RUNS_HERE } from '../assignment/subscription-info.ts'
@@ -12,12 +13,14 @@ import { connectedStores, qualifiedTopicName, StreamTask, sourceFor } from '../p
 import type { TaskId } from '../processor/task-id.ts'
 import { hasChangelog, storeChangelogTopic } from '../processor/task-stores.ts'
 import type { Processor } from '../processor/types.ts'
-import { type ChangelogHost, type Restoration, restoreStores } from '../restore/restorer.ts'
+import { type ChangelogHost, type Restoration, renewCheckpoints, restoreStores } from '../restore/restorer.ts'
 import { type StandbyEvents, StandbyReader } from '../restore/standby-reader.ts'
+import { RENEW_MS } from '../restore/verify-state.ts'
 import type { CacheBudget } from '../state/change-cache.ts'
 import type { StateFolder } from '../state/disk/state-folder.ts'
 import { OwnStorage } from '../state/own-storage.ts'
-import { MemoryStorage, type TaskStorage } from '../state/task-storage.ts'
+import { StoreBase } from '../state/store-base.ts'
+import { MemoryStorage, type MemoryStore, type TaskStorage } from '../state/task-storage.ts'
 import type { NodeGroup, SourceNode, TopologyBuilder } from '../topology/topology-builder.ts'
 import { decideOnFailure, handlesFailures } from './failed-records.ts'
 import { type CommittedOffsets, committedTime } from './offset-metadata.ts'
@@ -63,6 +66,8 @@ const WRITE_MS = 10_000
  * Restored entries are written to disk when they need this much memory, so that a store can be larger than the memory.
  */
 const RESTORED_BYTES_MAX = 8_000_000
+/** How long the in-memory stores of a revoked task wait for the rebalance that may assign it here as a standby. */
+const RETAIN_MS = 30_000
 
 export class ThreadTasks {
   readonly #host: TasksHost
@@ -77,6 +82,11 @@ export class ThreadTasks {
   readonly #toRestore: (() => Promise<void>)[] = []
   #restoringCount = 0
   #nextWriteMs = 0
+  #nextRenewalMs = 0
+  readonly #retained = new Map<
+    TaskId,
+    { readonly stores: Map<string, MemoryStore>; readonly expiry: { cancel(): void } }
+  >()
   /** Storage of closed tasks that is still being closed. */
   #closing: Promise<unknown> = Promise.resolve()
 
@@ -139,7 +149,7 @@ export class ThreadTasks {
    * Returns the task that exists, or makes one. A standby becomes active. Undefined while another thread has its
    * folder.
    */
-  async open(id: TaskId): Promise<Slot | undefined> {
+  async open(id: TaskId, { isStandby = false } = {}): Promise<Slot | undefined> {
     const known = this.#slots.get(id)
     if (known !== undefined) {
       if (known.state === 'standby') {
@@ -163,6 +173,8 @@ export class ThreadTasks {
       .map(({ name }) => name)
     const builtIn = stores.length === 0 ? new MemoryStorage() : await folder.openTask(id, unlogged)
     const storage = new OwnStorage(id, builtIn)
+    const retained = this.#takeRetained(id)
+    if (isStandby && retained !== undefined) storage.memory.attach(retained)
 
     let slot: Slot
     try {
@@ -299,7 +311,7 @@ export class ThreadTasks {
   async follow(wanted: ReadonlySet<TaskId>): Promise<TaskId[]> {
     for (const id of wanted) {
       if (this.#slots.has(id)) continue
-      const slot = await this.open(id)
+      const slot = await this.open(id, { isStandby: true })
       if (slot === undefined) continue
       slot.state = 'standby'
       await this.#standbys.add(id, {
@@ -334,16 +346,23 @@ export class ThreadTasks {
       const offsets = new Map([...task.progress()].map(({ topic, offset }) => [topic, offset]))
       for (const [name, before] of positions) {
         const topic = storeChangelogTopic(topology, options.settings['application.id'], name)
-        positions.set(
-          name,
-          Math.max(
-            before,
-            topology.sourceChangelogs.has(name) ? (offsets.get(topic) ?? 0) : endOf(topic, task.partition)
-          )
-        )
+        const reached = topology.sourceChangelogs.has(name) ? (offsets.get(topic) ?? 0) : endOf(topic, task.partition)
+        const position = Math.max(before, reached)
+        positions.set(name, position)
+        storage.details(name).onPosition([position])
       }
       if (isDue || [...positions.keys()].some((name) => !hasChangelog(topology, name))) storage.commit(positions)
     }
+    if (world.clock.monotonicMs() >= this.#nextRenewalMs) void this.#renewCheckpoints()
+  }
+
+  async #renewCheckpoints(): Promise<void> {
+    if (this.#host.options.settings['state.dir'] === '') return
+    this.#nextRenewalMs = Number.POSITIVE_INFINITY
+    const changelogs = [...this.#slots.values()].flatMap((slot) => this.#restorations(slot, new Map()))
+    // After a failure the checkpoints keep their earlier time, which is safe.
+    await renewCheckpoints(this.#host, changelogs, this.#events.givingUp).catch(() => {})
+    this.#nextRenewalMs = this.#host.world.clock.monotonicMs() + RENEW_MS
   }
 
   async remove({ topic, partition }: TopicPartition): Promise<void> {
@@ -368,6 +387,10 @@ export class ThreadTasks {
     for (const { topic, partition } of slot.partitions) delete this.#byPartition.get(topic)?.[partition]
     slot.restoring.abort()
     slot.task.cancel()
+    // A custom StateStore may keep data outside its maps, which only a complete restoration rebuilds.
+    const reusable = [...slot.task.stores()]
+      .filter(([name, store]) => store instanceof StoreBase && hasChangelog(this.#host.topology, name))
+      .map(([name]) => name)
 
     const log = (error: unknown): void =>
       this.#host.world.logger.log('ERROR', 'odradek.streams', `Task ${id} failed while it was closed`, error)
@@ -378,6 +401,7 @@ export class ThreadTasks {
       log(error)
     }
 
+    if (slot.state === 'running') this.#retain(id, slot.storage.memory.detach(reusable))
     this.#metrics.closed.record(1)
     const closing = this.#host.folder
       .closeTask(id, slot.storage)
@@ -387,8 +411,22 @@ export class ThreadTasks {
     this.#closing = Promise.allSettled([this.#closing, closing]).then(() => {})
   }
 
+  #retain(id: TaskId, stores: Map<string, MemoryStore>): void {
+    if (stores.size === 0) return
+    const expiry = this.#host.world.timers.schedule(RETAIN_MS, () => void this.#retained.delete(id))
+    this.#retained.set(id, { stores, expiry })
+  }
+
+  #takeRetained(id: TaskId): Map<string, MemoryStore> | undefined {
+    const retained = this.#retained.get(id)
+    retained?.expiry.cancel()
+    this.#retained.delete(id)
+    return retained?.stores
+  }
+
   async end(): Promise<void> {
     for (const id of [...this.#slots.keys()]) await this.close(id)
+    for (const id of this.#retained.keys()) this.#takeRetained(id)
     await this.#standbys.close()
     await this.#closing
   }
@@ -408,17 +446,21 @@ export class ThreadTasks {
         partition,
         store,
         isSource,
+        isTransactional: !isSource && !this.#canReplay,
+        details: storage.details(name),
         get position() {
           return positions.get(name) ?? 0
         },
         upTo: isSource ? (committed.get(partitionKey(topic, partition))?.offset ?? 0) : Number.POSITIVE_INFINITY,
         clear() {
           storage.clear(name)
+          positions.set(name, 0)
           store.onCleared?.()
         },
         advance(position, records) {
           positions.set(name, position)
-          metrics[slot.state === 'standby' ? 'update' : 'restore'].record(0, records)
+          storage.details(name).onPosition([position])
+          if (records > 0) metrics[slot.state === 'standby' ? 'update' : 'restore'].record(0, records)
           if (slot.state === 'standby' && storage.unwrittenBytes > RESTORED_BYTES_MAX) storage.commit(positions)
         }
       })

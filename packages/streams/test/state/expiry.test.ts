@@ -45,6 +45,7 @@ function createDisk() {
 
 const createSegments = (map: SortedBytes, options: object = {}) =>
   new Segments(map, {
+    schema: { time: assert.fail, indexKey: assert.fail },
     time: new StoreTime(partial({})),
     retentionMs: 10,
     byTime: undefined,

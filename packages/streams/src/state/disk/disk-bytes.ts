@@ -1,7 +1,9 @@
 // A sorted map on disk. Changes stay in memory until the commit, so that an aborted transaction never writes to the
 // disk.
+
 import { fromLatin1, toLatin1 } from '../bytes.ts'
 import { ChangeList } from '../change-list.ts'
+import type { CheckpointDetails } from '../checkpoint.ts'
 import { type Entry, inOrder, MemoryBytes, type Range, type SortedBytes } from '../sorted-bytes.ts'
 
 /** The interface of the embedded store. */
@@ -21,6 +23,14 @@ export interface OuterChanges {
   readonly unwrittenBytes: number
   release(write: (key: string, value: Buffer) => void): void
   onCleared(): void
+}
+
+/** The store that a map belongs to. */
+export interface MapOwner {
+  readonly details: CheckpointDetails
+  readonly hasChangelog: boolean
+  /** Deletes the checkpoint and the entries of all maps of the store. */
+  clear(): void
 }
 
 const PAGE_ENTRIES_MAX = 1024
@@ -51,6 +61,7 @@ export class DiskBytes implements SortedBytes {
   #isRead = false
   #ownBytes = 0
   outer: OuterChanges | undefined
+  owner: MapOwner | undefined
 
   constructor(disk: DiskMap) {
     this.#disk = disk

@@ -1,9 +1,11 @@
 // Stores on disk, in a folder for each task: an environment of LMDB with a database for each map. The package `lmdb` is
 // optional.
+
 import { assert, errorText } from '@odradek/base'
 import { KafkaError } from '@odradek/client'
 import { ErrorCode } from '@odradek/protocol'
 import type { World } from '@odradek/world'
+import { CheckpointDetails, decideReuse } from '../checkpoint.ts'
 import type { SortedBytes } from '../sorted-bytes.ts'
 import type { StoreBuilder } from '../state-store.ts'
 import { type Checkpoints, MemoryStorage, type TaskStorage } from '../task-storage.ts'
@@ -19,6 +21,8 @@ interface RootDatabase extends Database {
   batch(action: () => void): Promise<unknown>
   close(): Promise<void>
 }
+
+type Put = readonly [database: Database, key: Buffer, text: string]
 
 interface OpenOptions {
   /** The lock of the folder, when the caller has taken it. */
@@ -48,13 +52,14 @@ export class DiskStorage implements TaskStorage {
   readonly #folder: string
   readonly #positions: Database
   readonly #emptyKeys: Database
-  /** The format of each store on disk, and that of the folder under the empty name. */
+  /** The format and the checkpoint details of each store, and the folder's layout under the empty name. */
   readonly #formats: Database
   readonly #newFormats = new Map<string, string>()
   readonly #maps = new Map<string, DiskBytes[]>()
-  /** The stores whose checkpoint was unreadable. Each of their maps is emptied when it opens. */
-  readonly #damaged = new Set<string>()
-  readonly #memory = new MemoryStorage()
+  readonly #details = new Map<string, CheckpointDetails>()
+  /** The stores that are rebuilt. Each of their maps is emptied when it opens. */
+  readonly #discarded = new Set<string>()
+  readonly memory = new MemoryStorage()
   readonly #release: () => Promise<void>
   #batch: Promise<unknown> | undefined
 
@@ -110,27 +115,35 @@ export class DiskStorage implements TaskStorage {
   }
 
   open(store: StoreBuilder, part: string | undefined, isRestorable = store.changelog !== undefined): SortedBytes {
-    if (!store.isPersistent) return this.#memory.open(store)
+    if (!store.isPersistent) return this.memory.open(store, part)
     const name = `store:${store.name}${part === undefined ? '' : `:${part}`}`
     const map = new DiskBytes(new LmdbMap(name, { db: this.#database(name), emptyKeys: this.#emptyKeys }))
     this.#maps.set(store.name, [...(this.#maps.get(store.name) ?? []), map])
-    this.#checkFormat(store, isRestorable)
-    if (isRestorable && !CHECKPOINT.test(this.readCheckpoint(store.name) ?? '0')) this.#damaged.add(store.name)
-    if (this.#damaged.has(store.name)) this.clear(store.name)
+    const position = this.readCheckpoint(store.name) ?? '0'
+    const details = this.details(store.name, position)
+    map.owner = { details, hasChangelog: isRestorable, clear: () => this.clear(store.name) }
+
+    const layout = { stored: this.#formats.getBinary(Buffer.from(store.name))?.toString(), current: store.format }
+    const decision = decideReuse({ hasChangelog: isRestorable, isUnreadable: !CHECKPOINT.test(position), layout })
+    if (layout.current !== undefined && layout.stored !== layout.current) {
+      if (decision === 'reuse' && layout.stored !== undefined) {
+        const message = `The store ${store.name} in ${this.#folder} was a ${layout.stored} store and is a ${layout.current} store now, and has no changelog to be restored from: give it another name, or delete the folder`
+        throw new KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, { code: STATE_STORE_FAILED, message, retriable: false })
+      }
+      this.#newFormats.set(store.name, layout.current)
+    }
+
+    if (decision !== 'reuse') this.#discarded.add(store.name)
+    if (this.#discarded.has(store.name)) this.clear(store.name)
     return map
   }
 
-  /** A store whose type has changed is emptied, and restored from its changelog. */
-  #checkFormat({ name, format }: StoreBuilder, isRestorable: boolean): void {
-    const known = this.#formats.getBinary(Buffer.from(name))?.toString()
-    if (format === undefined || known === format) return
-    this.#newFormats.set(name, format)
-    if (known === undefined) return
-    if (!isRestorable) {
-      const message = `The store ${name} in ${this.#folder} was a ${known} store and is a ${format} store now, and has no changelog to be restored from: give it another name, or delete the folder`
-      throw new KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, { code: STATE_STORE_FAILED, message, retriable: false })
+  details(store: string, position?: string): CheckpointDetails {
+    if (position !== undefined && !this.#details.has(store)) {
+      const saved = this.#formats.getBinary(detailsKey(store))?.toString()
+      this.#details.set(store, CheckpointDetails.decode(saved, position))
     }
-    this.clear(name)
+    return this.#details.get(store) ?? this.memory.details(store)
   }
 
   isOnDisk(store: string): boolean {
@@ -138,7 +151,9 @@ export class DiskStorage implements TaskStorage {
   }
 
   readCheckpoint(store: string): string | undefined {
-    return this.#maps.has(store) ? this.#positions.getBinary(Buffer.from(store))?.toString() : undefined
+    return this.#maps.has(store)
+      ? this.#positions.getBinary(Buffer.from(store))?.toString()
+      : this.memory.readCheckpoint(store)
   }
 
   storeOffset(store: string): number {
@@ -147,6 +162,7 @@ export class DiskStorage implements TaskStorage {
 
   commit(checkpoints: Checkpoints): void {
     assert(this.#batch === undefined, 'a commit could overtake the batch that is being written')
+    this.memory.commit(checkpoints)
     const maps = [...this.#maps.values()].flat()
     const moved = this.#movedCheckpoints(checkpoints)
     if (!maps.some((map) => map.isChanged) && moved.length === 0) return
@@ -185,15 +201,23 @@ export class DiskStorage implements TaskStorage {
     for (const complete of completions) complete()
   }
 
-  #movedCheckpoints(checkpoints: Checkpoints): [store: string, next: number | string][] {
-    return [...checkpoints].filter(
-      ([store, next]) => this.#maps.has(store) && (this.readCheckpoint(store) ?? '0') !== String(next)
-    )
+  /** The positions and details that differ from those on disk. */
+  #movedCheckpoints(checkpoints: Checkpoints): Put[] {
+    const puts: Put[] = []
+    for (const [store, details] of this.#details) {
+      const before = this.readCheckpoint(store) ?? '0'
+      const position = String(checkpoints.get(store) ?? before)
+      if (this.#maps.has(store) && position !== before) puts.push([this.#positions, Buffer.from(store), position])
+
+      const [key, text] = [detailsKey(store), details.encode(position)]
+      if (text !== undefined && text !== this.#formats.getBinary(key)?.toString()) puts.push([this.#formats, key, text])
+    }
+    return puts
   }
 
-  #putCheckpointsAndFormats(checkpoints: readonly [store: string, next: number | string][]): void {
+  #putCheckpointsAndFormats(checkpoints: readonly Put[]): void {
     for (const [store, format] of this.#newFormats) this.#formats.put(keyOfFormat(store), Buffer.from(format))
-    for (const [store, next] of checkpoints) this.#positions.put(Buffer.from(store), Buffer.from(String(next)))
+    for (const [database, key, text] of checkpoints) database.put(key, Buffer.from(text))
   }
 
   #writeFailure(cause: unknown): KafkaError {
@@ -207,16 +231,19 @@ export class DiskStorage implements TaskStorage {
   }
 
   clear(store: string): void {
-    this.#memory.clear(store)
+    this.memory.clear(store)
+    this.#details.get(store)?.onCleared()
     // A crash must not leave an empty store with its old position.
     this.#root.transactionSync(() => {
       for (const map of this.#maps.get(store) ?? []) map.clear()
       this.#positions.remove(Buffer.from(store))
+      this.#formats.remove(detailsKey(store))
     })
   }
 
   async close(): Promise<void> {
     await this.#batch?.catch(() => undefined)
+    await this.memory.close()
     await this.#root.close()
     await this.#release()
   }
@@ -224,6 +251,10 @@ export class DiskStorage implements TaskStorage {
   #database(name: string): Database {
     return this.#root.openDB({ name, keyEncoding: 'binary', encoding: 'binary' })
   }
+}
+
+function detailsKey(store: string): Buffer {
+  return Buffer.from(`\0${store}`)
 }
 
 function keyOfFormat(store: string): Buffer {

@@ -1,0 +1,86 @@
+// Collects the cluster's evidence for `decideReuse`, and empties a store that has to be rebuilt.
+import { ZERO_UUID } from '@odradek/base'
+import { type Admin, KafkaError } from '@odradek/client'
+import type { World } from '@odradek/world'
+import { type CheckpointDetails, decideReuse, type RebuildReason, type ReuseEvidence } from '../state/checkpoint.ts'
+
+interface VerifyHost {
+  readonly admin: Admin
+  readonly world: World
+}
+
+interface LocalStore extends Pick<ReuseEvidence, 'topicId' | 'partitions' | 'isTransactional'> {
+  readonly name: string
+  readonly topic: string
+  readonly details: CheckpointDetails
+  clear(): void
+}
+
+/** How often stores on disk are compared with the end offsets of their changelogs, to renew their checkpoints. */
+export const RENEW_MS = 30_000
+/** Kafka's default, which is assumed without the permission to describe a topic's configuration. */
+const DELETE_RETENTION_MS = 86_400_000
+const DESCRIBE_TRIES = 50
+const DESCRIBE_RETRY_MS = 100
+
+const explanations: Record<RebuildReason, string> = {
+  unreadable: 'its checkpoint is unreadable',
+  'layout-changed': 'its layout has changed',
+  'topic-changed': 'it was built from a topic with another id',
+  'out-of-range': 'its checkpoint is outside the offsets to restore',
+  'too-old': 'it is older than delete.retention.ms and may have missed deletions'
+}
+
+/** Returns false if the store was emptied. */
+export async function verifyState(host: VerifyHost, store: LocalStore, signal: AbortSignal): Promise<boolean> {
+  const { name, topic, details, topicId, partitions = [], isTransactional } = store
+  const nowMs = host.world.clock.now()
+  const ageMs = details.isFollowed || details.upToDateMs === undefined ? undefined : nowMs - details.upToDateMs
+  const evidence = { hasChangelog: true, topicId, partitions, isTransactional, ageMs }
+
+  // The retention is requested only if the decision depends on it.
+  let decision = decideReuse({ ...evidence, tombstoneRetentionMs: 0 })
+  if (decision === 'too-old')
+    decision = decideReuse({ ...evidence, tombstoneRetentionMs: await readTombstoneRetention(host, topic, signal) })
+  signal.throwIfAborted()
+
+  if (decision !== 'reuse') {
+    const message = `Rebuilding the store ${name} from ${topic}, because ${explanations[decision]}`
+    host.world.logger.log('INFO', 'odradek.streams', message)
+    store.clear()
+  }
+  details.topicId = topicId?.current
+  details.upToDateMs ??= nowMs
+  details.isFollowed = true
+  return decision === 'reuse'
+}
+
+/** Brokers without topic ids give no entries. Retries, because a broker may not know a new changelog yet. */
+export async function readTopicIds(
+  { admin, world }: VerifyHost,
+  topics: readonly string[],
+  signal: AbortSignal
+): Promise<Map<string, string>> {
+  for (let tries = 1; ; tries++) {
+    try {
+      const described = await admin.describeTopics([...new Set(topics)], { signal })
+      return new Map([...described].flatMap(([name, { topicId }]) => (topicId === ZERO_UUID ? [] : [[name, topicId]])))
+    } catch (error) {
+      const isUnknown = error instanceof KafkaError && error.code === 'UNKNOWN_TOPIC_OR_PARTITION'
+      if (!isUnknown || tries === DESCRIBE_TRIES) throw error
+      await new Promise<void>((resolve) => void world.timers.schedule(DESCRIBE_RETRY_MS, resolve))
+    }
+  }
+}
+
+async function readTombstoneRetention({ admin }: VerifyHost, name: string, signal: AbortSignal): Promise<number> {
+  try {
+    const names = ['cleanup.policy', 'delete.retention.ms']
+    const [{ entries }] = (await admin.describeConfigs([{ type: 'TOPIC', name }], { names, signal })).values()
+    if (entries.get('cleanup.policy')?.value?.includes('compact') === false) return Number.POSITIVE_INFINITY
+    return Number(entries.get('delete.retention.ms')?.value ?? DELETE_RETENTION_MS)
+  } catch (error) {
+    if (error instanceof KafkaError && !error.retriable) return DELETE_RETENTION_MS
+    throw error
+  }
+}

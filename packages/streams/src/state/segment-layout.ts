@@ -1,0 +1,88 @@
+// Chooses the layout with which a window or session store opens. Each stored key begins with `time / segmentMs`, and
+// `segmentMs` follows from the retention, so existing entries can only be found with the value that wrote them.
+import { longIn, longText } from './bytes.ts'
+import { decideReuse, type SegmentLayout } from './checkpoint.ts'
+import { DiskBytes } from './disk/disk-bytes.ts'
+import type { SortedBytes } from './sorted-bytes.ts'
+
+/** Reads the keys of a store, without their segment number. */
+export interface KeySchema {
+  time(key: string): number
+  indexKey(key: string): string
+}
+
+interface LayoutOptions {
+  readonly retentionMs: number
+  readonly byTime: SortedBytes | undefined
+  readonly schema: KeySchema
+}
+
+export const SEGMENT_MS_MIN = 60_000
+/** Segment numbers are not negative. A custom store keeps its time index above this key. */
+const SEGMENTS_END = '\x80'
+/** The number of entries per segment that are compared with the expected layout. */
+const SAMPLE_ENTRIES = 256
+const noBytes = Buffer.alloc(0)
+
+/** Returns the segment length to use. Empties a store that has another layout and can be restored. */
+export function openLayout(map: SortedBytes, options: LayoutOptions): number {
+  const { retentionMs, byTime, schema } = options
+  const segmentMs = Math.max(Math.trunc(retentionMs / 2), SEGMENT_MS_MIN)
+  const owner = map instanceof DiskBytes ? map.owner : undefined
+  if (owner === undefined) return segmentMs
+
+  const { details, hasChangelog } = owner
+  const current = { segmentMs, hasIndex: byTime !== undefined }
+  const recorded = details.segments ?? { segmentMs, hasIndex: byTime?.entries().next().done === false }
+  details.segments = current
+  if (listSegments(map).length === 0) return segmentMs
+
+  // Earlier releases record no layout, but each key contains both its time and its segment.
+  const sampled = possibleLengths(map, schema, SAMPLE_ENTRIES)
+  const isConfirmed = sampled.min <= recorded.segmentMs && recorded.segmentMs <= sampled.max
+  const layout = { stored: isConfirmed ? formatLayout(recorded) : 'other', current: formatLayout(current) }
+  if (decideReuse({ hasChangelog, layout }) !== 'reuse') {
+    owner.clear()
+    return segmentMs
+  }
+
+  if (byTime !== undefined && !recorded.hasIndex) {
+    for (const [key] of map.entries({ to: SEGMENTS_END })) byTime.set(schema.indexKey(key.slice(8)), noBytes)
+  }
+  details.segments = { ...current, segmentMs: isConfirmed ? recorded.segmentMs : deriveLength(map, schema, segmentMs) }
+  return details.segments.segmentMs
+}
+
+export function listSegments(map: SortedBytes): number[] {
+  const found: number[] = []
+  for (let from = ''; ; from = longText(found[found.length - 1] + 1)) {
+    const { value: entry } = map.entries({ from, to: SEGMENTS_END }).next()
+    if (entry === undefined) return found
+    found.push(longIn(entry[0], 0))
+  }
+}
+
+function formatLayout({ segmentMs, hasIndex }: SegmentLayout): string {
+  return `${segmentMs} ${hasIndex}`
+}
+
+/** A length that finds every entry. There is none if an earlier release has mixed several layouts. */
+function deriveLength(map: SortedBytes, schema: KeySchema, preferredMs: number): number {
+  const { min, max } = possibleLengths(map, schema, Number.POSITIVE_INFINITY)
+  return min <= max ? Math.min(Math.max(preferredMs, min), max) : preferredMs
+}
+
+/** The range of segment lengths that put the first `entriesMax` entries of each segment where they are. */
+function possibleLengths(map: SortedBytes, schema: KeySchema, entriesMax: number): { min: number; max: number } {
+  let [min, max] = [SEGMENT_MS_MIN, Number.POSITIVE_INFINITY]
+  for (const segment of listSegments(map)) {
+    let count = 0
+    for (const [key] of map.entries({ from: longText(segment), to: longText(segment + 1) })) {
+      const time = schema.time(key.slice(8))
+      min = Math.max(min, Math.floor(time / (segment + 1)) + 1)
+      if (segment > 0) max = Math.min(max, Math.floor(time / segment))
+      if (++count === entriesMax) break
+    }
+  }
+  return { min, max }
+}
