@@ -192,6 +192,8 @@ test('a producer that was disconnected in a transaction begins another after it 
 })
 
 test('every event can have listeners, and requests without a response are reported', async () => {
+  // The call's deadline is the request timeout plus the backoff, and must not come before the request times out.
+  const retry = { retries: 1, initialRetryTime: 2000 }
   const config = { brokers: [broker.bootstrapServers], logLevel: logLevel.NOTHING, retry, requestTimeout: 1000 }
   const admin = new Kafka(config).admin()
   const types: string[] = []
