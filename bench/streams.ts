@@ -1,9 +1,10 @@
 // npm run bench -- --part streams [--quick] [--rounds N] [--only REGEXP] [--broker apache] [--built]
 //
 // Kafka Streams, ours and Java's 4.4.0, in turn against one broker: the same topology, one thread, stores on disk.
-// Results go to bench/results/streams.{md,json}.
+// Results go to bench/results/streams.{md,json}. streams-state.ts measures how restoration scales.
 
 import { execFileSync, spawn } from 'node:child_process'
+import { hash } from 'node:crypto'
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { stripTypeScriptTypes } from 'node:module'
 import { cpus, tmpdir } from 'node:os'
@@ -36,7 +37,8 @@ const scenarios = [
   { name: 'count', about: 'count by key, store on disk, changelog', records: 1_000_000, target: '≥ 1×' },
   { name: 'join', about: 'windowed join, ±2 ms', records: 300_000, target: '≥ 1×' },
   { name: 'wide', about: 'windowed join, ±20 s', records: 300_000, target: '≥ 1×' },
-  { name: 'restore', about: 'restore 1 M keys', records: 1_000_000, target: '≥ 1×' }
+  { name: 'restore', about: 'restore 1 M keys', records: 1_000_000, target: '≥ 1×' },
+  { name: 'restore-random', about: 'restore 1 M random keys', records: 1_000_000, target: '≥ 1×' }
 ].filter(({ name }) => new RegExp(values.only).test(name))
 type Scenario = (typeof scenarios)[number]
 
@@ -90,7 +92,8 @@ async function fill(kafka: Kafka): Promise<void> {
 }
 
 /** The changelog of a store that the application has lost. */
-async function fillChangelog(kafka: Kafka, applicationId: string, records: number): Promise<void> {
+async function fillChangelog(kafka: Kafka, applicationId: string, records: number, isRandom: boolean): Promise<void> {
+  const key = (index: number): string => (isRandom ? hash('md5', `${index}`) : `restored-${index}`)
   const name = `${applicationId}-counts-changelog`
   await kafka.admin().createTopics([{ name, numPartitions: PARTITIONS, replicationFactor: 1 }])
   const counts = topic(name, { key: string(), value: number('long') })
@@ -98,7 +101,7 @@ async function fillChangelog(kafka: Kafka, applicationId: string, records: numbe
   for (let sent = 0; sent < records; sent += 10_000)
     await producer.sendBatch(
       counts,
-      Array.from({ length: 10_000 }, (_, at) => ({ key: `restored-${sent + at}`, value: at }))
+      Array.from({ length: 10_000 }, (_, at) => ({ key: key(sent + at), value: at }))
     )
   await producer.close()
 }
@@ -126,6 +129,7 @@ async function compare(brokers: string, kafka: Kafka, { name, about, records, ta
     small: [],
     smallJava: []
   }
+  const [program, keyOrder] = name.split('-')
   const classPath = compiledJava('StreamsLoad')
   const programs = {
     odradek: [process.execPath, application],
@@ -143,10 +147,10 @@ async function compare(brokers: string, kafka: Kafka, { name, about, records, ta
       const applicationId = `${name}-${client}-${round}`
       const stateDir = mkdtempSync(join(tmpdir(), 'odradek-bench-'))
       try {
-        if (name === 'restore') await fillChangelog(kafka, applicationId, records * scale)
+        if (program === 'restore') await fillChangelog(kafka, applicationId, records * scale, keyOrder === 'random')
         const figures = await run([
           ...programs[client],
-          name,
+          program,
           brokers,
           String(records * scale),
           applicationId,

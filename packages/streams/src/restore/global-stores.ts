@@ -19,12 +19,14 @@ import { topologyInvalid } from '../errors.ts'
 import { TaskMetrics } from '../metrics/task-metrics.ts'
 import type { ThreadMetrics } from '../metrics/thread-metrics.ts'
 import { type GlobalOptions, GlobalTask } from '../processor/global-task.ts'
+import { TableSource } from '../processor/table-functions.ts'
 import { GLOBAL } from '../processor/task.ts'
 import type { StateRestoreListener } from '../runtime/options.ts'
 import type { StateFolder } from '../state/disk/state-folder.ts'
 import { OwnStorage } from '../state/own-storage.ts'
-import type { TaskStorage } from '../state/task-storage.ts'
+import type { Checkpoints, TaskStorage } from '../state/task-storage.ts'
 import { SLICE_MS, TimeSlices } from '../thread/time-slices.ts'
+import { type Progress, RestoreWriter, UNWRITTEN_BYTES_MAX } from './restore-writer.ts'
 import { listEndOffsets } from './restorer.ts'
 import { RENEW_MS, verifyState } from './verify-state.ts'
 
@@ -44,9 +46,8 @@ interface Checkpoint {
   readonly offsets: number[]
 }
 
-/** A write to disk blocks the process, so changes wait for this time, or until they need this much memory. */
+/** A write to disk blocks the process, so changes wait for this time, or until they need much memory. */
 const WRITE_MS = 10_000
-const UNWRITTEN_BYTES_MAX = 8_000_000
 
 export class GlobalStores {
   readonly task: GlobalTask
@@ -57,6 +58,7 @@ export class GlobalStores {
   /** By topic. */
   readonly #checkpoints = new Map<string, Checkpoint>()
   #storage: TaskStorage | undefined
+  #writer: RestoreWriter | undefined
   #metrics: { readonly thread: ThreadMetrics; readonly task: TaskMetrics } | undefined
   #opening: Promise<void> | undefined
   #nextWriteMs = 0
@@ -229,14 +231,35 @@ export class GlobalStores {
   }
 
   #write(): void {
-    if (!this.#isWritable || !this.task.isIdle) return
-    for (const [topic, { offsets }] of this.#checkpoints)
-      this.#storage?.details(this.#storeForTopic({ topic })).onPosition(offsets)
-    const texts = [...this.#checkpoints].map(
-      ([topic, each]) => [this.#storeForTopic({ topic }), [each.topic, ...each.offsets].join(' ')] as const
-    )
-    this.#storage?.commit(new Map(texts))
+    if (!this.#isWritable || !this.task.isIdle || this.#writer?.isBusy) return
+    this.#storage?.commit(this.#prepareCheckpoints())
     this.#nextWriteMs = this.#world.clock.monotonicMs() + WRITE_MS
+  }
+
+  #prepareCheckpoints(): Checkpoints {
+    const checkpoints = new Map<string, string>()
+    for (const [topic, checkpoint] of this.#checkpoints) {
+      const store = this.#storeForTopic({ topic })
+      this.#storage?.details(store).onPosition(checkpoint.offsets)
+      checkpoints.set(store, [checkpoint.topic, ...checkpoint.offsets].join(' '))
+    }
+    return checkpoints
+  }
+
+  /** The progress of the global tables. A user's processor may read its store, which therefore cannot be staged. */
+  #tableProgress(lags: ReadonlyMap<string, number>): Progress[] {
+    const { topology, processorWrapper } = this.#options
+    if (processorWrapper !== undefined) return []
+    const tables = [...topology.nodes.values()].flatMap((node) =>
+      node.kind === 'processor' && node.supplier instanceof TableSource ? [...node.stores] : []
+    )
+    return [...this.#checkpoints]
+      .map(([topic, { offsets }]) => ({
+        store: this.#storeForTopic({ topic }),
+        position: offsets.reduce((sum, offset) => sum + offset, 0),
+        lag: lags.get(topic) ?? 0
+      }))
+      .filter(({ store }) => tables.includes(store))
   }
 
   async #load(
@@ -255,11 +278,23 @@ export class GlobalStores {
       listener?.onRestoreStart?.(topicPartition, this.#storeForTopic(topicPartition), begin, endOffset(topicPartition))
     }
 
+    this.#writer = new RestoreWriter(this.#storage as TaskStorage)
     while (loading.size > 0 && !this.#isClosing) {
       const records = await this.#read(consumer)
-      for (const [topicPartition, before] of loading) {
-        const { length } = records.records(topicPartition)
+      const positions = new Map<TopicPartition, number>()
+      const lags = new Map<string, number>()
+      for (const topicPartition of loading.keys()) {
+        const { topic } = topicPartition
         const position = await consumer.position(topicPartition)
+        positions.set(topicPartition, position)
+        lags.set(topic, (lags.get(topic) ?? 0) + Math.max(0, endOffset(topicPartition) - position))
+      }
+      if (this.#isClosing) return
+      await this.#writer.write(this.#prepareCheckpoints(), this.#tableProgress(lags))
+
+      for (const [topicPartition, position] of positions) {
+        const { length } = records.records(topicPartition)
+        const before = loading.get(topicPartition) ?? 0
         loading.set(topicPartition, before + length)
 
         if (length > 0)
@@ -294,6 +329,8 @@ export class GlobalStores {
       while (!this.#isClosing) {
         if (this.#world.clock.monotonicMs() >= this.#nextRenewalMs) void this.#renewCheckpoints(consumer)
         await this.#read(consumer)
+        const isWriteDue = this.#world.clock.monotonicMs() >= this.#nextWriteMs
+        if (isWriteDue || (this.#storage?.unwrittenBytes ?? 0) > UNWRITTEN_BYTES_MAX) this.#write()
         await new Promise<void>((resolve) => this.#world.timers.defer(resolve))
       }
     } catch (error) {
@@ -332,9 +369,6 @@ export class GlobalStores {
     if (!(await this.#finishRecords())) return records
     this.#isWritable = true
     await this.#skipMarkers(consumer)
-
-    const isWriteDue = this.#world.clock.monotonicMs() >= this.#nextWriteMs
-    if (isWriteDue || (this.#storage?.unwrittenBytes ?? 0) > UNWRITTEN_BYTES_MAX) this.#write()
     return records
   }
 }

@@ -12,8 +12,8 @@ import {
 import type { World } from '@odradek/world'
 import { requireSettled } from '../errors.ts'
 import type { ReadOptions } from '../runtime/options.ts'
-import type { CheckpointDetails } from '../state/checkpoint.ts'
-import type { StateStore } from '../state/state-store.ts'
+import { StoreBase } from '../state/store-base.ts'
+import { readPositions, type TaskChangelog } from './task-changelog.ts'
 import { readTopicIds, verifyState } from './verify-state.ts'
 
 export interface ChangelogHost {
@@ -21,29 +21,6 @@ export interface ChangelogHost {
   readonly kafka: Kafka
   readonly admin: Admin
   readonly options: ReadOptions
-}
-
-export interface Restoration extends TopicPartition {
-  readonly store: StateStore
-  /** A source topic serves as changelog: its records after the committed offset are still to be processed. */
-  readonly isSource: boolean
-  /** The application writes the changelog in transactions. */
-  readonly isTransactional: boolean
-  readonly details: CheckpointDetails
-  /** The next offset that the store does not have. */
-  readonly position: number
-  /** The offset to stop at. */
-  upTo: number
-  /** Empties the store, because its state does not fit the changelog. */
-  clear(): void
-  /** The store has got `records` more records, and is now at `position`. */
-  advance(position: number, records: number): void
-}
-
-interface RestoreOptions {
-  readonly signal: AbortSignal
-  /** Called after each poll: writes the restored entries when they need too much memory. */
-  makeRoom(): Promise<void> | void
 }
 
 /** The retention may delete records of a changelog while it is read; the restoration then begins again. */
@@ -71,9 +48,12 @@ export async function listEndOffsets(
 export async function seekToStores(
   host: ChangelogHost,
   consumer: Consumer,
-  changelogs: readonly Restoration[],
+  changelogs: readonly TaskChangelog[],
   signal: AbortSignal
 ): Promise<Map<string, number>> {
+  // A standby's write continues when its reader is stopped.
+  for (const { task } of changelogs) await untilAborted(task.writer.writing, signal)
+
   const nowMs = host.world.clock.now()
   const begins = await consumer.beginningOffsets(changelogs, { signal })
   const ends = await listEndOffsets(host.admin, changelogs, { signal })
@@ -100,7 +80,7 @@ export async function seekToStores(
     }
     await verifyState(host, local, signal)
     details.onEndOffsets([endOffset], nowMs)
-    changelog.advance(Math.max(changelog.position, startOffset), 0)
+    changelog.advance(Math.max(changelog.position, startOffset))
     consumer.seek(changelog, changelog.position)
   }
   consumer.resume(changelogs)
@@ -110,7 +90,7 @@ export async function seekToStores(
 /** Records in the checkpoints that the stores are up to date, even if their changelogs get no records. */
 export async function renewCheckpoints(
   { admin, world }: ChangelogHost,
-  changelogs: readonly Restoration[],
+  changelogs: readonly TaskChangelog[],
   signal: AbortSignal
 ): Promise<void> {
   const nowMs = world.clock.now()
@@ -126,9 +106,9 @@ export async function renewCheckpoints(
 /** Polls once, and returns the number of records for each store that got some. A changelog is paused at its `upTo`. */
 export async function applyRecords(
   consumer: Consumer,
-  changelogs: readonly Restoration[],
+  changelogs: readonly TaskChangelog[],
   signal: AbortSignal
-): Promise<Map<Restoration, number>> {
+): Promise<Map<TaskChangelog, number>> {
   consumer.pause(changelogs.filter(({ position, upTo }) => position >= upTo))
   const records = await consumer.poll({ timeoutMs: 100, signal })
   const positions = await Promise.all(changelogs.map((changelog) => consumer.position(changelog, { signal })))
@@ -136,7 +116,7 @@ export async function applyRecords(
   for (const [at, { store }] of changelogs.entries()) await store.load?.(taken[at])
   // The storage of a closed task must not be written.
   signal.throwIfAborted()
-  const counts = new Map<Restoration, number>()
+  const counts = new Map<TaskChangelog, number>()
   for (const [at, changelog] of changelogs.entries()) {
     let count = 0
     for (const { rawKey: key, rawValue: value, timestamp, headers, offset } of taken[at]) {
@@ -148,34 +128,57 @@ export async function applyRecords(
     if (position > changelog.position) changelog.advance(position, count)
     if (count > 0) counts.set(changelog, count)
   }
+  await writeRestored(consumer, changelogs, signal)
   return counts
+}
+
+async function writeRestored(
+  consumer: Consumer,
+  changelogs: readonly TaskChangelog[],
+  signal: AbortSignal
+): Promise<void> {
+  for (const [task, own] of Map.groupBy(changelogs, (changelog) => changelog.task)) {
+    // Other stores may read their entries while they are restored, and so cannot stage them.
+    const progress = own
+      .filter(({ store }) => store instanceof StoreBase)
+      .map((changelog) => {
+        const { store, position, upTo } = changelog
+        const lag = Number.isFinite(upTo) ? Math.max(0, upTo - position) : consumer.currentLag(changelog)
+        return { store: store.name, position, lag }
+      })
+    signal.throwIfAborted()
+    await untilAborted(task.writer.write(readPositions(task), progress), signal)
+    signal.throwIfAborted()
+    // Publish the positions of the stores that have been merged.
+    for (const changelog of own) changelog.advance(changelog.position)
+  }
 }
 
 export async function restoreStores(
   host: ChangelogHost,
-  changelogs: readonly Restoration[],
-  options: RestoreOptions
+  changelogs: readonly TaskChangelog[],
+  signal: AbortSignal
 ): Promise<void> {
   for (let tries = 1; ; tries++) {
     try {
-      return await restoreOnce(host, changelogs, options)
+      return await restoreOnce(host, changelogs, signal)
     } catch (error) {
       const isPassing = error instanceof KafkaError && (error.retriable || error.code === 'OFFSET_OUT_OF_RANGE')
-      if (options.signal.aborted || !isPassing || tries === TRIES) throw error
+      if (signal.aborted || !isPassing || tries === TRIES) throw error
     }
   }
 }
 
 async function restoreOnce(
   host: ChangelogHost,
-  changelogs: readonly Restoration[],
-  { signal, makeRoom }: RestoreOptions
+  changelogs: readonly TaskChangelog[],
+  signal: AbortSignal
 ): Promise<void> {
   const listener = host.options.stateRestoreListener
-  const plain = ({ topic, partition }: Restoration): TopicPartition => ({ topic, partition })
+  const plain = ({ topic, partition }: TaskChangelog): TopicPartition => ({ topic, partition })
   const consumer = changelogReader(host)
   /** The number of restored records of each unfinished store. */
-  const totals = new Map<Restoration, number>()
+  const totals = new Map<TaskChangelog, number>()
 
   try {
     const ends = await seekToStores(host, consumer, changelogs, signal)
@@ -186,9 +189,10 @@ async function restoreOnce(
       listener?.onRestoreStart?.(plain(changelog), changelog.store.name, changelog.position, changelog.upTo)
     }
 
+    // A promoted standby may have read everything and still have staged changes.
+    await writeRestored(consumer, changelogs, signal)
     while (totals.size > 0) {
       const counts = await applyRecords(consumer, changelogs, signal)
-      await makeRoom()
 
       for (const [changelog, before] of totals) {
         const count = counts.get(changelog) ?? 0
@@ -211,4 +215,13 @@ async function restoreOnce(
   } finally {
     await consumer.close()
   }
+}
+
+/** Resolves early when the signal is aborted. */
+export async function untilAborted(promise: Promise<unknown> | undefined, signal: AbortSignal): Promise<void> {
+  if (promise === undefined) return
+  const { promise: aborted, resolve } = Promise.withResolvers<unknown>()
+  signal.addEventListener('abort', resolve)
+  if (signal.aborted) resolve(undefined)
+  await Promise.race([promise, aborted]).finally(() => signal.removeEventListener('abort', resolve))
 }

@@ -1,13 +1,15 @@
 // Keeps the stores of standbys up to date: one consumer for the changelogs of all of them. The position of a store
 // belongs to its task, so the loop can be stopped and started whenever the set of standbys changes.
+
 import { type Consumer, KafkaError, partitionKey, type TopicPartition } from '@odradek/client'
 import type { TaskId } from '../processor/task-id.ts'
 import { type CommittedOffsets, committedTime } from '../thread/offset-metadata.ts'
 import { isRecoverable } from '../thread/record-collector.ts'
-import { applyRecords, type ChangelogHost, changelogReader, type Restoration, seekToStores } from './restorer.ts'
+import { applyRecords, type ChangelogHost, changelogReader, seekToStores } from './restorer.ts'
+import type { TaskChangelog } from './task-changelog.ts'
 
 interface Standby {
-  readonly changelogs: readonly Restoration[]
+  readonly changelogs: readonly TaskChangelog[]
   readonly task: { committedTime: number }
   /** The partitions whose offsets have the committed time of the task; empty when it needs none. */
   readonly inputs: readonly TopicPartition[]
@@ -79,7 +81,7 @@ export class StandbyReader {
     await this.#consumer?.close()
   }
 
-  async #run(consumer: Consumer, changelogs: readonly Restoration[], signal: AbortSignal): Promise<void> {
+  async #run(consumer: Consumer, changelogs: readonly TaskChangelog[], signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       try {
         await this.#follow(consumer, changelogs, signal)
@@ -92,7 +94,7 @@ export class StandbyReader {
     }
   }
 
-  async #follow(consumer: Consumer, changelogs: readonly Restoration[], signal: AbortSignal): Promise<void> {
+  async #follow(consumer: Consumer, changelogs: readonly TaskChangelog[], signal: AbortSignal): Promise<void> {
     const { clock } = this.#host.world
     const sources = changelogs.filter(({ isSource }) => isSource)
     await this.#limit(sources, signal)
@@ -118,7 +120,7 @@ export class StandbyReader {
    * A promoted standby processes the source topic from the committed offset, so its store must not contain later
    * records.
    */
-  async #limit(sources: readonly Restoration[], signal: AbortSignal): Promise<void> {
+  async #limit(sources: readonly TaskChangelog[], signal: AbortSignal): Promise<void> {
     const timed = [...this.#standbys.values()].filter(({ inputs }) => inputs.length > 0)
     const wanted = [...sources, ...timed.flatMap(({ inputs }) => inputs)]
     if (wanted.length === 0) return

@@ -3,6 +3,7 @@
 import { writeLong } from './bytes.ts'
 
 const DELETED = -1
+export const ENTRY_HEADER_BYTES = 8
 const CHUNK_BYTES = 65_536
 
 interface Chunk {
@@ -52,10 +53,71 @@ interface Source<T> {
 
 type Visit<V = Buffer> = (key: Buffer, value: V | null) => void
 
+export function entryKey(buffer: Buffer, at: number): string {
+  const start = at + ENTRY_HEADER_BYTES
+  return buffer.toString('latin1', start, start + buffer.readInt32LE(at))
+}
+
+export function entryEnd(buffer: Buffer, at: number): number {
+  return at + ENTRY_HEADER_BYTES + buffer.readInt32LE(at) + Math.max(0, buffer.readInt32LE(at + 4))
+}
+
+/** Compares the keys of two entries. A loop is faster than a native call for short keys. */
+function isKeyBelow(a: Buffer, aAt: number, b: Buffer, bAt: number): boolean {
+  const [aLength, bLength] = [a.readInt32LE(aAt), b.readInt32LE(bAt)]
+  const end = ENTRY_HEADER_BYTES + Math.min(aLength, bLength)
+  for (let index = ENTRY_HEADER_BYTES; index < end; index++) {
+    if (a[aAt + index] !== b[bAt + index]) return a[aAt + index] < b[bAt + index]
+  }
+  return aLength < bLength
+}
+
+/** Consecutive changes with ascending keys. */
+interface AscendingRange {
+  readonly first: string
+  last: string
+  count: number
+}
+
 export class ChangeList {
   #chunks: Chunk[] = []
   /** The chunks of the last commit, because V8 frees an old buffer only with its next full collection. */
   #spare: Chunk[] = []
+
+  /** A view of the entries in `buffer`. */
+  static of(buffer: Buffer): ChangeList {
+    const list = new ChangeList()
+    list.#chunks = [{ buffer, end: buffer.length }]
+    return list
+  }
+
+  /** A copy of all entries. */
+  toBuffer(): Buffer {
+    return Buffer.concat(this.#chunks.map(({ buffer, end }) => buffer.subarray(0, end)))
+  }
+
+  /** Splits the list wherever a key is below the previous one. Returns undefined for more than `rangesMax` ranges. */
+  ascendingRanges(rangesMax: number): AscendingRange[] | undefined {
+    const ranges: AscendingRange[] = []
+    let previous: Buffer | undefined
+    let previousAt = 0
+    const endRange = (): void => {
+      if (previous !== undefined) ranges[ranges.length - 1].last = entryKey(previous, previousAt)
+    }
+    for (const { buffer, end } of this.#chunks) {
+      for (let at = 0; at < end; at = entryEnd(buffer, at)) {
+        if (previous === undefined || isKeyBelow(buffer, at, previous, previousAt)) {
+          endRange()
+          if (ranges.push({ first: entryKey(buffer, at), last: '', count: 0 }) > rangesMax) return undefined
+        }
+        ranges[ranges.length - 1].count++
+        previous = buffer
+        previousAt = at
+      }
+    }
+    endRange()
+    return ranges
+  }
 
   /** null deletes the key. */
   add(key: string, value: Buffer | null): void {

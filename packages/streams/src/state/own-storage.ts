@@ -131,9 +131,20 @@ export class OwnStorage implements TaskStorage {
     }
   }
 
-  async commitInBackground(checkpoints: Checkpoints): Promise<void> {
-    if (this.#opened.size === 0 && this.#builtIn.commitInBackground) await this.#builtIn.commitInBackground(checkpoints)
-    else this.commit(checkpoints)
+  async commitInBackground(checkpoints: Checkpoints, bulkLoading?: ReadonlySet<string>): Promise<void> {
+    if (this.#failedCommit !== undefined || this.#builtIn.commitInBackground === undefined)
+      return this.commit(checkpoints)
+    try {
+      this.#commitOwn(checkpoints)
+      await this.#builtIn.commitInBackground(checkpoints, bulkLoading)
+    } catch (error) {
+      this.#failedCommit = { error }
+      throw error
+    }
+  }
+
+  isStaged(store: string): boolean {
+    return this.#builtIn.isStaged?.(store) ?? false
   }
 
   clear(name: string): void {

@@ -143,6 +143,8 @@ export class Segments implements OuterChanges {
       this.#copies.delete(this.#live.shift() as number)
       this.#firstSegment = oldest
       this.#hasExpiredSegments = true
+      if (this.#map instanceof DiskBytes) this.#map.expiredBelow = longText(oldest)
+      if (this.#byTime instanceof DiskBytes) this.#byTime.expiredBelow = longText(oldest * this.#segmentMs)
     }
     this.removeExpired()
     if (!this.#set(segment, key, value)) return true
@@ -201,7 +203,7 @@ export class Segments implements OuterChanges {
   /** Returns true when more expired entries are left. */
   removeExpired(): boolean {
     const hasArrivals = this.#removeArrivals()
-    if (!this.#hasExpiredSegments) return hasArrivals
+    if (!this.#hasExpiredSegments || this.#map.isStaged) return hasArrivals
     const hasEntries = removeBelow(this.#map, longText(this.#firstSegment))
     const hasTimes =
       this.#byTime !== undefined && removeBelow(this.#byTime, longText(this.#firstSegment * this.#segmentMs))

@@ -24,6 +24,8 @@ export interface SortedBytes {
   /** Writes are allowed during the iteration. */
   entries(range?: Range): IterableIterator<[key: string, value: Buffer]>
   readonly size: number
+  /** During a bulk load reads miss the restored changes, so nothing may be deleted on the basis of a read. */
+  readonly isStaged?: boolean
   close(): void
 }
 

@@ -29,9 +29,11 @@ export interface TaskStorage {
   commit(checkpoints: Checkpoints): void
   /**
    * Like `commit`, but on another thread where that is possible. Only reads and `close` are allowed until it has
-   * settled.
+   * settled. The stores in `bulkLoading` may stage their changes, which reads and checkpoints then omit. The first
+   * call that no longer lists a staged store merges its changes.
    */
-  commitInBackground?(checkpoints: Checkpoints): Promise<void>
+  commitInBackground?(checkpoints: Checkpoints, bulkLoading?: ReadonlySet<string>): Promise<void>
+  isStaged?(store: string): boolean
   /** Deletes the state of the store. */
   clear(store: string): void
   close(): Promise<void>

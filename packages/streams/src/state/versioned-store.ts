@@ -68,9 +68,10 @@ export class VersionedKeyValueStore<K, V> extends StoreBase<K, V> {
   put(key: K, value: V | null, timestamp: number): PutOutcome {
     const bytes = this.keyBytes(key)
     const stored = value === null ? null : this.valueBytes(value)
-    const outcome = this.#write(bytes, stored, timestamp)
-    if (outcome !== 'expired') this.log(bytes, stored, timestamp)
-    return outcome
+    const text = toLatin1(bytes)
+    if (!this.#write(text, stored, timestamp)) return 'expired'
+    this.log(bytes, stored, timestamp)
+    return this.#find(text, Number.MAX_SAFE_INTEGER)?.timestamp === timestamp ? 'latest' : 'older'
   }
 
   /** Deletes the key from `timestamp` on, and returns the version that was valid then. */
@@ -108,7 +109,7 @@ export class VersionedKeyValueStore<K, V> extends StoreBase<K, V> {
 
   restore({ key, value, timestamp }: ChangelogRecord): void {
     this.#time.onRestored(timestamp)
-    this.#write(key, value, timestamp)
+    this.#write(toLatin1(key), value, timestamp)
   }
 
   onCleared(): void {
@@ -117,6 +118,7 @@ export class VersionedKeyValueStore<K, V> extends StoreBase<K, V> {
   }
 
   removeExpired(): boolean {
+    if (this.#map.isStaged) return false
     if (this.#pass === undefined) {
       if (this.#passTime === undefined || this.#passTime >= this.#begin) return false
       this.#pass = { begin: this.#begin, next: '', kept: 0 }
@@ -161,15 +163,15 @@ export class VersionedKeyValueStore<K, V> extends StoreBase<K, V> {
     return this.#find(key, longIn(entry, key.length))?.validTo
   }
 
-  #write(bytes: Buffer, value: Buffer | null, timestamp: number): PutOutcome {
+  /** Returns false if the version is too old to be stored. */
+  #write(key: string, value: Buffer | null, timestamp: number): boolean {
     this.#time.observe(timestamp)
-    if (timestamp < this.#begin) return 'expired'
-    const key = toLatin1(bytes)
+    if (timestamp < this.#begin) return false
     this.#map.set(key + longText(timestamp), value === null ? DELETED : Buffer.concat([PRESENT, value]))
     this.#expiringCount++
     if (this.#pass === undefined) this.#planPass()
     this.removeExpired()
-    return this.#find(key, Number.MAX_SAFE_INTEGER)?.timestamp === timestamp ? 'latest' : 'older'
+    return true
   }
 
   #find(

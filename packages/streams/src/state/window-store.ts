@@ -246,8 +246,8 @@ export abstract class WindowBase<K, Raw, V>
       const time = entry.slice(0, 8)
       const key = entry.slice(8, -4) + time + entry.slice(-4)
       const bytes = this.#segments.get(longIn(time, 0), key)
-      if (bytes === undefined) byTime.delete(entry)
-      else yield [key, bytes]
+      if (bytes !== undefined) yield [key, bytes]
+      else if (!byTime.isStaged) byTime.delete(entry)
     }
   }
 }

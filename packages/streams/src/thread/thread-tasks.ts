@@ -2,7 +2,7 @@
 // task of another instance.
 // In Apache Kafka: TaskManager.
 
-import type { OdradekError } from '@odradek/base'
+import { assert, type OdradekError } from '@odradek/base'
 import { partitionKey, type TopicPartition } from '@odradek/client'
 import { formatTaskId, RUNS_HERE } from '../assignment/subscription-info.ts'
 import { TaskMetrics } from '../metrics/task-metrics.ts'
@@ -13,8 +13,10 @@ import { connectedStores, qualifiedTopicName, StreamTask, sourceFor } from '../p
 import type { TaskId } from '../processor/task-id.ts'
 import { hasChangelog, storeChangelogTopic } from '../processor/task-stores.ts'
 import type { Processor } from '../processor/types.ts'
-import { type ChangelogHost, type Restoration, renewCheckpoints, restoreStores } from '../restore/restorer.ts'
+import { RestoreWriter } from '../restore/restore-writer.ts'
+import { type ChangelogHost, renewCheckpoints, restoreStores, untilAborted } from '../restore/restorer.ts'
 import { type StandbyEvents, StandbyReader } from '../restore/standby-reader.ts'
+import { type RestoredTask, readPositions, TaskChangelog } from '../restore/task-changelog.ts'
 import { RENEW_MS } from '../restore/verify-state.ts'
 import type { CacheBudget } from '../state/change-cache.ts'
 import type { StateFolder } from '../state/disk/state-folder.ts'
@@ -27,15 +29,12 @@ import { type CommittedOffsets, committedTime } from './offset-metadata.ts'
 import { SkippedRecords } from './skipped-records.ts'
 import type { TimeSlices } from './time-slices.ts'
 
-export interface Slot {
+export interface Slot extends RestoredTask {
   readonly task: StreamTask
-  readonly storage: TaskStorage
   readonly metrics: TaskMetrics
   readonly partitions: TopicPartition[]
   /** Aborted when the task is closed before its stores are restored. */
   readonly restoring: AbortController
-  /** The changelog offset that each store has reached. Running tasks update it with each commit. */
-  readonly positions: Map<string, number>
   state: 'standby' | 'restoring' | 'running'
   /** When the task began to wait for records of an empty partition, ms. */
   idleSinceMs: number | undefined
@@ -62,10 +61,6 @@ const RESTORING_MAX = 4
  * A write to disk blocks the process, so routine commits do it only this often. Changelogs have the changes in between.
  */
 const WRITE_MS = 10_000
-/**
- * Restored entries are written to disk when they need this much memory, so that a store can be larger than the memory.
- */
-const RESTORED_BYTES_MAX = 8_000_000
 /** How long the in-memory stores of a revoked task wait for the rebalance that may assign it here as a standby. */
 const RETAIN_MS = 30_000
 
@@ -122,8 +117,8 @@ export class ThreadTasks {
 
   /** The information for the assignor: the tasks that run here, and the amount of local state of other tasks. */
   offsetSums(): Map<TaskId, number> {
-    const offsetSum = ({ positions }: Slot): number =>
-      [...positions.values()].reduce((sum, position) => sum + position, 0)
+    const offsetSum = (slot: Slot): number =>
+      [...readPositions(slot).values()].reduce((sum, position) => sum + position, 0)
     const open = [...this.#slots].map(
       ([id, slot]) => [id, slot.state === 'running' ? RUNS_HERE : offsetSum(slot)] as const
     )
@@ -240,6 +235,8 @@ export class ThreadTasks {
       partitions: [],
       restoring,
       positions,
+      stagedPositions: new Map(),
+      writer: new RestoreWriter(storage),
       state: 'restoring',
       idleSinceMs: undefined
     }
@@ -264,6 +261,7 @@ export class ThreadTasks {
 
     const begin = (): void => {
       if (this.#slots.get(slot.task.id) !== slot || slot.task.isCancelled) return
+      assert(!slot.writer.isBusy && slot.stagedPositions.size === 0, 'a task starts after its bulk loads')
       slot.storage.commit(slot.positions)
       slot.task.start()
       slot.state = 'running'
@@ -279,7 +277,7 @@ export class ThreadTasks {
     this.#toRestore.push(async () => {
       try {
         if (signal.aborted) return
-        await restoreStores(this.#host, restorations, { signal, makeRoom: () => makeRoom(slot) })
+        await restoreStores(this.#host, restorations, signal)
         begin()
       } catch (error) {
         if (!signal.aborted) this.#events.onFailure(error)
@@ -318,7 +316,9 @@ export class ThreadTasks {
         changelogs: this.#restorations(slot, new Map()),
         task: slot.task,
         inputs: this.#canReplay ? this.#namedInputs(slot.task) : [],
-        commit: () => slot.storage.commit(slot.positions)
+        commit() {
+          if (!slot.writer.isBusy) slot.storage.commit(readPositions(slot))
+        }
       })
     }
     this.#standbys.start()
@@ -431,54 +431,28 @@ export class ThreadTasks {
     await this.#closing
   }
 
-  #restorations(slot: Slot, committed: CommittedOffsets): Restoration[] {
+  #restorations(slot: Slot, committed: CommittedOffsets): TaskChangelog[] {
     const { topology, options } = this.#host
-    const { task, positions, storage, metrics } = slot
+    const { task, metrics } = slot
     const { partition } = task
 
-    const found: Restoration[] = []
+    const found: TaskChangelog[] = []
     for (const [name, store] of task.stores()) {
       const isSource = topology.sourceChangelogs.has(name)
       if (!hasChangelog(topology, name)) continue
       const topic = storeChangelogTopic(topology, options.settings['application.id'], name)
-      found.push({
-        topic,
-        partition,
-        store,
-        isSource,
-        isTransactional: !isSource && !this.#canReplay,
-        details: storage.details(name),
-        get position() {
-          return positions.get(name) ?? 0
-        },
-        upTo: isSource ? (committed.get(partitionKey(topic, partition))?.offset ?? 0) : Number.POSITIVE_INFINITY,
-        clear() {
-          storage.clear(name)
-          positions.set(name, 0)
-          store.onCleared?.()
-        },
-        advance(position, records) {
-          positions.set(name, position)
-          storage.details(name).onPosition([position])
-          if (records > 0) metrics[slot.state === 'standby' ? 'update' : 'restore'].record(0, records)
-          if (slot.state === 'standby' && storage.unwrittenBytes > RESTORED_BYTES_MAX) storage.commit(positions)
-        }
-      })
+      found.push(
+        new TaskChangelog(slot, {
+          topic,
+          partition,
+          store,
+          isSource,
+          isTransactional: !isSource && !this.#canReplay,
+          upTo: isSource ? (committed.get(partitionKey(topic, partition))?.offset ?? 0) : Number.POSITIVE_INFINITY,
+          onRecords: (count) => metrics[slot.state === 'standby' ? 'update' : 'restore'].record(0, count)
+        })
+      )
     }
     return found
   }
-}
-
-/** The thread restores other tasks while the entries are written. */
-function makeRoom({ storage, positions }: Slot): Promise<void> | void {
-  if (storage.unwrittenBytes <= RESTORED_BYTES_MAX) return
-  return storage.commitInBackground ? storage.commitInBackground(positions) : storage.commit(positions)
-}
-
-async function untilAborted(promise: Promise<unknown> | undefined, signal: AbortSignal): Promise<void> {
-  if (promise === undefined) return
-  const { promise: aborted, resolve } = Promise.withResolvers<unknown>()
-  signal.addEventListener('abort', resolve)
-  if (signal.aborted) resolve(undefined)
-  await Promise.race([promise, aborted]).finally(() => signal.removeEventListener('abort', resolve))
 }

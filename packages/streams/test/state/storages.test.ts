@@ -77,7 +77,7 @@ test('a store of another type is emptied with its position, and one without a ch
 test('a store of the user and its index equal plain maps through reads, commits and clears', async () => {
   const random = createPrng(1)
   const store = new MapStore()
-  const storage = new OwnStorage('0_0', Object.assign(new MemoryStorage(), { commitInBackground: () => assert.fail() }))
+  const storage = new OwnStorage('0_0', Object.assign(new MemoryStorage(), { commitInBackground: async () => {} }))
   const maps = [BY_TIME, undefined].map((part) =>
     storage.open(keyValueStore('s', { storeSupplier: () => store }), part, true)
   )

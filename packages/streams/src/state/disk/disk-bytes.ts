@@ -14,6 +14,8 @@ export interface DiskMap {
   remove(key: string): void
   /** The first entries of the range. */
   read(range: Range, limit: number): Entry[]
+  /** Whether more than about `count` keys are in the range, which includes both ends. */
+  hasMoreKeys?(range: { readonly first: string; readonly last: string }, count: number): boolean
   count(): number
   clear(): void
 }
@@ -38,6 +40,8 @@ const PAGE_ENTRIES_MAX = 1024
 const ENTRY_BYTES = 150
 /** After this many deletions, those at the front of the map are replaced by a bound. */
 const DELETIONS_MAX = 4096
+/** Ascending numbers without padding start a new range with each additional digit. */
+const ASCENDING_RANGES_MAX = 8
 
 export class DiskBytes implements SortedBytes {
   readonly #disk: DiskMap
@@ -62,6 +66,9 @@ export class DiskBytes implements SortedBytes {
   #ownBytes = 0
   outer: OuterChanges | undefined
   owner: MapOwner | undefined
+  isStaged = false
+  /** Staged entries below this key have expired, and are not written. */
+  expiredBelow = ''
 
   constructor(disk: DiskMap) {
     this.#disk = disk
@@ -128,11 +135,11 @@ export class DiskBytes implements SortedBytes {
     }
   }
 
-  #removeFront(): void {
+  #removeFront(remove: (key: string) => void): void {
     const { to } = this.#front
     for (let from = ''; from < to; ) {
       const page = this.#disk.read({ from, to }, PAGE_ENTRIES_MAX)
-      for (const [key] of page) this.#disk.remove(key)
+      for (const [key] of page) remove(key)
       from = page.length === 0 ? to : `${page[page.length - 1][0]}\0`
     }
   }
@@ -203,11 +210,42 @@ export class DiskBytes implements SortedBytes {
   /** Call it in a transaction of the embedded store. */
   commit(): void {
     this.#unread.replayInPlace(this.#write)
-    this.#removeFront()
-    for (const key of this.#deleted) this.#disk.remove(key)
-    for (const [key, value] of this.#written.entries()) this.#disk.put(fromLatin1(key), value)
-    this.outer?.release((key, value) => this.#disk.put(fromLatin1(key), value))
+    this.#replayReadable((key, value) =>
+      value === null ? this.#disk.remove(key) : this.#disk.put(fromLatin1(key), value)
+    )
     this.#forget()
+  }
+
+  /** Passes on the changes that are not in the list of a restoration. */
+  #replayReadable(write: (key: string, value: Buffer | null) => void): void {
+    this.#removeFront((key) => write(key, null))
+    for (const key of this.#deleted) write(key, null)
+    for (const [key, value] of this.#written.entries()) write(key, value)
+    this.outer?.release(write)
+  }
+
+  /** Whether a commit is known to touch few pages: its keys ascend, and few existing keys lie between them. */
+  get hasSequentialChanges(): boolean {
+    if (!this.isChanged) return true
+    const ranges = this.canCommitInBatch ? this.#unread.ascendingRanges(ASCENDING_RANGES_MAX) : undefined
+    return ranges?.every((range) => !this.#disk.hasMoreKeys?.(range, 2 * range.count)) ?? false
+  }
+
+  /** Removes the pending changes, and returns them in the entry format of `ChangeList`. */
+  takeChanges(): Buffer {
+    this.#replayReadable((key, value) => this.#unread.add(key, value))
+    const changes = this.#unread.toBuffer()
+    this.#forget()
+    return changes
+  }
+
+  /** Writes changes that are sorted by key. Call it in a batch of the embedded store. */
+  writeMerged(changes: Buffer): void {
+    let isExpired = true
+    ChangeList.of(changes).replayWithLastingValues((key, value) => {
+      isExpired &&= toLatin1(key) < this.expiredBelow
+      if (!isExpired || value === null) this.#write(key, value)
+    })
   }
 
   /** True while all changes are in the list of a restoration. */
@@ -233,6 +271,7 @@ export class DiskBytes implements SortedBytes {
 
   clear(): void {
     this.outer?.onCleared()
+    this.expiredBelow = ''
     this.#forget()
     this.#disk.clear()
   }

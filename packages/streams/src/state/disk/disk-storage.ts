@@ -12,6 +12,7 @@ import { type Checkpoints, MemoryStorage, type TaskStorage } from '../task-stora
 import { DiskBytes } from './disk-bytes.ts'
 import { isTruncated } from './lmdb-file.ts'
 import { type Database, LmdbMap } from './lmdb-map.ts'
+import { Staging } from './staging.ts'
 
 export type Lock = Awaited<ReturnType<World['disk']['lock']>>
 
@@ -23,6 +24,12 @@ interface RootDatabase extends Database {
 }
 
 type Put = readonly [database: Database, key: Buffer, text: string]
+
+/** The content of one commit. */
+interface Pending {
+  readonly maps: readonly DiskBytes[]
+  readonly moved: readonly Put[]
+}
 
 interface OpenOptions {
   /** The lock of the folder, when the caller has taken it. */
@@ -46,6 +53,9 @@ const LOCK_TRIES = 100
 const LOCK_PAUSE_MS = 100
 /** An offset, or the topic of a global store with its offsets. */
 const CHECKPOINT = /^(\d+|\S+( \d+)+)$/
+const NOTHING_READ = /^(0|\S+( 0)+)$/
+/** The position of a store during its first merge. No release can read it, so each one rebuilds the store. */
+const INCOMPLETE = 'incomplete'
 
 export class DiskStorage implements TaskStorage {
   readonly #root: RootDatabase
@@ -61,9 +71,12 @@ export class DiskStorage implements TaskStorage {
   readonly #discarded = new Set<string>()
   readonly memory = new MemoryStorage()
   readonly #release: () => Promise<void>
+  readonly #staging: Staging
+  readonly #closing = new AbortController()
   #batch: Promise<unknown> | undefined
 
-  private constructor(folder: string, root: RootDatabase, release: () => Promise<void>) {
+  private constructor(folder: string, root: RootDatabase, staging: Staging, release: () => Promise<void>) {
+    this.#staging = staging
     this.#folder = folder
     this.#root = root
     this.#positions = this.#database('positions')
@@ -83,7 +96,9 @@ export class DiskStorage implements TaskStorage {
     try {
       await dropIfTruncated(world, folder, unlogged)
       root = await openEnvironment(folder)
-      return new DiskStorage(folder, root, () => lock.release())
+      const staging = new Staging(world.disk, folder)
+      await staging.deleteAll()
+      return new DiskStorage(folder, root, staging, () => lock.release())
     } catch (error) {
       await root?.close().catch(() => undefined)
       await lock.release()
@@ -160,36 +175,37 @@ export class DiskStorage implements TaskStorage {
     return Number(this.readCheckpoint(store) ?? 0)
   }
 
+  isStaged(store: string): boolean {
+    return this.#staging.has(store)
+  }
+
+  /** Staged stores keep their changes and their previous checkpoints. */
   commit(checkpoints: Checkpoints): void {
     assert(this.#batch === undefined, 'a commit could overtake the batch that is being written')
     this.memory.commit(checkpoints)
-    const maps = [...this.#maps.values()].flat()
-    const moved = this.#movedCheckpoints(checkpoints)
-    if (!maps.some((map) => map.isChanged) && moved.length === 0) return
     try {
-      this.#root.transactionSync(() => {
-        for (const map of maps) map.commit()
-        this.#putCheckpointsAndFormats(moved)
-      })
-      this.#newFormats.clear()
+      this.#commitSync(this.#unstaged(checkpoints))
     } catch (cause) {
       throw this.#writeFailure(cause)
     }
   }
 
+  #commitSync({ maps, moved }: Pending): void {
+    if (!maps.some((map) => map.isChanged) && moved.length === 0) return
+    this.#root.transactionSync(() => {
+      for (const map of maps) map.commit()
+      this.#putCheckpointsAndFormats(moved)
+    })
+    this.#newFormats.clear()
+  }
+
   /**
    * A batch is one transaction on LMDB's writer thread. There is one at a time, so that none can follow a failed one.
    */
-  async commitInBackground(checkpoints: Checkpoints): Promise<void> {
-    const maps = [...this.#maps.values()].flat()
-    if (this.#batch !== undefined || !maps.every((map) => map.canCommitInBatch)) return this.commit(checkpoints)
-    const moved = this.#movedCheckpoints(checkpoints)
-    let completions: (() => void)[] = []
+  async commitInBackground(checkpoints: Checkpoints, bulkLoading: ReadonlySet<string> = new Set()): Promise<void> {
+    assert(this.#batch === undefined, 'a commit could overtake the batch that is being written')
     try {
-      this.#batch = this.#root.batch(() => {
-        completions = maps.map((map) => map.commitInBatch())
-        this.#putCheckpointsAndFormats(moved)
-      })
+      this.#batch = this.#writeRestored(checkpoints, bulkLoading)
       await this.#batch
     } catch (error) {
       const { commitError } = error as { commitError?: Promise<never> }
@@ -197,19 +213,67 @@ export class DiskStorage implements TaskStorage {
     } finally {
       this.#batch = undefined
     }
+  }
+
+  /** Takes all changes before its first `await`, because a task that is closed meanwhile empties its maps. */
+  async #writeRestored(checkpoints: Checkpoints, bulkLoading: ReadonlySet<string>): Promise<void> {
+    const staged = [...this.#maps].filter(
+      ([store, maps]) =>
+        this.isStaged(store) || (bulkLoading.has(store) && !maps.every((map) => map.hasSequentialChanges))
+    )
+    const runWriters = staged.map(([store, maps]) => this.#staging.take(store, maps))
+    await this.#commitInBatch(this.#unstaged(checkpoints))
+    for (const writeRuns of runWriters) await writeRuns()
+
+    for (const [store] of staged) {
+      if (!bulkLoading.has(store) || (await this.#staging.isShortOfSpace())) await this.#merge(store, checkpoints)
+    }
+    await this.#staging.deleteDropped()
+  }
+
+  async #commitInBatch({ maps, moved }: Pending): Promise<void> {
+    const changed = maps.filter((map) => map.isChanged)
+    if (changed.length === 0 || !changed.every((map) => map.canCommitInBatch)) return this.#commitSync({ maps, moved })
+
+    let completions: (() => void)[] = []
+    await this.#root.batch(() => {
+      completions = changed.map((map) => map.commitInBatch())
+      this.#putCheckpointsAndFormats(moved)
+    })
     this.#newFormats.clear()
     for (const complete of completions) complete()
   }
 
+  /**
+   * A merge takes many transactions, and only the last one moves the checkpoint. After an interruption some keys are
+   * ahead of the previous checkpoint, and replaying the changelog from there overwrites them.
+   */
+  async #merge(store: string, checkpoints: Checkpoints): Promise<void> {
+    const put = (puts: readonly Put[]) => this.#root.batch(() => this.#putCheckpointsAndFormats(puts))
+    if (NOTHING_READ.test(this.readCheckpoint(store) ?? '0'))
+      await put([[this.#positions, Buffer.from(store), INCOMPLETE]])
+    for await (const write of this.#staging.merge(store, this.#closing.signal)) await this.#root.batch(write)
+    await put(this.#movedCheckpoints(checkpoints, [store]))
+    this.#staging.drop(store)
+  }
+
+  #unstaged(checkpoints: Checkpoints): Pending {
+    const stores = [...this.#details.keys()].filter((store) => !this.isStaged(store))
+    return {
+      maps: stores.flatMap((store) => this.#maps.get(store) ?? []),
+      moved: this.#movedCheckpoints(checkpoints, stores)
+    }
+  }
+
   /** The positions and details that differ from those on disk. */
-  #movedCheckpoints(checkpoints: Checkpoints): Put[] {
+  #movedCheckpoints(checkpoints: Checkpoints, stores: readonly string[]): Put[] {
     const puts: Put[] = []
-    for (const [store, details] of this.#details) {
+    for (const store of stores) {
       const before = this.readCheckpoint(store) ?? '0'
       const position = String(checkpoints.get(store) ?? before)
       if (this.#maps.has(store) && position !== before) puts.push([this.#positions, Buffer.from(store), position])
 
-      const [key, text] = [detailsKey(store), details.encode(position)]
+      const [key, text] = [detailsKey(store), this.details(store).encode(position)]
       if (text !== undefined && text !== this.#formats.getBinary(key)?.toString()) puts.push([this.#formats, key, text])
     }
     return puts
@@ -232,6 +296,7 @@ export class DiskStorage implements TaskStorage {
 
   clear(store: string): void {
     this.memory.clear(store)
+    this.#staging.drop(store)
     this.#details.get(store)?.onCleared()
     // A crash must not leave an empty store with its old position.
     this.#root.transactionSync(() => {
@@ -242,7 +307,10 @@ export class DiskStorage implements TaskStorage {
   }
 
   async close(): Promise<void> {
+    this.#closing.abort()
     await this.#batch?.catch(() => undefined)
+    // The next open deletes whatever remains.
+    await this.#staging.deleteAll().catch(() => undefined)
     await this.memory.close()
     await this.#root.close()
     await this.#release()

@@ -14,6 +14,7 @@ export interface Database {
   put(key: Buffer, value: Uint8Array): unknown
   remove(key: Buffer): unknown
   getRange(range: { readonly start?: Buffer; readonly reverse?: boolean }): Iterable<{ key: Buffer; value: Buffer }>
+  getKeys(range: { readonly start?: Buffer; readonly offset: number; readonly limit: number }): Iterable<Buffer>
   getStats(): object
   clearSync(): void
 }
@@ -74,6 +75,12 @@ export class LmdbMap implements DiskMap {
     const ofEmptyKey = from === '' ? this.get('') : undefined
     if (ofEmptyKey !== undefined) found.push(['', ofEmptyKey])
     return inOrder(found, reverse).slice(0, limit)
+  }
+
+  hasMoreKeys({ first, last }: { readonly first: string; readonly last: string }, count: number): boolean {
+    const start = first === '' ? undefined : fromLatin1(first.slice(0, HEAD_BYTES))
+    const [key] = [...this.#db.getKeys({ start, offset: count, limit: 1 })]
+    return key !== undefined && toLatin1(key).slice(0, HEAD_BYTES) <= last
   }
 
   count(): number {

@@ -1,0 +1,81 @@
+// The position of one store of a task in its changelog, while the task is restored or is a standby.
+import type { TopicPartition } from '@odradek/client'
+import type { CheckpointDetails } from '../state/checkpoint.ts'
+import type { StateStore } from '../state/state-store.ts'
+import type { TaskStorage } from '../state/task-storage.ts'
+import type { RestoreWriter } from './restore-writer.ts'
+
+/** The state that all changelogs of a task share. */
+export interface RestoredTask {
+  readonly storage: TaskStorage
+  readonly writer: RestoreWriter
+  /** The changelog offset up to which queries see each store. Running tasks update it with each commit. */
+  readonly positions: Map<string, number>
+  /** The offset that has been read for each store whose latest records are staged. */
+  readonly stagedPositions: Map<string, number>
+}
+
+interface ChangelogOptions extends TopicPartition {
+  readonly store: StateStore
+  readonly isSource: boolean
+  readonly isTransactional: boolean
+  readonly upTo: number
+  readonly onRecords: (count: number) => void
+}
+
+/** The next offset to read for each store. */
+export function readPositions({ positions, stagedPositions }: RestoredTask): Map<string, number> {
+  return new Map([...positions, ...stagedPositions])
+}
+
+export class TaskChangelog implements TopicPartition {
+  readonly task: RestoredTask
+  readonly topic: string
+  readonly partition: number
+  readonly store: StateStore
+  /** A source topic serves as changelog: its records after the committed offset are still to be processed. */
+  readonly isSource: boolean
+  /** The application writes the changelog in transactions. */
+  readonly isTransactional: boolean
+  readonly details: CheckpointDetails
+  /** The offset to stop at. */
+  upTo: number
+  readonly #onRecords: (count: number) => void
+
+  constructor(task: RestoredTask, options: ChangelogOptions) {
+    this.task = task
+    this.topic = options.topic
+    this.partition = options.partition
+    this.store = options.store
+    this.isSource = options.isSource
+    this.isTransactional = options.isTransactional
+    this.details = task.storage.details(options.store.name)
+    this.upTo = options.upTo
+    this.#onRecords = options.onRecords
+  }
+
+  /** The next offset to read. */
+  get position(): number {
+    const { name } = this.store
+    return this.task.stagedPositions.get(name) ?? this.task.positions.get(name) ?? 0
+  }
+
+  clear(): void {
+    this.task.storage.clear(this.store.name)
+    this.store.onCleared?.()
+    this.advance(0)
+  }
+
+  /** The store has received `recordCount` more records, and is now at `position`. */
+  advance(position: number, recordCount = 0): void {
+    const { storage, positions, stagedPositions } = this.task
+    const { name } = this.store
+    if (storage.isStaged?.(name)) stagedPositions.set(name, position)
+    else {
+      stagedPositions.delete(name)
+      positions.set(name, position)
+    }
+    this.details.onPosition([position])
+    if (recordCount > 0) this.#onRecords(recordCount)
+  }
+}
