@@ -58,7 +58,7 @@ scenario('simultaneous transactions take turns, and each has its own outcome', a
   assert.deepEqual(await readCommitted(cluster), ['k=a', 'k=b'])
 })
 
-scenario('a transaction takes the records of its function and its tx, and no others', async ({ cluster, kafka }) => {
+scenario('another caller can send through tx, but cannot commit the transaction', async ({ cluster, kafka }) => {
   const producer = kafka.producer({ transactionalId: 'api' })
   const begun = Promise.withResolvers<Pick<typeof producer, 'send'>>()
   const committed = producer.transaction(async (tx) => {
@@ -72,9 +72,7 @@ scenario('a transaction takes the records of its function and its tx, and no oth
   })
 
   const tx = await begun.promise
-  await assert.rejects(producer.send('orders', { value: 'foreign' }), /Another caller/)
-  await assert.rejects(producer.sendBatch('orders', [{ value: 'foreign' }]), /Another caller/)
-  await assert.rejects(producer.commitTransaction(), /Another caller/)
+  await assert.rejects(producer.commitTransaction(), { reason: 'CALL_OUTSIDE_TRANSACTION' })
   await tx.send('orders', { key: 'k', value: 'lent' })
   await committed
 

@@ -1,6 +1,8 @@
 import type { OdradekErrorCode } from './error-codes.ts'
 import type { ErrorReason, ErrorReasons } from './error-reasons.ts'
 
+export type { ErrorReason, ErrorReasons }
+
 /** A reason always comes with the fields that error-reasons.ts declares for it. */
 export type ReasonOptions =
   | { readonly reason?: undefined; readonly details?: undefined }
@@ -32,13 +34,28 @@ export class OdradekError extends Error {
   }
 }
 
+/** Tests for a reason, and narrows `error.details` to the fields of that reason. */
+export function hasReason<R extends ErrorReason>(
+  error: unknown,
+  reason: R
+): error is OdradekError & { readonly reason: R; readonly details: ErrorReasons[R] } {
+  return copyReason(error).reason === reason
+}
+
+/** The reason and details of an error, as options for another error that wraps it. */
+export function copyReason(source: unknown): ReasonOptions {
+  const { reason, details } = Object(source)
+  // A `reason` without `details` is free text, as in RegistryError and in the errors of OpenSSL.
+  return typeof reason === 'string' && details !== undefined ? ({ reason, details } as ReasonOptions) : {}
+}
+
 /**
  * Bytes that cannot be decoded: a truncated frame, a wrong length, an endless varint. The sender is at fault, never
  * this code.
  */
 export class DecodeError extends OdradekError {
   override readonly name = 'DecodeError'
-  constructor(message: string, options: { cause?: unknown } = {}) {
+  constructor(message: string, options: { cause?: unknown } & ReasonOptions = {}) {
     super('DECODE', message, options)
   }
 }

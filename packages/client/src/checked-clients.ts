@@ -29,7 +29,7 @@ const adminCalls: Calls<Admin> = {
   listConfigResources: [2, call],
   listClientMetricsResources: [1, call],
   listOffsets: [2, { ...call, isolationLevel: true, includeUnreplicated: true }, { 0: [...partitions, 'spec'] }],
-  deleteRecords: [2, call, { 0: [...partitions, 'beforeOffset'] }],
+  deleteRecords: [2, { ...call, cancelDelayed: true }, { 0: [...partitions, 'beforeOffset'] }],
   listGroups: [1, grouped],
   listConsumerGroups: [1, grouped],
   describeConsumerGroups: [2, described, { 0: [] }],

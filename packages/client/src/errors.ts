@@ -1,7 +1,7 @@
 // The errors of clients. `code` and `name` are Kafka's name of the error (TOPIC_ALREADY_EXISTS), `errorCode` its
 // number. Failures without a number in Kafka (PROTOCOL_VIOLATION, NO_RESOLVABLE_BOOTSTRAP, …) have that of
 // UNKNOWN_SERVER_ERROR and their own name.
-import { isError, OdradekError } from '@odradek/base'
+import { copyReason, isError, OdradekError, type ReasonOptions } from '@odradek/base'
 import { ErrorCode, errorByCode } from '@odradek/protocol'
 
 export interface KafkaErrorOptions {
@@ -16,12 +16,13 @@ export class KafkaError extends OdradekError {
   override readonly name: string
   readonly errorCode: number
 
-  constructor(errorCode: number, options: KafkaErrorOptions = {}) {
+  constructor(errorCode: number, options: KafkaErrorOptions & ReasonOptions = {}) {
     const info = errorByCode(errorCode)
     const unknown =
       info.code === errorCode ? '' : ` (the broker sent code ${errorCode}, which is newer than this client)`
     const code = options.code ?? info.name
     super(code, `${options.message || info.message}${unknown}`, {
+      ...copyReason(options),
       cause: options.cause,
       retriable: options.retriable ?? info.retriable
     })
@@ -48,6 +49,7 @@ export class PartialFailureError<V = unknown> extends KafkaError {
     const rest =
       errors.size + values.size > 1 ? ` (${errors.size} of ${errors.size + values.size} failed; see errors)` : ''
     super(first.errorCode, {
+      ...copyReason(first),
       code: first.code,
       message: `${key}: ${first.message}${rest}`,
       cause: first,
@@ -76,8 +78,9 @@ export function toKafkaError(error: unknown): KafkaError {
   const { code, message } =
     error instanceof OdradekError ? error : { code: 'UNKNOWN_SERVER_ERROR', message: String(error) }
   const errorCode = transportCodes[code]
-  if (errorCode !== undefined) return new KafkaError(errorCode, { message, cause: error })
-  return new KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, { code, message, cause: error, retriable: false })
+  const options = { ...copyReason(error), message, cause: error }
+  if (errorCode !== undefined) return new KafkaError(errorCode, options)
+  return new KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, { ...options, code, retriable: false })
 }
 
 /** undefined for NONE. */

@@ -1,3 +1,4 @@
+export { type ErrorReason, type ErrorReasons, hasReason } from '@odradek/base'
 export type { SaslConversation } from '@odradek/transport'
 export { type AclBinding, type AclBindingFilter, aclKey, type DeletedAcls } from './admin/acls.ts'
 export type { Admin } from './admin/admin.ts'
@@ -46,7 +47,14 @@ export type {
   ResourceTypeName,
   ScramMechanismName
 } from './admin/names.ts'
-export type { DeletedRecords, ListedOffset, OffsetQuery, OffsetSpec, RecordsToDelete } from './admin/offsets.ts'
+export type {
+  DeletedRecords,
+  DeleteRecordsOptions,
+  ListedOffset,
+  OffsetQuery,
+  OffsetSpec,
+  RecordsToDelete
+} from './admin/offsets.ts'
 export {
   type ClientQuota,
   type ClientQuotaAlteration,
@@ -188,7 +196,7 @@ export type {
 export type { Queue } from './queue/queue.ts'
 export type { SaslOptions } from './security/sasl.ts'
 export type { TlsClientOptions, TypedSecurity } from './security/security.ts'
-export { json } from './serdes/json.ts'
+export { type JsonOptions, json } from './serdes/json.ts'
 export { bigint, type NumberForm, number } from './serdes/number.ts'
 export {
   buffer,

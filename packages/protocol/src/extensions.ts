@@ -80,6 +80,13 @@ export const ExtensionTag = {
    */
   TOPIC_ID: 20_314,
   /**
+   * A partition of a DeleteRecords request, empty: delayed records are deleted too. In the response: the partition was
+   * deleted to its end, but its delayed records were kept.
+   * Writer: the admin client and the leader. Reader: the leader and the admin client.
+   * Without it: delayed records are kept, and the client does not warn.
+   */
+  DELAYED_RECORDS: 20_315,
+  /**
    * DescribeConfigs request, empty: a joined node reads a broker's settings.
    * Writer: a joined node. Reader: a broker.
    * Without it: the node needs DescribeConfigs on the cluster, beside ClusterAction.

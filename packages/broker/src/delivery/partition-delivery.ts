@@ -110,7 +110,8 @@ export class PartitionDelivery {
 
   /** Undefined while the state is being loaded. */
   listWaiting(): HeldGroup[] | undefined {
-    return this.#state === 'loaded' ? [...this.#open.values()] : undefined
+    if (this.#state !== 'loaded') return undefined
+    return [...this.#open.values()].filter((group) => !this.#isDeleted(group))
   }
 
   /**
@@ -137,6 +138,10 @@ export class PartitionDelivery {
     )
     if (this.#state !== 'loaded') return ErrorCode.NOT_LEADER_OR_FOLLOWER
     return isSynced ? ErrorCode.NONE : ErrorCode.KAFKA_STORAGE_ERROR
+  }
+
+  #isDeleted({ offset }: HeldGroup): boolean {
+    return offset < this.#partition.log.logStartOffset
   }
 
   #add(group: HeldGroup): void {
@@ -321,7 +326,8 @@ export class PartitionDelivery {
    */
   async #read(groups: readonly HeldGroup[]): Promise<ReadGroup[]> {
     const records = await readHeld(this.#partition.log, groups, (batch) => Buffer.from(batch))
-    return groups.map((group) => ({ group, records: records.get(group.offset) }))
+    // DeleteRecords may have cancelled a group during the read.
+    return groups.map((group) => ({ group, records: this.#isDeleted(group) ? undefined : records.get(group.offset) }))
   }
 
   /** Appends a batch after the control record that marks the groups as delivered. */

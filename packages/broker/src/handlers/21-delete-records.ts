@@ -1,7 +1,7 @@
 // DeleteRecords: moves the log start offset forward. Records below it are unreadable at once; their segments are
 // deleted later. The response follows when the new start is on disk (Apache Kafka writes it once a minute, and a kill
 // -9 restores the records) and all live replicas have applied it. Records that wait for their `deliverAt` move to the
-// end of the log first: nobody could read them yet.
+// end of the log first, because nobody could read them yet, unless the request asks to delete them too.
 
 import { holdsBrokerState } from '@odradek/base'
 import {
@@ -9,6 +9,8 @@ import {
   DeleteRecordsResponse,
   ErrorCode,
   ExtensionTag,
+  extensionField,
+  hasExtension,
   type Input,
   readExtension
 } from '@odradek/protocol'
@@ -135,14 +137,20 @@ function deleteRecords(broker: BrokerContext, { topic, topicId, wanted, work }: 
   const result = failed(partitionIndex, ErrorCode.NONE)
   const delivery = findDelivery(partition)
   const deletesRecords = offset > log.logStartOffset && offset <= log.highWatermark
-  if (delivery === undefined || !deletesRecords) {
+  if (delivery === undefined || !deletesRecords || hasExtension(wanted, ExtensionTag.DELAYED_RECORDS)) {
     advanceLogStart({ partition, offset, result }, work)
     return result
   }
 
+  const isToEnd = offset === log.highWatermark
   const move = delivery.vacate(offset, work).then((moveCode) => {
     result.errorCode = partition.checkLeader() || moveCode
-    if (result.errorCode === ErrorCode.NONE) advanceLogStart({ partition, offset, result }, work)
+    if (result.errorCode !== ErrorCode.NONE) return
+
+    advanceLogStart({ partition, offset, result }, work)
+    if (isToEnd && delivery.listWaiting()?.length) {
+      result.unknownTaggedFields = [extensionField(ExtensionTag.DELAYED_RECORDS)]
+    }
   })
   work.moves.push(move)
   return result

@@ -117,7 +117,10 @@ export class Admin extends MeasuredClient implements AsyncDisposable {
     return offsets.listOffsets(this.#cluster, ...args)
   }
 
-  /** Deletes the records of partitions before an offset, and returns the new start of each log. */
+  /**
+   * Deletes the records of partitions before an offset, and returns the new start of each log. Delayed records are kept
+   * unless `cancelDelayed` is true.
+   */
   deleteRecords(...args: Rest<typeof offsets.deleteRecords>): ReturnType<typeof offsets.deleteRecords> {
     return offsets.deleteRecords(this.#cluster, ...args)
   }

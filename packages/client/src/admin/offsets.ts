@@ -4,6 +4,7 @@ import {
   ErrorCode,
   ExtensionTag,
   extensionField,
+  hasExtension,
   IsolationLevel,
   ListOffsetsRequest,
   ListOffsetsResponse,
@@ -164,10 +165,18 @@ export interface DeletedRecords extends TopicPartition {
   readonly lowWatermark: number
 }
 
+export interface DeleteRecordsOptions extends CallOptions {
+  /**
+   * Whether to delete records that still wait for their `deliverAt`. If this is not set they are kept, with a warning
+   * when a partition is deleted to its end.
+   */
+  readonly cancelDelayed?: boolean
+}
+
 export function deleteRecords(
   cluster: Cluster,
   partitions: readonly Named<RecordsToDelete>[],
-  options: CallOptions = {}
+  options: DeleteRecordsOptions = {}
 ): KeyedResult<DeletedRecords> {
   return deleteRecordsChecked(cluster, partitions, undefined, options)
 }
@@ -180,8 +189,9 @@ export function deleteRecordsChecked(
   cluster: Cluster,
   partitions: readonly Named<RecordsToDelete>[],
   topicId: string | undefined,
-  options: CallOptions
+  { cancelDelayed, ...options }: DeleteRecordsOptions
 ): KeyedResult<DeletedRecords> {
+  const unknownTaggedFields = cancelDelayed === true ? [extensionField(ExtensionTag.DELAYED_RECORDS)] : undefined
   const wanted = keyed<RecordsToDelete>(partitions)
   return drive<DeletedRecords>(
     cluster,
@@ -195,7 +205,11 @@ export function deleteRecordsChecked(
       async send({ target, keys }, signal) {
         const topics = [...groupByTopic(wanted, keys)].map(([name, own]) => ({
           name,
-          partitions: own.map(({ partition, beforeOffset }) => ({ partitionIndex: partition, offset: beforeOffset })),
+          partitions: own.map(({ partition, beforeOffset }) => ({
+            partitionIndex: partition,
+            offset: beforeOffset,
+            unknownTaggedFields
+          })),
           unknownTaggedFields: topicId ? [extensionField(ExtensionTag.TOPIC_ID, Buffer.from(topicId))] : undefined
         }))
         const body = { topics, timeoutMs: cluster.requestTimeoutMs }
@@ -208,6 +222,7 @@ export function deleteRecordsChecked(
         }
 
         const response = await cluster.attempt(target, DeleteRecordsRequest, DeleteRecordsResponse, body, { signal })
+        if (cancelDelayed === undefined) warnOfKeptRecords(cluster, response)
         return response.topics.flatMap(({ name: topic, partitions: results }) =>
           results.map(
             ({ partitionIndex: partition, errorCode, lowWatermark }): [string, DeletedRecords | KafkaError] => [
@@ -220,4 +235,14 @@ export function deleteRecordsChecked(
     },
     options
   )
+}
+
+function warnOfKeptRecords({ world: { logger } }: Cluster, response: DeleteRecordsResponse): void {
+  for (const { name, partitions } of response.topics) {
+    const hasKept = partitions.some((partition) => hasExtension(partition, ExtensionTag.DELAYED_RECORDS))
+    if (!hasKept) continue
+
+    const message = `The delayed records of ${name} were not deleted, and will be delivered. Call admin.deleteRecords with { cancelDelayed: true } to delete them, or with { cancelDelayed: false } to keep them without this warning`
+    logger.log('WARN', 'odradek.client.Admin', message)
+  }
 }

@@ -41,7 +41,7 @@ import { ConsumerInterceptors } from './interceptors.ts'
 import type { ConsumerInit } from './options.ts'
 import { PollWait } from './poll-wait.ts'
 import type { ConsumerRecord } from './record.ts'
-import { type ConsumerEngine, type TakeOptions, Turn, timeUp } from './run/engine.ts'
+import { type ConsumerEngine, type TakeOptions, timeUp } from './run/engine.ts'
 import { withFormerRetryTopics } from './run/former-retry-topics.ts'
 import { withRetryTopics } from './run/retry-topics.ts'
 import { type Handler, runHandlers } from './run/run.ts'
@@ -90,8 +90,6 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
   #closed: Promise<void> | undefined
   readonly #pollTimer: PollTimer
   readonly #closing: Closing
-  /** The turn of the event loop in which a `for await` got a record. A close in that turn may come from its body. */
-  readonly #deliveryTurn: Turn
   #unsubscribing: Promise<void> | undefined
   /** While the consumer leaves its group: commits of listeners have the same deadline. */
   #ending: Ending | undefined
@@ -104,7 +102,6 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
     this.#wait = new PollWait(cluster.world)
     this.#pollTimer = new PollTimer(cluster.world, settings['max.poll.interval.ms'], () => this.#onPollTimeout())
     this.#closing = new Closing(cluster, settings['max.poll.interval.ms'])
-    this.#deliveryTurn = new Turn(cluster.world)
     this.#settings = settings
     this.#deserializers = new TopicDeserializers(settings)
     this.#deadLetters = init.deadLetters
@@ -553,7 +550,6 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
       },
       wake: () => this.#wait.wake(),
       closing: this.#closing,
-      onDelivery: () => this.#deliveryTurn.mark(),
       isClosing: () => this.#closed !== undefined,
       ending: (what, timeoutMs) => new Ending(this.#cluster, what, timeoutMs),
       commitFinished: async ({ signal }) => {
@@ -747,7 +743,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
   }
 
   async #close({ timeoutMs, leaveGroup, signal }: CloseOptions): Promise<void> {
-    const ending = this.#closing.begin('Closing the consumer', { timeoutMs, mayBeInLoop: this.#deliveryTurn.isNow })
+    const ending = this.#closing.begin('Closing the consumer', timeoutMs)
     try {
       await unlessAborted(this.#end(ending, leaveGroup), signal)
     } catch (error) {

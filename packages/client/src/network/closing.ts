@@ -1,9 +1,11 @@
 // The one deadline of a consumer's close. It is `timeoutMs` of the call, else `endTimeoutMs` of the run, else 9 s.
 // It also replaces the deadline of a run that was ending already, because its signal had aborted.
+
 import { AsyncLocalStorage } from 'node:async_hooks'
 import type { Cluster } from './cluster.ts'
 import { END_TIMEOUT_MS, Ending, workBudgetMs } from './ending.ts'
 import { endsWithin } from './retry.ts'
+import { Turn } from './turn.ts'
 
 /** The wait for a handler or loop that has called close() itself, and may be awaiting it. */
 const OWN_WORK_MS = 100
@@ -17,6 +19,9 @@ export class Closing {
   readonly #cluster: Cluster
   /** The wait for work in a close without a deadline. That work may itself be awaiting the close. */
   readonly #endlessWorkMs: number
+  /** The turn of the event loop in which a loop has received or acknowledged its current record. */
+  readonly #loopTurn: Turn
+  #isLoopRecordAcknowledged = false
   #onBegin: (() => void) | undefined
   #workDeadlineMs: number | undefined
   #loopMs: number | undefined
@@ -28,6 +33,13 @@ export class Closing {
   constructor(cluster: Cluster, endlessWorkMs: number) {
     this.#cluster = cluster
     this.#endlessWorkMs = endlessWorkMs
+    this.#loopTurn = new Turn(cluster.world)
+  }
+
+  /** Called when a loop receives a record, and again if it acknowledges that record. */
+  onLoopRecord(event: 'received' | 'acknowledged'): void {
+    this.#isLoopRecordAcknowledged = event === 'acknowledged'
+    this.#loopTurn.mark()
   }
 
   /** Begins a loop of handlers, so that a close can tell whether one of them has called it. */
@@ -35,8 +47,7 @@ export class Closing {
     void (handlers === undefined ? loop() : handlers.run(this, loop))
   }
 
-  /** `mayBeInLoop`: a loop has got a record in this turn of the event loop, so it may be the caller. */
-  begin(what: string, { timeoutMs, mayBeInLoop }: { timeoutMs?: number; mayBeInLoop: boolean }): Ending {
+  begin(what: string, timeoutMs: number | undefined): Ending {
     const isEndless = timeoutMs === Infinity
     const askedMs = isEndless
       ? Math.max(this.#endlessWorkMs, this.runTimeoutMs ?? 0)
@@ -51,6 +62,15 @@ export class Closing {
 
     // A short limit of the run shortens the wait for its handlers, but not that for the last commit.
     const ending = new Ending(this.#cluster, what, timeoutMs ?? Math.max(END_TIMEOUT_MS, this.runTimeoutMs ?? 0))
+
+    // A loop that is active in this turn may be the caller. An explicit timeout still protects an unfinished record.
+    const mayBeInLoop = this.#loopTurn.isNow
+    if (mayBeInLoop && this.#isLoopRecordAcknowledged) {
+      ending.workMsMax = workMs
+      this.#loopMs = Math.min(OWN_WORK_MS, workMs)
+      return ending
+    }
+
     const isOwnClose = this.isInHandler || (mayBeInLoop && (timeoutMs === undefined || isEndless))
     ending.workMsMax = isOwnClose ? OWN_WORK_MS : workMs
     if (timeoutMs !== undefined) this.#loopMs = ending.workMsMax

@@ -38,7 +38,7 @@ import { Sender } from './sender.ts'
 import { checkInterceptors, checkPartitioner, defaultBatching, producerConfig, stickyPartitioning } from './settings.ts'
 import { SHARING, type Sharing } from './sharing.ts'
 import { type TopicState, TopicTable } from './topic-table.ts'
-import { TransactionTurns, UNTIL_IDLE } from './transaction-turns.ts'
+import { foreignCallError, TransactionTurns, UNTIL_IDLE } from './transaction-turns.ts'
 import { stateError, TransactionManager } from './transactions.ts'
 import type {
   Fitting,
@@ -100,8 +100,6 @@ export type Transaction = Pick<Producer, 'send' | 'sendBatch'> & {
 type AnyTopic = TopicLike<unknown, unknown>
 type AnyRecord = ProducerRecord<unknown, unknown>
 
-const FOREIGN_CALL =
-  'Another caller is inside transaction(), and this call would share its fate: use a transaction() of your own, or a producer without transactional.id. A callback of an emitter or a pool that works for that transaction has to use its tx'
 const LATE_CALL = 'This transaction has ended: await all its work before its function returns or throws'
 /** How long a close waits to learn whether a topic has delayed its records. */
 const DELAY_CHECK_MS = 1000
@@ -253,7 +251,7 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
     const record = (isTopicFirst ? rest[0] : first) as AnyRecord
     const options = (isTopicFirst ? rest[1] : rest[0]) as SendOptions | SendCallback | undefined
 
-    if (this.#isForeignCall) return refuseCall(FOREIGN_CALL, options)
+    if (this.#isForeignCall) return this.#refuseForeignWrite(options)
     if (typeof options === 'object') warnOfNames('send()', options, ['signal'], this.#world.logger)
 
     // The waiting records of an earlier sendBatch go first, to keep the order.
@@ -274,7 +272,7 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
     records: readonly RecordFor<T>[],
     options: SendOptions = {}
   ): Promise<RecordMetadata[]> {
-    if (this.#isForeignCall) return refuseCall(FOREIGN_CALL)
+    if (this.#isForeignCall) return this.#refuseForeignWrite()
 
     const target = topic as AnyTopic
     const { signal } = options
@@ -353,7 +351,7 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
    */
   beginTransaction(): void {
     this.#throwIfUnusable()
-    if (this.#isForeignCall) throw stateError(FOREIGN_CALL)
+    if (this.#isForeignCall) throw foreignCallError()
     this.#transactional().begin()
   }
 
@@ -364,7 +362,7 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
    */
   async commitTransaction(options: CallOptions = {}): Promise<void> {
     const transactions = this.#transactional()
-    if (this.#isForeignCall) throw stateError(FOREIGN_CALL)
+    if (this.#isForeignCall) throw foreignCallError()
 
     const joined = this.#joined
     while (joined.size > 0) {
@@ -434,7 +432,7 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
     options: CallOptions = {}
   ): Promise<void> {
     requireOffsets(offsets)
-    if (this.#isForeignCall) throw stateError(FOREIGN_CALL)
+    if (this.#isForeignCall) return this.#refuseForeignWrite()
     const transactions = this.#transactional()
     const metadata = typeof group === 'string' ? { groupId: group } : group
     await this.#cluster.within('Sending offsets to the transaction', options, (signal) =>
@@ -447,7 +445,7 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
    * has `send`, `sendBatch` and `sendOffsets`, and refuses calls after the end. An abort that could not be completed is
    * repeated by the next call. An expired transactional id (INVALID_PRODUCER_ID_MAPPING) ends the producer, as in Java.
    * Simultaneous calls take turns, and wait up to `timeoutMs` (default `max.block.ms`). A `send` from outside of `body`
-   * is refused.
+   * is refused, and aborts the transaction.
    */
   async transaction<T>(body: (transaction: Transaction) => Promise<T>, options: CallOptions = {}): Promise<T> {
     this.#turns ??= new TransactionTurns(this.#cluster)
@@ -461,7 +459,7 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
 
   /** @internal Makes work that sends its records later a part of the open transaction (joining.ts). */
   [JOIN](work: JoinedWork): Promise<void> {
-    if (this.#isForeignCall) return refuseCall(FOREIGN_CALL)
+    if (this.#isForeignCall) return this.#refuseForeignWrite()
     const transactions = this.#transactions
     const joined = this.#joined
     const hasEnded = () => joined !== this.#joined
@@ -486,7 +484,7 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
   /** Wraps a method so that it belongs to a transaction whoever calls it, and is refused after that has ended. */
   #callOfTx<A extends unknown[], R>(call: (...args: A) => Promise<R>, hasEnded: () => boolean) {
     return (...args: A): Promise<R> => {
-      if (hasEnded()) return refuseCall(LATE_CALL, Object.is(call, this[JOIN]) ? undefined : args.at(-1))
+      if (hasEnded()) return refuseCall(stateError(LATE_CALL), Object.is(call, this[JOIN]) ? undefined : args.at(-1))
       this.#isCallOfTx = true
       try {
         return call.apply(this, args)
@@ -499,6 +497,16 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
   /** A `transaction()` is running, and this call comes neither from its function nor through its `tx`. */
   get #isForeignCall(): boolean {
     return this.#turns !== undefined && !this.#isCallOfTx && this.#turns.isForeignCall
+  }
+
+  /**
+   * Fails the open transaction too. A callback that the transaction's function has given to an emitter or a pool runs
+   * in another async context, so the refused write may belong to the transaction, which must not commit without it.
+   */
+  #refuseForeignWrite(lastArgument?: unknown): Promise<never> {
+    const error = foreignCallError()
+    if (this.#transactions?.reportsFailures) this.#transactions.workFailed(error)
+    return refuseCall(error, lastArgument)
   }
 
   async #runTransaction<T>(body: (transaction: Transaction) => Promise<T>, options: CallOptions): Promise<T> {
@@ -860,8 +868,8 @@ function isTopic(first: unknown): boolean {
 }
 
 /** The last argument of `send` may be a callback, which then gets the error. */
-function refuseCall(message: string, lastArgument?: unknown): Promise<never> {
-  const refused = Promise.reject(stateError(message))
+function refuseCall(refusal: KafkaError, lastArgument?: unknown): Promise<never> {
+  const refused = Promise.reject(refusal)
   if (typeof lastArgument === 'function') refused.catch((error) => lastArgument(error, null))
   return refused
 }

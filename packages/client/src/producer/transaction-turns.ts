@@ -1,6 +1,9 @@
 // Shares one producer among the callers of `transaction(body)`. They take turns, in the order of their calls, and a
 // turn knows which calls come from its own body.
+
 import { AsyncLocalStorage } from 'node:async_hooks'
+import { ErrorCode } from '@odradek/protocol'
+import { KafkaError } from '../errors.ts'
 import type { Cluster } from '../network/cluster.ts'
 import { unlessAborted } from '../network/retry.ts'
 import type { CallOptions } from '../types.ts'
@@ -8,6 +11,15 @@ import { stateError } from './transactions.ts'
 
 /** A method of producers that is no part of their public type. */
 export const UNTIL_IDLE = Symbol('untilIdle')
+
+export function foreignCallError(): KafkaError {
+  return new KafkaError(ErrorCode.INVALID_TXN_STATE, {
+    message:
+      'Another caller is inside transaction(), or this call comes from a callback of an emitter or a pool. Use tx for records that belong to that transaction. For other records, use a separate transaction() or a producer without transactional.id',
+    reason: 'CALL_OUTSIDE_TRANSACTION',
+    details: {}
+  })
+}
 
 export class TransactionTurns {
   readonly #cluster: Cluster

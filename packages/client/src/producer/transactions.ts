@@ -5,7 +5,7 @@
 // open: commit again, or abort. An error within a transaction makes it abortable: every method except abort throws that
 // error. An error that shows another producer with the same id, or that this one may not continue, is fatal: every
 // method throws it from then on, and only a new producer helps.
-import { assert } from '@odradek/base'
+import { assert, copyReason } from '@odradek/base'
 import {
   AddOffsetsToTxnRequest,
   AddOffsetsToTxnResponse,
@@ -521,6 +521,7 @@ export class TransactionManager implements SenderTransactions {
   #abortableError(): KafkaError {
     const cause = this.#error as KafkaError
     return new KafkaError(cause.errorCode, {
+      ...copyReason(cause),
       code: cause.code,
       message: `The transaction can only be aborted: ${cause.message}`,
       cause,

@@ -31,7 +31,9 @@ export function queueLayout(name: string): QueueLayout {
   return { name, topic, failedTopic: name + FAILED_SUFFIX, groupId: topic, transactionalId: topic }
 }
 
-/** The sorted names of the queues that have both their topics in the list. */
+/**
+ * The sorted names for which the list has both topics of a queue. It compares only names, so ordinary topics can match.
+ */
 export function findQueues(topicNames: Iterable<string>): string[] {
   const topics = new Set(topicNames)
   return [...topics]

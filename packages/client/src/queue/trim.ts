@@ -14,7 +14,7 @@ export async function beginTrim(context: QueueContext, topic: string, options: C
   const [{ topicId }] = described.values()
 
   return (deletions) => {
-    const deleting = deleteRecordsChecked(cluster, deletions, topicId, options)
+    const deleting = deleteRecordsChecked(cluster, deletions, topicId, { ...options, cancelDelayed: false })
     return needing(context, `Delete on the topic ${topic}`, deleting)
   }
 }

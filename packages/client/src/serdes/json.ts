@@ -1,7 +1,8 @@
 // JSON as UTF-8, optionally with a schema that validates sent and received values.
+import { warnOfNames } from '@odradek/world'
 import { isLost, isPlainJson, isSameValue } from './json-values.ts'
 import { readParsed, validate } from './schema-reader.ts'
-import { SchemaWriter } from './schema-writer.ts'
+import { type JsonOptions, SchemaWriter } from './schema-writer.ts'
 import { described, type Serde, type Serialized, type Serializer, serializationError } from './serde.ts'
 import {
   issuesText,
@@ -10,6 +11,8 @@ import {
   type SchemaResult,
   type StandardSchema
 } from './standard-schema.ts'
+
+export type { JsonOptions }
 
 /** What Streams needs to know of a serde from `json`. */
 export interface JsonDetails {
@@ -22,13 +25,14 @@ let isWritingValue = false
 
 /**
  * Without a schema the type is not checked. With one, a value is sent only if the schema can read its JSON. A record's
- * value is sent with the schema's defaults and without the fields that the schema strips; a key is sent as it is.
- * Transformations apply when it is received. The schema must be synchronous.
+ * value is sent with the schema's defaults and without the fields that the schema strips, unless `options` turn that
+ * off. A key is sent as it is. Transformations apply when a value is received. The schema must be synchronous.
  */
 export function json<T = unknown>(): Serde<T>
-export function json<S extends StandardSchema>(schema: S): Serde<SchemaOutput<S>, SchemaInput<S>>
-export function json(schema?: StandardSchema): Serde<unknown> {
-  const serde = schema === undefined ? { serialize: printed, deserialize: parsed } : withSchema(schema)
+export function json<S extends StandardSchema>(schema: S, options?: JsonOptions): Serde<SchemaOutput<S>, SchemaInput<S>>
+export function json(schema?: StandardSchema, options: JsonOptions = {}): Serde<unknown> {
+  warnOfNames('json()', options, ['strip', 'defaults'])
+  const serde = schema === undefined ? { serialize: printed, deserialize: parsed } : withSchema(schema, options)
   const details: JsonDetails = { schema }
 
   // The details are not enumerable, so that a program's `{ ...json(), serialize }` is a serde of its own.
@@ -54,8 +58,8 @@ export function serializeValue<T>(serializer: Serializer<T>, value: T, topic: st
   }
 }
 
-function withSchema(schema: StandardSchema): Serde<unknown> {
-  const writer = new SchemaWriter(schema)
+function withSchema(schema: StandardSchema, options: JsonOptions): Serde<unknown> {
+  const writer = new SchemaWriter(schema, options)
   return {
     serialize(value, topic) {
       let input = value

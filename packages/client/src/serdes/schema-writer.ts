@@ -1,12 +1,22 @@
 // Chooses the JSON for a value that its schema changes. Readers apply the schema again, so the JSON is the schema's
-// input, never its output. But it lacks the fields that the schema strips, and it has the schema's defaults, so that a
-// generated id or time is the same for every reader.
+// input, never its output. By default it lacks the fields that the schema strips, and it has the schema's defaults, so
+// that a generated id or time is the same for every reader.
 //
 // A Standard Schema can only be run, not inspected. So each candidate is read back, and must give the same output.
 import { warnProcess } from '@odradek/world'
 import { type Fields, isFields, isPlainJson, isSameValue } from './json-values.ts'
 import { readBack, UNREADABLE } from './schema-reader.ts'
 import type { StandardSchema } from './standard-schema.ts'
+
+export interface JsonOptions {
+  /**
+   * Whether to omit the fields that the schema strips. If this is not set they are omitted, with one warning for each
+   * field name.
+   */
+  readonly strip?: boolean
+  /** Whether to write the schema's defaults for missing fields. Default true. */
+  readonly defaults?: boolean
+}
 
 /** A value as plain JSON, and what the schema makes of it. */
 interface Reading {
@@ -17,32 +27,54 @@ interface Reading {
 interface Changes {
   /** Leaves out the fields that the output lacks. */
   readonly strips: boolean
+  /** Collects the names of the stripped fields. */
+  readonly strippedNames?: string[]
   /** What to write for a field that only the output has; undefined leaves it out. */
   readonly fill: (name: string, value: unknown) => unknown
 }
 
 const NAMES_MAX = 1000
+const WARNINGS_MAX = 100
 
 export class SchemaWriter {
   readonly #schema: StandardSchema
   /** For each name of a field that the schema has added: whether it is written. */
   readonly #defaults = new Map<string, boolean>()
+  readonly #options: JsonOptions
+  readonly #warnedNames = new Set<string>()
 
-  constructor(schema: StandardSchema) {
+  constructor(schema: StandardSchema, options: JsonOptions) {
+    this.#options = options
     this.#schema = schema
   }
 
   /** Returns the value to write. */
   choose(reading: Reading): unknown {
-    const fill = (name: string, value: unknown): unknown => (this.#isDefault(name, reading) ? value : undefined)
+    const { strip = true, defaults = true } = this.#options
+    const fill = (name: string, value: unknown): unknown =>
+      defaults && this.#isDefault(name, reading) ? value : undefined
 
     // A transformation that renames fields needs those that its output lacks.
-    for (const strips of [true, false]) {
-      const candidate = reshape(reading, { strips, fill })
+    for (const strips of strip ? [true, false] : [false]) {
+      const strippedNames: string[] = []
+      const candidate = reshape(reading, { strips, fill, strippedNames })
       if (isSameValue(candidate, reading.input)) break
-      if (isSameValue(readBack(this.#schema, candidate), reading.output)) return candidate
+      if (!isSameValue(readBack(this.#schema, candidate), reading.output)) continue
+
+      if (this.#options.strip === undefined) this.#warnOfStripped(strippedNames)
+      return candidate
     }
     return reading.input
+  }
+
+  #warnOfStripped(names: readonly string[]): void {
+    for (const name of names) {
+      if (this.#warnedNames.has(name) || this.#warnedNames.size >= WARNINGS_MAX) continue
+      this.#warnedNames.add(name)
+      warnProcess(
+        `json(schema) does not send the field ${JSON.stringify(name)}, because the schema strips it. Use json(schema, { strip: false }) to send such fields, or { strip: true } to omit them without this warning`
+      )
+    }
   }
 
   #isDefault(name: string, reading: Reading): boolean {
@@ -88,6 +120,7 @@ function reshape({ input, output }: Reading, changes: Changes): unknown {
   for (const name in input) {
     const isStripped = changes.strips && !Object.hasOwn(output, name)
     if (!isStripped) fields[name] = reshape({ input: input[name], output: output[name] }, changes)
+    else if (input[name] !== undefined) changes.strippedNames?.push(name)
   }
   for (const name in output) {
     if (input[name] === undefined && output[name] !== undefined) fields[name] = changes.fill(name, output[name])

@@ -13,7 +13,6 @@ import { PollTimer } from '../consumer/group/poll-timer.ts'
 import { Subscriber, type SubscribeTo } from '../consumer/group/subscriber.ts'
 import { PollWait } from '../consumer/poll-wait.ts'
 import type { ConsumerRecord } from '../consumer/record.ts'
-import { Turn } from '../consumer/run/engine.ts'
 import { withFormerRetryTopics } from '../consumer/run/former-retry-topics.ts'
 import { isRetryTopics, type RetryTopicsRun, withRetryTopics } from '../consumer/run/retry-topics.ts'
 import type { PollOptions } from '../consumer/types.ts'
@@ -93,7 +92,8 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
   readonly #createReader: ShareConsumerInit['createReader']
   readonly #pollTimer: PollTimer
   readonly #closing: Closing
-  readonly #deliveryTurn: Turn
+  /** The record that the loop of `stream` is handling. */
+  #loopRecord: (TopicPartition & { readonly offset: number }) | undefined
   #closed: Promise<void> | undefined
 
   constructor({ cluster, settings, decompressedBytesMax, deadLetters, createReader }: ShareConsumerInit) {
@@ -111,7 +111,6 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
     this.#isImplicit = settings['share.acknowledgement.mode'].toLowerCase() === 'implicit'
     this.#wait = new PollWait(cluster.world)
     this.#pollTimer = new PollTimer(cluster.world, settings['max.poll.interval.ms'], () => this.#onPollTimeout())
-    this.#deliveryTurn = new Turn(cluster.world)
     const onError = (error: KafkaError): void => this.#wait.fail(error)
     this.#membership = new ShareMembership({
       cluster,
@@ -370,10 +369,12 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
 
     try {
       for (let record = await runner.next(); record !== undefined; record = await runner.next()) {
-        this.#deliveryTurn.mark()
+        this.#loopRecord = record
+        this.#closing.onLoopRecord('received')
         yield record as ConsumerRecord<K, V>
       }
     } finally {
+      this.#loopRecord = undefined
       worker.stop()
       runner.leave()
       await worker.drained
@@ -611,6 +612,10 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
     // A worker renews its locks by itself.
     if (this.#work === undefined) partition.acknowledge(offset, type)
     else if (type !== 'renew') this.#work.worker.acknowledge(partition, offset, type)
+
+    const current = this.#loopRecord
+    const isCurrent = current?.offset === offset && partitionKey(current.topic, current.partition) === partition.key
+    if (isCurrent && type !== 'renew') this.#closing.onLoopRecord('acknowledged')
   }
 
   /** Releases delivered and buffered records for other members. */
@@ -653,10 +658,7 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
   }
 
   async #close({ timeoutMs, signal }: CallOptions): Promise<void> {
-    const ending = this.#closing.begin('Closing the share consumer', {
-      timeoutMs,
-      mayBeInLoop: this.#deliveryTurn.isNow
-    })
+    const ending = this.#closing.begin('Closing the share consumer', timeoutMs)
     this.#acceptImplicitly()
     this.#pollTimer.cancel()
     this.#work?.worker.stop()

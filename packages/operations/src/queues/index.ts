@@ -1,11 +1,11 @@
 export { requireNoFailedJob, requireNoQueueGroups } from './guards.ts'
+export { listQueueNames } from './queue-names.ts'
 export {
   countQueues,
   type FailedJobsAction,
   JOB_STATES,
   type JobRow,
   listJobs,
-  listQueueNames,
   type QueueClients,
   type QueueRow,
   resolveFailedJobs

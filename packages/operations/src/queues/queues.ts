@@ -1,8 +1,10 @@
 // The queues of `kafka.queue` in a cluster: their counts and jobs, and what an operator does with failed jobs.
+
 import { errorText } from '@odradek/base'
-import { type Admin, findQueues, type Queue, queueLayout } from '@odradek/client'
+import { type Admin, type Queue, queueLayout } from '@odradek/client'
 import { type Content, toContent } from '../records/contents.ts'
 import { Refusal } from '../refusal.ts'
+import { listQueueNames } from './queue-names.ts'
 
 export interface QueueClients {
   readonly admin: Admin
@@ -54,22 +56,6 @@ export interface FailedJobsAction {
 const COUNTED_AT_ONCE = 8
 const COUNT_TIMEOUT_MS = 15_000
 const JOBS_MAX = 10_000
-
-/** A queue whose topic of failed jobs is deleted or hidden is known by the settings of its group. */
-export async function listQueueNames(admin: Admin): Promise<string[]> {
-  const topics = [...(await admin.listTopics()).keys()]
-  const whole = findQueues(topics)
-  const halves = topics
-    .flatMap((topic) => /^(.+)\.jobs$/.exec(topic)?.[1] ?? [])
-    .filter((name) => !whole.includes(name))
-  if (halves.length === 0) return whole
-
-  const groups = halves.map((name) => ({ type: 'GROUP' as const, name: `${name}.jobs` }))
-  const { values } = await admin.describeConfigs(groups).outcomes()
-  const hasQueueGroup = (name: string) =>
-    values.get(`GROUP:${name}.jobs`)?.entries.get('share.isolation.level')?.source === 'DYNAMIC_GROUP_CONFIG'
-  return [...whole, ...halves.filter(hasQueueGroup)].sort()
-}
 
 /** The queue that has a group or a topic of this name. */
 export async function findOwningQueue(admin: Admin, name: string): Promise<string | undefined> {

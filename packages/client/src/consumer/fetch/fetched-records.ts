@@ -209,7 +209,9 @@ export class FetchedRecords {
     const { version } = state
     const hooks = this.#hooks ?? {
       onAck(offset: number): void {
-        if (state.version === version) state.unfinished.finish(offset)
+        if (state.version !== version) return
+        state.unfinished.finish(offset)
+        state.onAck?.(offset)
       }
     }
 

@@ -73,6 +73,8 @@ export class PartitionState {
   preferredUntilMs = 0
   /** The first delivered and unfinished record, when each record is tracked. */
   readonly unfinished = new UnfinishedOffsets()
+  /** Notifies the stream that reads this partition of each `record.ack()`. */
+  onAck: ((offset: number) => void) | undefined
   /** The time since which a forced jump has been waiting. */
   #jumpDueMs: number | undefined
 

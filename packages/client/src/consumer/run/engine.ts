@@ -29,8 +29,6 @@ export interface ConsumerEngine<K, V> {
   setDrain(drain: Drain | undefined): void
   readonly wake: () => void
   readonly closing: Closing
-  /** Called when a loop gets a record. */
-  onDelivery(): void
   /** True after close() was called: no more records are delivered. */
   isClosing(): boolean
   ending(what: string, timeoutMs: number): Ending
@@ -44,31 +42,6 @@ export interface ConsumerEngine<K, V> {
  * finished ones, which would otherwise be delivered again.
  */
 export type Drain = (states: readonly PartitionState[], limitMs: number) => Promise<void>
-
-/** Remembers whether an event happened in the current turn of the event loop. */
-export class Turn {
-  readonly #world: World
-  readonly #onEnd: (() => void) | undefined
-  #isNow = false
-
-  constructor(world: World, onEnd?: () => void) {
-    this.#onEnd = onEnd
-    this.#world = world
-  }
-
-  get isNow(): boolean {
-    return this.#isNow
-  }
-
-  mark(): void {
-    if (this.#isNow) return
-    this.#isNow = true
-    this.#world.timers.defer(() => {
-      this.#isNow = false
-      this.#onEnd?.()
-    })
-  }
-}
 
 export function toListenerError(error: unknown): KafkaError {
   if (error instanceof KafkaError) return error

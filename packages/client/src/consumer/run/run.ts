@@ -1,17 +1,19 @@
 // Runs handlers concurrently and in order within a lane, which is a partition or a key. A record is finished when its
 // handler has succeeded or its dead letter is written; commits never skip an unfinished record. A record that fails
 // finally without a dead letter topic ends the run with its error, uncommitted.
+
 import { exactBackoffMs, warnOfNames, warnProcess } from '@odradek/world'
 import { closedError, timedOut } from '../../errors.ts'
 import type { DeadLetterSender } from '../../failures/copies.ts'
 import { Failures } from '../../failures/failures.ts'
 import { END_TIMEOUT_MS } from '../../network/ending.ts'
 import { sleep, unlessAborted } from '../../network/retry.ts'
+import { Turn } from '../../network/turn.ts'
 import type { PartitionState } from '../fetch/partition-state.ts'
 import { loadAgain } from '../fetch/warm-up.ts'
 import { type ConsumerRecord, copyRecord } from '../record.ts'
 import { Chain } from './chain.ts'
-import { type ConsumerEngine, Turn } from './engine.ts'
+import type { ConsumerEngine } from './engine.ts'
 import { HandlerBacklog } from './handler-backlog.ts'
 import type { RetryTopicsRun } from './retry-topics.ts'
 import type { RetryPolicy, RunOptions } from './run-options.ts'

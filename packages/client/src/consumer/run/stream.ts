@@ -45,6 +45,7 @@ export class RecordStream<K = Buffer, V = Buffer>
   /** Records of paused partitions. */
   #parked: Pulled<K, V>[] = []
   #current: Pulled<K, V> | undefined
+  #isCurrentAcknowledged = false
   readonly #seen = new Set<PartitionState>()
   #ended: Promise<void> | undefined
   /** Called when the reader requests the next record, or ends the iteration. */
@@ -69,7 +70,8 @@ export class RecordStream<K = Buffer, V = Buffer>
       const pulled = this.#shift()
       if (pulled !== undefined) {
         this.#current = pulled
-        this.#engine.onDelivery()
+        this.#isCurrentAcknowledged = false
+        this.#engine.closing.onLoopRecord('received')
         return { done: false, value: pulled.record }
       }
       await this.#pull()
@@ -124,6 +126,7 @@ export class RecordStream<K = Buffer, V = Buffer>
       const pulled: Pulled<K, V>[] = []
       for (const { state, from, to } of taken) {
         this.#seen.add(state)
+        state.onAck = (offset) => this.#onAck(state, offset)
         for (let at = from; at < to; at++) {
           const record = records[at]
           state.unfinished.add(record.offset)
@@ -158,6 +161,12 @@ export class RecordStream<K = Buffer, V = Buffer>
     return undefined
   }
 
+  #onAck(state: PartitionState, offset: number): void {
+    if (this.#current?.state !== state || this.#current.record.offset !== offset) return
+    this.#isCurrentAcknowledged = true
+    this.#engine.closing.onLoopRecord('acknowledged')
+  }
+
   #finishCurrent(): void {
     const current = this.#current
     this.#current = undefined
@@ -180,7 +189,7 @@ export class RecordStream<K = Buffer, V = Buffer>
     const { promise, resolve } = Promise.withResolvers<void>()
     this.#cameBack = resolve
     const waitMs = Math.round(this.#engine.closing.loopMs(limitMs))
-    if (await endsWithin(this.#engine.world, promise, waitMs)) return
+    if ((await endsWithin(this.#engine.world, promise, waitMs)) || this.#isCurrentAcknowledged) return
     const message = `The loop has not asked for its next record for ${waitMs} ms: its current record stays uncommitted`
     warnAsConsumer(this.#engine, message)
   }
