@@ -338,6 +338,7 @@ test('the advice of a new table names the settings that only the old one remembe
   await topic.follow({ ...settings, 'iceberg.tables.column.pin': 'auto' })
   topic.logs[0].push('{"id":"a"}')
   const failure = topic.follow({ ...settings, ...UPSERTS })
+  await assert.rejects(failure, { reason: 'NEW_TABLE_ADVISED', details: { retypedFields: ['id'] } })
   await assert.rejects(
     failure,
     /NEW_TABLE and \S+id=string.*pin was once left out.*pin=omit\n.*so also set \S+partition-by=bucket\(id,4\)$/s

@@ -4,8 +4,28 @@
 export interface ErrorReasons {
   /** A producer was called from outside the function of its running `transaction()`. */
   CALL_OUTSIDE_TRANSACTION: Record<never, never>
-  /** A Streams application cannot use the state of its previous version. Each problem has a message with the fix. */
+  /** A config provider cannot resolve the reference in `setting`. `problem` explains why. */
+  CONFIG_REFERENCE_UNRESOLVED: { readonly setting: string; readonly problem: string }
+  /** A Connect converter received bytes that are not JSON. `problem` is the parser's message. */
+  JSON_MALFORMED: { readonly problem: string }
+  /**
+   * An Iceberg table cannot take a change, and the message recommends a new table. `retypedFields` lists the fields
+   * that need another type there.
+   */
+  NEW_TABLE_ADVISED: { readonly retypedFields: readonly string[] }
+  /** `setting` has an invalid value. `problem` explains why. */
+  SETTING_INVALID: { readonly setting: string; readonly problem: string }
+  /** `setting` is required, but is not set. */
+  SETTING_MISSING: { readonly setting: string }
+  /** The signature of a JSON Web Token does not match the key. */
+  TOKEN_SIGNATURE_INVALID: Record<never, never>
+  /**
+   * A Streams application cannot use the state of its previous version. Each of its `problems` has a `kind`, and a
+   * `message` with the fix.
+   */
   TOPOLOGY_INCOMPATIBLE: { readonly problems: readonly { readonly kind: string; readonly message: string }[] }
+  /** An Iceberg upsert sink has no key columns, and the record's key has no fields. */
+  UPSERT_KEY_MISSING: Record<never, never>
 }
 
 export type ErrorReason = keyof ErrorReasons

@@ -3,7 +3,7 @@
 // implements it.
 
 import { storageManagers } from './broker/remote-settings.ts'
-import { configInvalid, invalidValue } from './config-error.ts'
+import { invalidValue } from './config-error.ts'
 import { baseName, brokerConfigDefinitions } from './definitions.ts'
 import { ALLOWED_URLS_PROPERTY } from './java-options.ts'
 import { checkSupported } from './next-settings.ts'
@@ -134,9 +134,7 @@ function otherPlugin(allowed: readonly string[]): string {
 function checkLoginModule(name: string, text: string): void {
   const module = text.trim().split(/\s+/)[0] ?? ''
   if (loginModules.includes(module)) return
-  throw configInvalid(
-    `Invalid value [hidden] for configuration ${name}: The login module must be one of ${loginModules.join(', ')}`
-  )
+  throw invalidValue(name, '[hidden]', `The login module must be one of ${loginModules.join(', ')}`)
 }
 
 const SAFE_URLS = 'The URL must be an https one, or an http one of this machine'

@@ -1,10 +1,10 @@
-import { OdradekError } from '@odradek/base'
+import { OdradekError, type ReasonOptions } from '@odradek/base'
 
 /**
  * The error for a refused setting. The message contains the setting, the value (never a secret) and the allowed values.
  */
-export function configInvalid(message: string): OdradekError {
-  return new OdradekError('CONFIG_INVALID', message)
+export function configInvalid(message: string, options?: ReasonOptions): OdradekError {
+  return new OdradekError('CONFIG_INVALID', message, options)
 }
 
 /** Settings that contradict each other. */
@@ -14,8 +14,18 @@ export class RequirementFailed extends OdradekError {
   }
 }
 
-export function invalidValue(name: string, shown: string, reason: string): OdradekError {
-  return configInvalid(`Invalid value ${shown} for configuration ${name}: ${reason}`)
+export function invalidValue(setting: string, shown: string, problem: string): OdradekError {
+  return configInvalid(`Invalid value ${shown} for configuration ${setting}: ${problem}`, {
+    reason: 'SETTING_INVALID',
+    details: { setting, problem }
+  })
+}
+
+export function missingSetting(setting: string, hint = ''): OdradekError {
+  return configInvalid(`Missing required configuration "${setting}" which has no default value.${hint}`, {
+    reason: 'SETTING_MISSING',
+    details: { setting }
+  })
 }
 
 /** Runs a check that throws and returns its message, for callers that answer a client instead of failing. */

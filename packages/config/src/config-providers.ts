@@ -73,16 +73,22 @@ export function resolveConfigProviders(texts: Texts, sources: ProviderSources): 
       const path = rest.length > 1 ? (rest.shift() as string) : ''
       const found = providers.get(name)?.(path, rest.join(':'))
       // The text may contain a part of a password.
-      if (found === undefined)
-        throw configInvalid(`${setting}: \${${name}:…} was not found: ${noProvider(name, names)}`)
+      if (found === undefined) throw unresolved(setting, `\${${name}:…} was not found: ${noProvider(name, names)}`)
       if ('value' in found) return found.value
-      throw configInvalid(`${setting}: ${whole} was not found: ${found.reason}`)
+      throw unresolved(setting, `${whole} was not found: ${found.reason}`)
     })
     if (value === text) continue
     resolved.set(setting, value)
     looked.add(setting)
   }
   return { texts: resolved, looked, hasProviders: names.length > 0, warnings: unknownParameters(texts, names) }
+}
+
+function unresolved(setting: string, problem: string): OdradekError {
+  return configInvalid(`${setting}: ${problem}`, {
+    reason: 'CONFIG_REFERENCE_UNRESOLVED',
+    details: { setting, problem }
+  })
 }
 
 function providerNames(texts: Texts): string[] {

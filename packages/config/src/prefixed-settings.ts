@@ -1,4 +1,4 @@
-import { configInvalid, invalidValue } from './config-error.ts'
+import { invalidValue, missingSetting } from './config-error.ts'
 
 /** The settings of a plug-in, without their prefix. It remembers which were read, so that the others can be refused. */
 export class PrefixedSettings {
@@ -26,7 +26,7 @@ export class PrefixedSettings {
   required(name: string): string {
     const text = this.text(name)
     if (text) return text
-    throw configInvalid(`Missing required configuration "${this.#prefix}${name}" which has no default value.`)
+    throw missingSetting(this.#prefix + name)
   }
 
   flag(name: string): boolean | undefined {

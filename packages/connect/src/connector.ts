@@ -9,6 +9,7 @@
 //     }
 //   } satisfies SourceConnector
 
+import { copyReason, type ReasonOptions } from '@odradek/base'
 import type { Consumer } from '@odradek/client'
 import type { SettingDescription } from '@odradek/config/define'
 import { ConnectError } from './connect-error.ts'
@@ -289,8 +290,11 @@ export class RetriableError extends ConnectError {
   /** The wait before the next attempt, from a sink that counts and ends its retries itself. */
   readonly retryAfterMs: number | undefined
 
-  constructor(message?: string, options?: ErrorOptions & { readonly retryAfterMs?: number | undefined }) {
-    super(message, { cause: options?.cause, retriable: true })
+  constructor(
+    message?: string,
+    options?: ErrorOptions & ReasonOptions & { readonly retryAfterMs?: number | undefined }
+  ) {
+    super(message, { ...copyReason(options), cause: options?.cause, retriable: true })
     this.retryAfterMs = options?.retryAfterMs
   }
 

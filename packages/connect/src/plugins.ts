@@ -70,9 +70,7 @@ export class Plugins {
       similar === undefined || similar === simpleName(given)
         ? `. The worker's plugin.path loads npm packages. There are ${known.join(', ')}`
         : `: did you mean ${similar}?`
-    throw new ConfigError(
-      `Invalid value ${given} for configuration ${setting}: Class ${given} could not be found${advice}`
-    )
+    throw ConfigError.forSetting({ setting, value: given, problem: `Class ${given} could not be found${advice}` })
   }
 
   #addConnector(connector: Connector): void {

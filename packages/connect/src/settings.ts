@@ -17,6 +17,12 @@ export type Settings = Readonly<Record<string, string>>
 export class ConfigError extends ConnectError {
   override readonly name = 'ConfigException'
   override readonly code = 'CONFIG_INVALID'
+
+  /** An invalid value, in the words of Java's ConfigException. Omit `value` if it may be a secret. */
+  static forSetting({ setting, value, problem }: { setting: string; value?: string; problem: string }): ConfigError {
+    const message = `Invalid value ${value === undefined ? '' : `${value} `}for configuration ${setting}: ${problem}`
+    return new ConfigError(message, { reason: 'SETTING_INVALID', details: { setting, problem } })
+  }
 }
 
 const NOT_EMPTY = 'a list with items'
@@ -27,7 +33,10 @@ const REASONS: Settings = {
 }
 
 export const missingSetting = (name: string): ConfigError =>
-  new ConfigError(`Missing required configuration "${name}" which has no default value.`)
+  new ConfigError(`Missing required configuration "${name}" which has no default value.`, {
+    reason: 'SETTING_MISSING',
+    details: { setting: name }
+  })
 
 /** The error of `defineSettings` in the words of Java's ConfigDef. */
 export function invalidValue({ name, text, expected, values, isMissing }: InvalidSetting): ConfigError {
@@ -35,7 +44,7 @@ export function invalidValue({ name, text, expected, values, isMissing }: Invali
   const reason = values
     ? `String must be one of: ${values.join(', ')}`
     : (REASONS[expected] ?? `Value must be ${expected}`)
-  return new ConfigError(`Invalid value ${expected === NOT_EMPTY ? '[]' : text} for configuration ${name}: ${reason}`)
+  return ConfigError.forSetting({ setting: name, value: expected === NOT_EMPTY ? '[]' : text, problem: reason })
 }
 
 /** The table of a built-in plug-in. Its `descriptions` are the plug-in's `settings`. */
@@ -127,7 +136,7 @@ export function patternSetting(settings: Settings, name: string): Pattern {
   try {
     return new Pattern(text)
   } catch (error) {
-    throw new ConfigError(`Invalid value ${text} for configuration ${name}: Invalid regex: ${(error as Error).message}`)
+    throw ConfigError.forSetting({ setting: name, value: text, problem: `Invalid regex: ${(error as Error).message}` })
   }
 }
 

@@ -89,7 +89,7 @@ export function defineSink(
 
 /** The message omits the value, which may be a secret. */
 export function refuse(name: string, problem: string): never {
-  throw new ConfigError(`Invalid value for configuration ${name}: ${problem}`)
+  throw ConfigError.forSetting({ setting: name, problem })
 }
 
 export function changeDefaults(definitions: Definitions, defaults: Settings): Definitions {

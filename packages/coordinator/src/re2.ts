@@ -47,6 +47,7 @@ export function regexProblem(regex: string): string | undefined {
     compileRe2(regex)
     return undefined
   } catch (error) {
+    // Foreign text: the regular expression parser quotes the pattern.
     return errorText(error).replace(NEVER, '')
   }
 }

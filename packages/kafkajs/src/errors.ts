@@ -320,12 +320,19 @@ export function toKafkaJSError(error: unknown): Error {
     return new KafkaJSNumberOfRetriesExceeded(toKafkaJSError(cause), { retryCount: 0, retryTime: 0 })
   if (code === 'REQUEST_TIMED_OUT') return new KafkaJSRequestTimeoutError(message)
   if (code === 'NETWORK_EXCEPTION' || code === 'BROKER_NOT_AVAILABLE')
-    return new KafkaJSConnectionError(message, { code: /\bE[A-Z]{4,}\b/.exec(message)?.[0] })
+    return new KafkaJSConnectionError(message, { code: findSystemCode(cause) })
   if (code === 'INVALID_CONFIG' || (error.errorCode < 0 && (code !== 'UNKNOWN_SERVER_ERROR' || cause !== undefined)))
     return error.retriable
       ? new KafkaJSError(message, { cause: error })
       : new KafkaJSNonRetriableError(message, { cause: error })
   return protocolError(error)
+}
+
+/** The code of the socket or DNS error among the causes, such as ECONNREFUSED. */
+function findSystemCode(error: unknown, depthMax = 8): string | undefined {
+  if (!isError(error) || depthMax === 0) return undefined
+  const code = 'code' in error ? String(error.code) : ''
+  return /^E(AI_)?[A-Z]{4,}$/.test(code) ? code : findSystemCode(error.cause, depthMax - 1)
 }
 
 export async function translated<T>(work: PromiseLike<T> | (() => PromiseLike<T>)): Promise<T> {

@@ -1,7 +1,7 @@
 // The tokens that an application signs for its browsers. A token has the rights of its key's principal, narrowed to its
 // grants. A grant with an unknown field is refused, because that field may have been meant to narrow it.
 import { createPublicKey, type KeyObject } from 'node:crypto'
-import { errorText, isJsonObject, type JsonObject, Lru, OdradekError, tryParseJson } from '@odradek/base'
+import { errorText, hasReason, isJsonObject, type JsonObject, Lru, OdradekError, tryParseJson } from '@odradek/base'
 import { checkToken } from '@odradek/security'
 import { Refused } from './failure.ts'
 import type { RestSettings, TokenKey } from './settings.ts'
@@ -77,9 +77,8 @@ export class Tokens {
       try {
         return { ...checkToken(text, { ...RULES, keys: [{ id, key }] }, nowMs), key: given }
       } catch (error) {
-        const message = errorText(error)
-        if (!message.endsWith('its signature is wrong'))
-          throw new Refused({ status: 401, code: 'TOKEN_INVALID', message })
+        if (hasReason(error, 'TOKEN_SIGNATURE_INVALID')) continue
+        throw new Refused({ status: 401, code: 'TOKEN_INVALID', message: errorText(error) })
       }
     }
     throw refused('no token.key.NAME of this service fits its signature')

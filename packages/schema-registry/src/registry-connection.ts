@@ -124,6 +124,7 @@ export class RegistryConnection {
           signal?.throwIfAborted()
           if (error instanceof RegistryError && !error.retriable) throw error
           last = error
+          // Foreign text: the runtime's socket and DNS errors begin with the failed operation.
           if (deletesLatest && !neverConnected.test(describeCause(error))) break
         }
       }

@@ -230,13 +230,13 @@ export class ServerConnection implements BudgetHolder {
   }
 
   /** Accepts no more requests. Existing responses are still sent; requests in progress are dropped. */
-  close(reason?: string): void {
+  close(reason?: string, cause?: Error): void {
     if (this.isClosed) return
     if (reason !== undefined) {
       this.#options.log.log(
         'WARN',
-        reason.split(':')[0],
-        `Closing connection ${this.id} on listener ${this.listenerName}: ${reason}`
+        reason,
+        `Closing connection ${this.id} on listener ${this.listenerName}: ${reason}${cause ? `: ${cause.message}` : ''}`
       )
     }
     this.#end()
@@ -540,7 +540,7 @@ export class ServerConnection implements BudgetHolder {
     }
     if (this.isClosed) return
     if (error instanceof DecodeError) {
-      this.close(`invalid request: ${error.message}`)
+      this.close('invalid request', error)
       return
     }
     this.#options.world.logger.log('ERROR', 'kafka.network.Processor', `Request on connection ${this.id} failed`, error)

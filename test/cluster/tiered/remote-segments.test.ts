@@ -153,7 +153,12 @@ test('the check before a copy meets every batch once, in few reads and short tur
     bytes[positions[index] + 30] ^= 1
     const validBytes = positions[index]
     const visited = positions.slice(0, index)
-    assert.deepEqual(await scan(size), { validBytes, problem: `CRC mismatch at ${validBytes}`, visited })
+    assert.deepEqual(await scan(size), {
+      validBytes,
+      problem: `CRC mismatch at ${validBytes}`,
+      isCrcMismatch: true,
+      visited
+    })
   }
 })
 

@@ -147,7 +147,7 @@ async function create({ admin, options, io }: Context): Promise<void> {
 async function topicConfigs(texts: readonly string[]): Promise<Record<string, string>> {
   const configs: Record<string, string> = {}
   if (texts.length === 0) return configs
-  const { validateTopicConfig } = await import('@odradek/config')
+  const { topicConfigDefinitions, validateTopicConfig } = await import('@odradek/config')
   for (const text of texts) {
     const parts = text.split(/\s*=\s*/)
     if (parts.length !== 2 || parts[1] === '')
@@ -158,7 +158,7 @@ async function topicConfigs(texts: readonly string[]): Promise<Record<string, st
   }
   for (const [name, value] of Object.entries(configs)) {
     const wrong = validateTopicConfig(name, value)
-    const isUnknown = wrong?.startsWith('Unknown topic config') === true
+    const isUnknown = !topicConfigDefinitions.has(name)
     const javaClass = isUnknown
       ? 'org.apache.kafka.common.errors.InvalidConfigurationException'
       : 'org.apache.kafka.common.config.ConfigException'

@@ -7,7 +7,7 @@ import { type Arguments, programUsageError } from '../tool/command-line.ts'
 import { digits, printEvent } from '../tool/json-lines.ts'
 import { PacedSender } from '../tool/paced-sender.ts'
 import { fileSettings, runProgram } from '../tool/program-tool.ts'
-import { exitCodeOf, javaError, messageOf, processIo, type ToolIo } from '../tool/tool.ts'
+import { exitCodeOf, javaClassName, messageOf, processIo, type ToolIo } from '../tool/tool.ts'
 import { verifiableProducerLine } from './kafka-verifiable-producer-options.ts'
 
 export const main = (argv: readonly string[], io: ToolIo = processIo): Promise<number> =>
@@ -91,6 +91,5 @@ const unlessAborted = (io: ToolIo) => (error: unknown) => {
 }
 
 function described(error: Error | null): { exception: string; message: string } {
-  const [javaClass] = javaError(error).split(':', 1)
-  return { exception: `class ${javaClass}`, message: messageOf(error) }
+  return { exception: `class ${javaClassName(error)}`, message: messageOf(error) }
 }

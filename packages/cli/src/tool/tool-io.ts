@@ -1,7 +1,7 @@
 // What a command reads and writes, and its error. Files are only read here and in the commands, relative to io.cwd.
 import { readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
-import { fileText, OdradekError } from '@odradek/base'
+import { copyReason, fileText, OdradekError } from '@odradek/base'
 import type { Logger, World } from '@odradek/world'
 
 export interface ToolIo {
@@ -33,7 +33,7 @@ export class ToolError extends OdradekError {
   override readonly name: string = 'ToolError'
   readonly javaClass: string
   constructor(message: string, javaClass = 'java.lang.IllegalArgumentException', cause?: unknown) {
-    super('TOOL_FAILED', message, { cause })
+    super('TOOL_FAILED', message, { ...copyReason(cause), cause })
     this.javaClass = javaClass
   }
 }

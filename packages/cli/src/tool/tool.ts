@@ -197,8 +197,13 @@ const exceptions: Readonly<Record<string, string>> = {
 /** `org.apache.kafka.common.errors.TopicExistsException: Topic 'a' already exists.` */
 export function javaError(error: unknown): string {
   const first = firstOf(error)
-  if (first instanceof ToolError) return `${first.javaClass}: ${first.message}`
-  return `org.apache.kafka.common.errors.${exceptionName((first as KafkaError).code ?? 'UNKNOWN_SERVER_ERROR')}: ${messageOf(first)}`
+  return `${javaClassName(first)}: ${first instanceof ToolError ? first.message : messageOf(first)}`
+}
+
+export function javaClassName(error: unknown): string {
+  const first = firstOf(error)
+  if (first instanceof ToolError) return first.javaClass
+  return `org.apache.kafka.common.errors.${exceptionName((first as KafkaError).code ?? 'UNKNOWN_SERVER_ERROR')}`
 }
 
 /** The last line of a Java tool's stack trace, with the cause of an unreadable file or an impossible move. */

@@ -43,6 +43,7 @@ export interface ShareStreamOptions {
   readonly ack?: 'auto' | 'manual'
 }
 
+/** A test that calls a handler directly can pass `{ signal, attempt: 1 }`. */
 export interface ShareHandlerContext {
   /** Aborts when the run ends. */
   readonly signal: AbortSignal

@@ -1,7 +1,7 @@
-import { closest, isQuoted } from '@odradek/base'
+import { closest, copyReason, hasReason, isQuoted, OdradekError } from '@odradek/base'
 import { checkNoReference, checkStaticAllowed } from '../allow-list.ts'
 import type { Inheritance } from '../cluster/inheritance.ts'
-import { configInvalid, invalidValue, validationMessage } from '../config-error.ts'
+import { configInvalid, invalidValue, missingSetting, validationMessage } from '../config-error.ts'
 import { isProviderSetting, type ProviderSources, resolveConfigProviders } from '../config-providers.ts'
 import type { ConfigDefinition } from '../definition.ts'
 import { baseName, brokerConfigDefinitions } from '../definitions.ts'
@@ -162,7 +162,7 @@ function checkRequired(texts: ReadonlyMap<string, string>): void {
     old === undefined
       ? ''
       : ` ${old} is for ZooKeeper, which Kafka 4 does without: set process.roles=broker,controller, node.id, controller.listener.names=CONTROLLER, a CONTROLLER listener in listeners, and controller.quorum.bootstrap.servers with its address. kafka-server-start runs a file with zookeeper.connect as it is, without formatting.`
-  throw configInvalid(`Missing required configuration "${missing}" which has no default value.${hint}`)
+  throw missingSetting(missing, hint)
 }
 
 /** A value from a provider may be a secret, even in a setting that is not sensitive. */
@@ -171,12 +171,16 @@ function checkValue(
   text: string,
   { isLookedUp, variable }: { isLookedUp: boolean; variable: string | undefined }
 ): void {
-  const problem = validationMessage(() => parseValue(definition, text))
-  if (problem === undefined) return
-  const reason = problem.split(`for configuration ${definition.name}: `)[1] ?? `Not a ${definition.type}`
-  if (isLookedUp) throw invalidValue(definition.name, '[hidden]', reason)
-  const source = variable === undefined ? '' : ` (environment variable ${variable})`
-  throw configInvalid(`${problem}${source}${isQuoted(text) ? `: ${quotesCount}` : ''}`)
+  try {
+    parseValue(definition, text)
+  } catch (error) {
+    if (!(error instanceof OdradekError)) throw error
+    const problem = hasReason(error, 'SETTING_INVALID') ? error.details.problem : `Not a ${definition.type}`
+    if (isLookedUp) throw invalidValue(definition.name, '[hidden]', problem)
+
+    const source = variable === undefined ? '' : ` (environment variable ${variable})`
+    throw configInvalid(`${error.message}${source}${isQuoted(text) ? `: ${quotesCount}` : ''}`, copyReason(error))
+  }
 }
 
 function entries(texts: Texts | undefined): Iterable<[string, string]> {

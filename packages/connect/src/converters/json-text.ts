@@ -1,6 +1,6 @@
 // JSON for the JsonConverter of Connect, with all digits of numbers that JavaScript would round.
 
-import { parseExactJson } from '@odradek/base'
+import { errorText, parseExactJson } from '@odradek/base'
 import { Decimal } from '../data/decimal.ts'
 import { floatMark, setMark } from '../data/floats.ts'
 import { DataError, DECIMAL, type Schema } from '../data/schema.ts'
@@ -43,7 +43,11 @@ export function parseJson(bytes: Uint8Array, isExact = false): Json {
     const keepsDigits = isExact || text.includes(DECIMAL) || LONG_NUMBER.test(text) || WHOLE_FLOAT.test(text)
     return keepsDigits ? (parseExactJson(text, (digits) => new NumberText(digits)) as Json) : JSON.parse(text)
   } catch (error) {
-    throw new DataError('Converting byte[] to Kafka Connect data failed due to serialization error: ', { cause: error })
+    throw new DataError('Converting byte[] to Kafka Connect data failed due to serialization error: ', {
+      cause: error,
+      reason: 'JSON_MALFORMED',
+      details: { problem: errorText(error) }
+    })
   }
 }
 

@@ -15,7 +15,7 @@ export function dateFormat(pattern: string, setting: string): DateFormat {
   try {
     format = new SimpleDateFormat(pattern)
   } catch (error) {
-    throw new ConfigError(`Invalid value ${pattern} for configuration ${setting}: ${(error as Error).message}`)
+    throw ConfigError.forSetting({ setting, value: pattern, problem: (error as Error).message })
   }
   // Java reads only one spelling of an offset for each letter, although the others name the same time.
   const variants = ['XXX', 'XX'].map((zone) => pattern.replace(/('[^']*')|[zZX]+/g, (_, quoted) => quoted ?? zone))

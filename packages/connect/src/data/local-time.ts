@@ -11,9 +11,7 @@ export function localTime(settings: Settings, name: string): (timeMs: number) =>
   try {
     zone = new Intl.DateTimeFormat('en-US', { timeZone, timeZoneName: 'longOffset' })
   } catch {
-    throw new ConfigError(
-      `Invalid value ${timeZone} for configuration ${name}: use a name such as UTC or Europe/Prague`
-    )
+    throw ConfigError.forSetting({ setting: name, value: timeZone, problem: 'use a name such as UTC or Europe/Prague' })
   }
   let last = { minute: Number.NaN, offsetMs: 0 }
   return (timeMs) => {

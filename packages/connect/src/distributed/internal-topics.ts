@@ -26,9 +26,11 @@ export function defineInternalTopic(
     const text = worker[prefix + setting]?.trim() ?? String(byDefault)
     const value = Number(text)
     if (!Number.isInteger(value) || value === 0 || value < -1)
-      throw new ConfigError(
-        `Invalid value ${text} for configuration ${prefix}${setting}: it must be a positive number, or -1 for the broker's default`
-      )
+      throw ConfigError.forSetting({
+        setting: `${prefix}${setting}`,
+        value: text,
+        problem: "it must be a positive number, or -1 for the broker's default"
+      })
     return value === -1 ? undefined : value
   }
   const numPartitions = purpose === 'config' ? 1 : readNumber('partitions', PARTITIONS[purpose])

@@ -36,9 +36,7 @@ export class SessionKeys {
       const found = algorithms.get(name)
       if (found !== undefined) return found
       const names = [...algorithms.keys()].join(', ')
-      throw new ConfigError(
-        `Invalid value ${name} for configuration ${setting}: the supported algorithms are: ${names}`
-      )
+      throw ConfigError.forSetting({ setting, value: name, problem: `the supported algorithms are: ${names}` })
     }
     this.#random = random
     this.#keyAlgorithm = worker['inter.worker.key.generation.algorithm']?.trim() ?? DEFAULT
@@ -50,9 +48,11 @@ export class SessionKeys {
     this.#accepted = list(worker['inter.worker.verification.algorithms'] ?? DEFAULT)
     for (const name of this.#accepted) known('inter.worker.verification.algorithms', name)
     if (!this.#accepted.includes(this.#signatureAlgorithm))
-      throw new ConfigError(
-        `Invalid value ${this.#signatureAlgorithm} for configuration inter.worker.signature.algorithm: Signature algorithm must be present in inter.worker.verification.algorithms list`
-      )
+      throw ConfigError.forSetting({
+        setting: 'inter.worker.signature.algorithm',
+        value: this.#signatureAlgorithm,
+        problem: 'Signature algorithm must be present in inter.worker.verification.algorithms list'
+      })
     this.#keyMs = workerNumber(worker, 'inter.worker.key.ttl.ms')
   }
 

@@ -59,9 +59,11 @@ export class WorkerGroup {
     const mode = worker['connect.protocol'] ?? 'sessioned'
     const protocols = parseProtocols(mode)
     if (protocols === undefined)
-      throw new ConfigError(
-        `Invalid value ${mode} for configuration connect.protocol: Invalid Connect protocol compatibility`
-      )
+      throw ConfigError.forSetting({
+        setting: 'connect.protocol',
+        value: mode,
+        problem: 'Invalid Connect protocol compatibility'
+      })
 
     this.#options = options
     this.#protocols = protocols

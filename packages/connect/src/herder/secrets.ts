@@ -60,6 +60,7 @@ export function hidePasswords(settings: Settings, message: string): string {
   for (const name of Object.keys(settings)) {
     const value = settings[name].trim()
     if (value === '' || value.includes('${') || !SECRET.test(name)) continue
+    // Foreign text: any plug-in may quote a short secret in the words of Java's ConfigException.
     if (value.length >= DISTINCT_LENGTH) text = text.replaceAll(value, '[hidden]')
     else text = text.replaceAll(`value ${value} for`, 'value [hidden] for')
   }

@@ -1,7 +1,7 @@
 // Finds all errors in the settings of a connector at once, each with its setting.
 
 import { runInNewContext } from 'node:vm'
-import { errorText } from '@odradek/base'
+import { errorText, hasReason } from '@odradek/base'
 import { parseValue } from '@odradek/config'
 import type { Connector, SettingsOrigin } from '../connector.ts'
 import { commonFields, definitionFields, type Field, validateField } from '../definitions.ts'
@@ -14,7 +14,6 @@ import { checkTopicCreation } from '../worker/topic-maker.ts'
 import { checkExactlyOnce } from './exactly-once-checks.ts'
 import { SECRET } from './secrets.ts'
 
-const NAMED = /^(?:Invalid value .*?for configuration |Missing required configuration ")([\w.-]+)/s
 /** Each alias adds settings to the response, and searches all others. */
 const ALIASES_MAX = 1000
 /** These settings of transforms and predicates are compiled. */
@@ -79,7 +78,7 @@ export class Validation {
       check()
     } catch (error) {
       const message = errorText(error)
-      const named = NAMED.exec(message)?.[1]
+      const named = findSetting(error)
       const whole = named === undefined || named === setting || named.startsWith(prefix) ? named : prefix + named
       // The check of the setting's type may have found the same error.
       if (whole === undefined || !this.errors.get(whole)?.length) this.report(whole ?? setting, message)
@@ -171,4 +170,13 @@ function checkGroup(worker: Settings, settings: Settings): void {
     throw new ConfigError(
       `Consumer group for sink connector named ${settings.name} conflicts with Connect worker group ${workers}`
     )
+}
+
+function findSetting(error: unknown): string | undefined {
+  if (hasReason(error, 'SETTING_INVALID') || hasReason(error, 'SETTING_MISSING')) return error.details.setting
+
+  // Foreign text: a user's plug-in may throw an error in the words of Java's ConfigException, without a reason.
+  return /^(?:Invalid value .*?for configuration |Missing required configuration ")([\w.-]+)/s.exec(
+    errorText(error)
+  )?.[1]
 }

@@ -25,6 +25,7 @@ export function parseBody(body: string, isExact: boolean): unknown {
     return isExact && numberStarts.length > 0 ? parseExactly(text, numberStarts) : value
   } catch (error) {
     // The message may quote a part of the body, with a password.
+    // Foreign text: V8's SyntaxError quotes the input, which may contain a secret.
     throw new RestError(400, `The request is not JSON: ${(error as Error).message.replace(/(, )?(\.\.\.)?".*$/s, '')}`)
   }
 }

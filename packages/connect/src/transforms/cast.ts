@@ -25,7 +25,7 @@ export const cast: TransformMaker = (settings, part) => {
   for (const item of transformSettings.Cast.get(settings, 'spec')) {
     const [name, type, more] = item.split(':').map((text) => text.trim())
     if (more !== undefined)
-      throw new ConfigError(`Invalid value [${item}] for configuration spec: Invalid spec mapping: ${item}`)
+      throw ConfigError.forSetting({ setting: 'spec', value: `[${item}]`, problem: `Invalid spec mapping: ${item}` })
     if (type === undefined) whole = outputType(name)
     else types.set(name, outputType(type))
   }
@@ -80,9 +80,11 @@ export const cast: TransformMaker = (settings, part) => {
 function outputType(text: string): Output {
   const type = text.toUpperCase() as Output
   if (!OUTPUTS.includes(type))
-    throw new ConfigError(
-      `Invalid value ${text} for configuration spec: a type to cast to is one of ${OUTPUTS.join(', ').toLowerCase()}`
-    )
+    throw ConfigError.forSetting({
+      setting: 'spec',
+      value: text,
+      problem: `a type to cast to is one of ${OUTPUTS.join(', ').toLowerCase()}`
+    })
   return type
 }
 

@@ -39,7 +39,7 @@ export const confluentDescriptions = {
 function extractTopic(settings: Settings, part: Part | 'header'): Transform {
   const { field, 'field.format': format, 'skip.missing.or.null': isSkipping } = topicSettings.read(settings)
   if (part === 'header' && (field === '' || format === 'JSON_PATH'))
-    throw new ConfigError(`Invalid value ${field} for configuration field: Expected the name of a header`)
+    throw ConfigError.forSetting({ setting: 'field', value: field, problem: 'Expected the name of a header' })
   const steps = field === '' ? [] : format === 'JSON_PATH' ? parseJsonPath(field) : [field]
   const read = (record: ConnectRecord): ConnectValue =>
     part === 'header'
@@ -62,7 +62,7 @@ function nestedField(value: ConnectValue, name: string): ConnectValue {
 
 function parseJsonPath(text: string): string[] {
   if (text.replace(PATH_STEP, '') !== '$')
-    throw new ConfigError(`Invalid value ${text} for configuration field: Expected a path of names, such as $.a.b`)
+    throw ConfigError.forSetting({ setting: 'field', value: text, problem: 'Expected a path of names, such as $.a.b' })
   return [...text.matchAll(PATH_STEP)].map(([, bare, single, double]) => bare ?? single ?? double)
 }
 

@@ -174,7 +174,11 @@ export const replaceField: TransformMaker = (settings, part) => {
     transformSettings.ReplaceField.get(settings, 'renames').map((item): [string, string] => {
       const [from, to, more] = item.split(':').map((text) => text.trim())
       if (!from || !to || more !== undefined)
-        throw new ConfigError(`Invalid value [${item}] for configuration renames: Invalid rename mapping: ${item}`)
+        throw ConfigError.forSetting({
+          setting: 'renames',
+          value: `[${item}]`,
+          problem: `Invalid rename mapping: ${item}`
+        })
       return [from, to]
     })
   )

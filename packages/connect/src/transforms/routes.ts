@@ -12,7 +12,7 @@ export const regexRouter: TransformMaker = (settings) => {
   try {
     replacer = pattern.replacer(replacement)
   } catch (error) {
-    throw new ConfigError(`Invalid value ${replacement} for configuration replacement: ${(error as Error).message}`)
+    throw ConfigError.forSetting({ setting: 'replacement', value: replacement, problem: (error as Error).message })
   }
   return (record) => (pattern.whole.test(record.topic) ? { ...record, topic: replacer.first(record.topic) } : record)
 }

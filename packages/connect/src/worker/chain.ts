@@ -42,7 +42,7 @@ export function transformChain(host: PartHost, settings: Settings): Stage[] {
 export function parseAliases(settings: Settings, setting: 'transforms' | 'predicates'): string[] {
   const names = list(settings[setting])
   if (new Set(names).size < names.length)
-    throw new ConfigError(`Invalid value [${names.join(', ')}] for configuration ${setting}: Duplicate alias provided.`)
+    throw ConfigError.forSetting({ setting, value: `[${names.join(', ')}]`, problem: 'Duplicate alias provided.' })
   return names
 }
 
@@ -51,9 +51,11 @@ export function createStage(host: PartHost, settings: Settings, name: string): S
   const type = required(settings, `transforms.${name}.type`)
   const own = withPrefix(settings, `transforms.${name}.`)
   if (own.predicate !== undefined && !list(settings.predicates).includes(own.predicate.trim()))
-    throw new ConfigError(
-      `Invalid value ${own.predicate} for configuration transforms.${name}.predicate: there is no such predicate in the setting predicates`
-    )
+    throw ConfigError.forSetting({
+      setting: `transforms.${name}.predicate`,
+      value: own.predicate,
+      problem: 'there is no such predicate in the setting predicates'
+    })
   const part = host.plugins.part('transformation', type, `transforms.${name}.type`)
   return { type: part.name, apply: part.create(own, partContext(host)) }
 }

@@ -142,6 +142,7 @@ export class Failures {
     if (this.#isLogged || !this.isTolerant) this.#log(stage, error, record)
     if (record !== undefined) await this.#deadLetters?.send(stage, error, record)
     if (this.isTolerant) return
+    // This suffix is a stable format. A task's status has only a trace, from which the console reads the record.
     const where = record === undefined ? '' : `, at the record ${record.topic}-${record.partition}@${record.offset}`
     throw new ToleranceError(`Tolerance exceeded in error handler${where}`, { cause: error })
   }

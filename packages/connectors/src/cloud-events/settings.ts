@@ -52,7 +52,7 @@ export function readCloudEventsSettings(settings: Settings) {
   const [general, ...items] = eventSettings.get(settings, METADATA)
   const isInHeaders = caseless({ [METADATA]: general ?? '' }, METADATA, ['value', 'header'], 'value') === 'header'
   const invalid = (why: string): Error =>
-    new ConfigError(`Invalid value ${settings[METADATA]} for configuration ${METADATA}: ${why}`)
+    ConfigError.forSetting({ setting: METADATA, value: settings[METADATA], problem: why })
   const sources = new Map(
     items.map((item) => {
       const [, name, source] = /^(id|type|traceparent|dataSchemaName):(header|generate)$/.exec(item) ?? []

@@ -38,6 +38,7 @@ export function classify({ action }: Pick<Operation, 'action'>, { status, error 
   if (error === undefined) return status < 300 || action === 'delete' ? 'stored' : 'fatal'
   const type = error.type ?? ''
   if (type === 'index_not_found_exception') return action === 'delete' ? 'stored' : 'missing index'
+  // Foreign text: Elasticsearch uses one error type for several causes.
   if (INDEX_ERRORS.has(type) || INDEX_REASONS.test(withoutValues(describeError(error)))) return 'wait'
   return DOCUMENT_ERRORS.has(type) ? 'malformed' : 'fatal'
 }
@@ -49,11 +50,13 @@ export function describeError(error: ServerError | undefined): string {
 
 /** A reason can quote the document, whose text must not make its record look like a fault of the index. */
 function withoutValues(reason: string): string {
+  // Foreign text: Elasticsearch quotes the document's values.
   return reason.replace(/(Preview of field's value|For input string).*/s, '')
 }
 
 /** The version of the stored document, from the text of a conflict. */
 export function parseCurrentVersion({ error }: BulkItem): number | undefined {
+  // Foreign text: Elasticsearch reports the current version only in its message.
   const digits = /current version \[(\d+)\] is higher[^[]*\[\d+\]$/.exec(error?.reason ?? '')?.[1]
   return Number.isSafeInteger(Number(digits)) ? Number(digits) : undefined
 }

@@ -3,6 +3,7 @@
 import { topicPartitionKey } from '@odradek/base'
 import { DataError, type SinkRecord } from '@odradek/connect'
 import type { RowChange } from './changes.ts'
+import { newTableReason } from './columns/rules.ts'
 import type { TableWriter } from './data/table-writer.ts'
 import { type EarlierEnd, type Range, type Source, TableOffsets } from './offsets.ts'
 import { createWriter, loadTable, type SinkEnvironment, storeFiles } from './sink-environment.ts'
@@ -122,7 +123,8 @@ export class Batch {
     ]
     if (!isInOrder || topics.some((topic) => topic !== source.topic))
       throw new DataError(
-        `Field op is a truncate, which has no order with the records that ${this.table.name} gets from other partitions. Write a new table from a new snapshot in a new topic`
+        `Field op is a truncate, which has no order with the records that ${this.table.name} gets from other partitions. Write a new table from a new snapshot in a new topic`,
+        newTableReason()
       )
 
     const latestMs = Math.max(this.#ranges.get(source)?.latestMs ?? 0, timestamp ?? 0)
@@ -181,8 +183,10 @@ export class Batch {
     if (!this.#earlierEnds.get(source)?.some(isWithin)) return false
     const choice = this.#environment.settings['iceberg.restored.records']
     if (choice !== 'fail') return choice === 'skip'
+
+    const advise = (value: string) => this.#environment.advise(['iceberg.restored.records', value])
     throw new Error(
-      `${topicPartitionKey(source)} was created again, with offsets and times that the table ${this.table.name} has already. If it was restored from a backup, set iceberg.restored.records=skip; if these are other records, set iceberg.restored.records=write`
+      `${topicPartitionKey(source)} was created again, with offsets and times that the table ${this.table.name} has already. If it was restored from a backup, ${advise('skip')}; if these are other records, ${advise('write')}`
     )
   }
 

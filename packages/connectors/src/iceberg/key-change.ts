@@ -5,7 +5,7 @@
 import { ConfigError, isChangeEvent, type SinkRecord } from '@odradek/connect'
 import { findChangeTime } from './changes.ts'
 import { findColumnAt } from './columns/earlier-changes.ts'
-import { REKEY_SETTING, RENAME_SETTING } from './columns/rules.ts'
+import { newTableReason, REKEY_SETTING, RENAME_SETTING } from './columns/rules.ts'
 import { tupleText } from './data/primitives.ts'
 import { columnValue, hasAnyId, requireColumn } from './data/schema.ts'
 import type { Primitive, TableSchema } from './data/types.ts'
@@ -75,7 +75,10 @@ export async function findNewKey(
     const rename = mayBeRenamed
       ? `If ${gone[0]} was renamed, ${advise([RENAME_SETTING + gone[0], lacking])}. Otherwise`
       : 'So'
-    throw new ConfigError(`${change}, and rows of ${table.name} have no value in ${lacking}. ${rename} ${startAgain}`)
+    throw new ConfigError(
+      `${change}, and rows of ${table.name} have no value in ${lacking}. ${rename} ${startAgain}`,
+      newTableReason()
+    )
   }
 
   // A record of another key is in another partition of the topic, so it may be older than its row in the table.
@@ -85,7 +88,10 @@ export async function findNewKey(
   })
   const isLate = (record.timestamp ?? latestMs) < latestMs
   if (isLate)
-    throw new ConfigError(`${change}, but ${table.name} has later records of other partitions. So ${startAgain}`)
+    throw new ConfigError(
+      `${change}, but ${table.name} has later records of other partitions. So ${startAgain}`,
+      newTableReason()
+    )
 
   // A database's key is unique, and so is one that extends the table's.
   const wantedIds = wanted.map((path) => newIds.get(path) as number)
@@ -141,7 +147,7 @@ export async function findGivenKey(
   const own = `${table.name} has ${ownNames.length > 0 ? `the key ${listed(ownNames)}` : 'been written without a key'}`
   const refuse = (reason: string): never => {
     const newTable = `To read the topic into a new table, ${advise(['iceberg.tables', 'NEW_TABLE'])}`
-    throw new ConfigError(`${own}, and cannot get the key ${listed(wanted)}: ${reason}. ${newTable}`)
+    throw new ConfigError(`${own}, and cannot get the key ${listed(wanted)}: ${reason}. ${newTable}`, newTableReason())
   }
 
   const lacking = await findLackingColumn(environment, table, schema, wanted)

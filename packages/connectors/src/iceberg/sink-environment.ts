@@ -1,5 +1,6 @@
 // What the parts of a task share: its settings, its catalog, and the writing of files.
 
+import type { ReasonOptions } from '@odradek/base'
 import { type Checkpoint, type SinkContext, type SinkPartition, withPrefix } from '@odradek/connect'
 import type { World } from '@odradek/world'
 import type { Advise } from './columns/rules.ts'
@@ -18,6 +19,8 @@ const PARALLEL_WRITES = 8
 /** What the command adds to the context of a worker. */
 export interface TableContext extends SinkContext {
   readonly advise?: Advise | undefined
+  /** Adds what the command knows about this reason to a warning. */
+  readonly explain?: (message: string, reason: ReasonOptions) => string
   /** Messages then need not name the table. */
   readonly hasOneTable?: boolean
   /**
@@ -37,8 +40,8 @@ export interface SinkEnvironment {
   readonly advise: Advise
 }
 
-export function openCatalog(world: World, { isRest, catalog }: IcebergSettings): Catalog {
-  return isRest ? new RestCatalog(world, catalog) : new FolderCatalog(world, catalog)
+export function openCatalog(world: World, { isRest, catalog }: IcebergSettings, advise?: Advise): Catalog {
+  return isRest ? new RestCatalog(world, catalog, advise) : new FolderCatalog(world, catalog)
 }
 
 export const loadTable = ({ world, catalog }: SinkEnvironment, name: string) => Table.load(world, catalog, name)

@@ -3,7 +3,7 @@
 // share their files: after any failure or lost partition the task drops what is uncommitted, and reads it again. In
 // Apache Iceberg: IcebergSinkTask, Worker and Coordinator.
 
-import { partitionKey, topicPartitionKey } from '@odradek/base'
+import { copyReason, partitionKey, topicPartitionKey } from '@odradek/base'
 import {
   DataError,
   RetriableError,
@@ -45,11 +45,14 @@ interface Position extends Source {
 
 export async function openSink(world: World, given: TableContext): Promise<IcebergSink> {
   const settings = readSettings(given.settings)
-  const reject: SinkContext['reject'] = (record, { message }) => {
+  const reject: SinkContext['reject'] = (record, error) => {
     const partition = partitionKey(record.originalTopic ?? record.topic, record.partition)
-    return given.reject(record, new DataError(`${partition}, offset ${record.offset}: ${message}`))
+    return given.reject(
+      record,
+      new DataError(`${partition}, offset ${record.offset}: ${error.message}`, copyReason(error))
+    )
   }
-  const catalog = openCatalog(world, settings)
+  const catalog = openCatalog(world, settings, given.advise)
   const [context, advise] = [{ ...given, reject }, given.advise ?? adviseSettings]
   return new IcebergSink({ world, settings, catalog, parquet: await loadParquet(), context, advise })
 }
@@ -195,7 +198,7 @@ export class IcebergSink implements Sink {
     let misfit: DataError | undefined
     const note = (error: unknown, table?: string): void => {
       if (!(error instanceof DataError)) throw error
-      misfit ??= table === undefined ? error : new DataError(`${error.message} (table ${table})`)
+      misfit ??= table === undefined ? error : new DataError(`${error.message} (table ${table})`, copyReason(error))
     }
 
     try {
@@ -275,7 +278,7 @@ export class IcebergSink implements Sink {
     }
     if (table !== undefined) return await this.#beginBatch(table)
 
-    const advice = 'create it, or set iceberg.tables.auto-create-enabled=true'
+    const advice = `create it, or ${environment.advise(['iceberg.tables.auto-create-enabled', 'true'])}`
     if (!environment.settings['iceberg.tables.dynamic-enabled']) throw new Error(`there is no table ${name}: ${advice}`)
     this.#warnOnce(`the records for the missing table ${name} are skipped: ${advice}`)
     this.#batches.set(name, undefined)
@@ -290,7 +293,10 @@ export class IcebergSink implements Sink {
 
     const watch =
       this.#watches.get(name) ??
-      new SourceWatch(name, table.metadata, columns, (text) => this.environment.context.log(text, 'WARN'))
+      new SourceWatch(name, table.metadata, columns, (text, reason) => {
+        const { context } = this.environment
+        context.log(context.explain?.(text, reason) ?? text, 'WARN')
+      })
     this.#watches.set(name, watch)
     const batch = new Batch(this.environment, table, columns, watch)
     this.#batches.set(name, batch)

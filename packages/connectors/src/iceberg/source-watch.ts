@@ -6,11 +6,12 @@
 //
 //   odradek.sources = {"version":1,"topics":{"shop.users":{"key":["id"],"columns":[["id","int"],["name","string"]]}}}
 
-import { topicPartitionKey } from '@odradek/base'
+import { type ReasonOptions, topicPartitionKey } from '@odradek/base'
 import { type ConnectValue, isObject, type Schema, type Settings, type SinkRecord } from '@odradek/connect'
 import type { RowChange } from './changes.ts'
 import { fieldNames } from './columns/field-history.ts'
 import { takesField } from './columns/matching.ts'
+import { newTableReason } from './columns/rules.ts'
 import { leafSchema, sourceName, sourceType } from './columns/source-types.ts'
 import type { TableMetadata } from './table/metadata.ts'
 import { recordKeyNames, type TableColumns } from './table-columns.ts'
@@ -65,7 +66,7 @@ const topicOf = (record: SinkRecord): string => record.originalTopic ?? record.t
 /** One for each table of a task. It outlasts the commits and the changes of the schema. */
 export class SourceWatch {
   readonly #table: string
-  readonly #warn: (message: string) => void
+  readonly #warn: (message: string, reason: ReasonOptions) => void
   readonly #topics: Map<string, TopicState>
   /** For a table that has rows but no state: the fields that it had at the start. */
   readonly #firstColumns: readonly SourceColumn[] | undefined
@@ -78,7 +79,12 @@ export class SourceWatch {
   #lastSchema: Schema | null = null
   #lastTopic = ''
 
-  constructor(table: string, metadata: TableMetadata, columns: TableColumns, warn: (message: string) => void) {
+  constructor(
+    table: string,
+    metadata: TableMetadata,
+    columns: TableColumns,
+    warn: (message: string, reason: ReasonOptions) => void
+  ) {
     this.#table = table
     this.#warn = warn
     this.#topics = new Map(Object.entries(readTopics(table, metadata)))
@@ -164,8 +170,8 @@ export class SourceWatch {
     const [from, to] = (isEarlier ? [after, before] : [before, after]).map(renamed)
     if (!isEarlier) this.#said.clear()
     const keyNames = columns.keyNames(record)
-    for (const notice of describeChanges(from, to, { isOrdered: stored !== undefined, keyNames })) {
-      if (!this.#said.has(notice)) this.#warn(`${this.#table}: ${notice}`)
+    for (const [notice, reason] of describeChanges(from, to, { isOrdered: stored !== undefined, keyNames })) {
+      if (!this.#said.has(notice)) this.#warn(`${this.#table}: ${notice}`, reason)
       this.#said.add(notice)
     }
   }
@@ -207,12 +213,13 @@ function describeChanges(
   before: readonly SourceColumn[],
   after: readonly SourceColumn[],
   { isOrdered, keyNames }: { isOrdered: boolean; keyNames: readonly string[] }
-): string[] {
+): Map<string, ReasonOptions> {
   const [oldTypes, newTypes] = [new Map(before), new Map(after)]
   const gone = [...oldTypes.keys()].filter((name) => !newTypes.has(name))
   const untouched = 'Rows that have not changed since'
-  const notices: string[] = []
-  const say = (notice: string, advice = NEW_SNAPSHOT) => notices.push(`${notice}. ${advice}`)
+  const notices = new Map<string, ReasonOptions>()
+  const say = (notice: string, isKey = false) =>
+    notices.set(`${notice}. ${isKey ? NEW_TABLE : NEW_SNAPSHOT}`, isKey ? newTableReason() : {})
   for (const name of gone)
     say(`the source has dropped or renamed its column ${name}. ${untouched} keep their values there`)
 
@@ -228,14 +235,14 @@ function describeChanges(
       continue
     }
 
-    const advice = keyNames.includes(name) ? NEW_TABLE : NEW_SNAPSHOT
+    const isKey = keyNames.includes(name)
     if (oldType !== type && oldType !== '' && type !== '')
       say(
         `the source has changed its column ${name} from ${oldType} to ${type}. ${untouched} keep their old values`,
-        advice
+        isKey
       )
     else if (isOrdered && place < lastPlace)
-      say(`the source has moved its column ${name}, or made it anew. ${untouched} keep their old values`, advice)
+      say(`the source has moved its column ${name}, or made it anew. ${untouched} keep their old values`, isKey)
     lastPlace = Math.max(lastPlace, place)
   }
   return notices

@@ -277,7 +277,10 @@ export class TableColumns {
   wantedKey(record: SinkRecord): readonly string[] {
     const names = this.#idColumns.length > 0 ? this.#idColumns : recordKeyNames(record)
     if (names.length > 0) return names
-    throw new ConfigError('Upserts need iceberg.tables.default-id-columns, or records whose keys have fields')
+    throw new ConfigError('Upserts need iceberg.tables.default-id-columns, or records whose keys have fields', {
+      reason: 'UPSERT_KEY_MISSING',
+      details: {}
+    })
   }
 
   /** Iceberg's form of the schema, and the property with the rest. A table that needs no property gets none. */

@@ -108,6 +108,7 @@ export class Database {
       return await new Database(access, { ...options, ssl }).#connect()
     } catch (error) {
       const isTlsRefused =
+        // Foreign text: this error of pg has no code.
         error instanceof SqlError ? error.state === '28000' : /does not support SSL/.test((error as Error).message)
       if (!isTlsRefused || (sslMode !== 'prefer' && sslMode !== 'allow')) throw error
       return new Database(access, { ...options, ssl: false }).#connect()
@@ -181,6 +182,7 @@ export class Database {
       signal.removeEventListener('abort', this.#destroy)
       this.#destroy()
       const { code, message } = error as Error & { code?: string }
+      // Foreign text: pg's own TLS errors have no code.
       throw this.#explain(error as Error, /establishing an SSL/.test(message) || !TLS_FAILURE.test(code ?? message))
     }
   }
@@ -191,6 +193,7 @@ export class Database {
     const { code = '', severity, hint } = error
     const message = `PostgreSQL at ${host}:${port}: ${error.message || code}${hint === undefined ? '' : ` (${hint})`}`
     if (severity === undefined) return isTemporary ? new RetriableError(message) : new Error(message)
+    // Foreign text: PostgreSQL reports a concurrently dropped table as a generic internal error.
     return TEMPORARY.test(code) || DROPPED.test(error.message)
       ? new RetriableError(message)
       : new SqlError(message, code)

@@ -91,7 +91,7 @@ export function readSourceSettings(settings: Settings, begun?: Format, mayHaveRu
 export function checkSourceSettings(settings: Settings, { isStored = false }: SettingsOrigin = {}): void {
   const [name] = readSourceSettings(settings, undefined, isStored).ineffective
   if (name !== undefined && !isStored)
-    throw new ConfigError(`Invalid value ${settings[name]} for configuration ${name}: It needs record.format=debezium`)
+    throw ConfigError.forSetting({ setting: name, value: settings[name], problem: 'It needs record.format=debezium' })
 }
 
 function chooseFormat(settings: Settings, begun: Format | undefined): Format {
@@ -191,7 +191,7 @@ function readFilters(read: Reader) {
   const filter = (kind: 'schema' | 'table' | 'column' | 'message.prefix') => {
     const [included, excluded] = [patterns(`${kind}.include.list`), patterns(`${kind}.exclude.list`)]
     if (included.length > 0 && excluded.length > 0)
-      throw new ConfigError(`Invalid value for configuration ${kind}.exclude.list: ${kind}.include.list is set too`)
+      throw ConfigError.forSetting({ setting: `${kind}.exclude.list`, problem: `${kind}.include.list is set too` })
     const has = (name: string): boolean =>
       (included.length === 0 || included.some(({ matches }) => matches(name))) &&
       !excluded.some(({ matches }) => matches(name))
@@ -227,9 +227,11 @@ function readSignalChannels(read: Reader, settings: Settings, mayHaveRun: boolea
   const served = brokers === '' ? ['source'] : ['source', 'kafka']
   const isServed = channels.every((channel) => served.includes(channel))
   if (!isServed && !mayHaveRun)
-    throw new ConfigError(
-      `Invalid value ${channels} for configuration ${name}: There are source, and kafka with signal.kafka.bootstrap.servers`
-    )
+    throw ConfigError.forSetting({
+      setting: name,
+      value: channels.join(),
+      problem: 'There are source, and kafka with signal.kafka.bootstrap.servers'
+    })
   if (!isServed) read.unknown.push(name)
   // The author of a connector must not read the worker's files through further providers.
   const own = Object.entries(withPrefix(settings, 'signal.consumer.')).filter(
@@ -262,9 +264,11 @@ function readIdentities(read: Reader) {
   return list(read.get(name)).map((item) => {
     const [, table, identity, index] = /^(.+):\s*(DEFAULT|FULL|NOTHING|INDEX\s+(\w+))$/i.exec(item) ?? []
     if (table === undefined)
-      throw new ConfigError(
-        `Invalid value ${item} for configuration ${name}: Expected TABLE:DEFAULT|FULL|NOTHING|INDEX NAME`
-      )
+      throw ConfigError.forSetting({
+        setting: name,
+        value: item,
+        problem: 'Expected TABLE:DEFAULT|FULL|NOTHING|INDEX NAME'
+      })
     return {
       ...namePatterns(name, table)[0],
       code: identity[0].toLowerCase(),

@@ -21,7 +21,7 @@ export const PLACEHOLDER = {
 export function invalidSetting(problem: InvalidSetting): ConfigError {
   const { name, text, expected, values, isMissing } = problem
   if (isMissing || values !== undefined || expected === 'true or false') return invalidValue(problem)
-  return new ConfigError(`Invalid value ${text} for configuration ${name}: Expected ${expected}`)
+  return ConfigError.forSetting({ setting: name, value: text, problem: `Expected ${expected}` })
 }
 
 /** The settings of the Java connectors beyond those with a definition. */
@@ -65,7 +65,11 @@ export class GivenSettings<Values> {
         if (!vocabulary.accepted.test(name) && !COMMON.test(name)) this.unknown.push(name)
       } else if (!(unserved[1] ?? /^(?:false|none)$/i).test(value.trim())) {
         if (!given.mayHaveRun || vocabulary.alwaysRefused.test(name))
-          throw new ConfigError(`Invalid value [hidden] for configuration ${name}: This connector does not support it`)
+          throw ConfigError.forSetting({
+            setting: name,
+            value: '[hidden]',
+            problem: 'This connector does not support it'
+          })
         this.unknown.push(name)
       }
     }

@@ -132,8 +132,10 @@ function fieldFolder(value: ConnectValue, name: string): string {
 function fromJoda(pattern: string): string {
   return pattern.replace(/'[^']*'|[A-Za-z]/g, (token) => {
     if (token.length > 1 || 'yYMdDHms'.includes(token)) return token === 'Y' ? 'y' : token
-    throw new ConfigError(
-      `Invalid value ${pattern} for configuration path.format: use the letters Y, M, d, D, H, m and s, and put other text in 'quotes'`
-    )
+    throw ConfigError.forSetting({
+      setting: 'path.format',
+      value: pattern,
+      problem: "use the letters Y, M, d, D, H, m and s, and put other text in 'quotes'"
+    })
   })
 }

@@ -204,10 +204,12 @@ ${trace && failure(trace)}${tasks.map((task) => task.trace && failure(task.trace
 
 /** The innermost cause comes first. Only Odradek's workers name the record. */
 function failure(trace: string, task?: number): Html {
+  // Foreign text: Connect's REST API reports a failure only as a stack trace in Java's format.
   const messages = trace
     .split('\nCaused by: ')
     .map((part) => part.split(/\n[ \t]+at /)[0].replace(/^[\w.$]*(Error|Exception): /, ''))
   const [, topic, partition, offset] = /, at the record ([\w.-]+)-(\d+)@(\d+)$/.exec(messages[0]) ?? []
+  // Foreign text: Apache Kafka's wrapper exception adds no information.
   const [cause, ...outer] = messages
     .filter((text, at) => at === messages.length - 1 || !text.startsWith('Tolerance exceeded'))
     .reverse()

@@ -2,7 +2,7 @@
 import { randomUUID } from 'node:crypto'
 import { tmpdir } from 'node:os'
 import { join, resolve, sep } from 'node:path'
-import { counted, errorText, OdradekError } from '@odradek/base'
+import { copyReason, counted, errorText, hasReason, OdradekError } from '@odradek/base'
 import type { TopicPartitionOffset } from '@odradek/client'
 import { adminConfigDefinitions, consumerConfigDefinitions } from '@odradek/config'
 import {
@@ -125,6 +125,13 @@ function columnSettings(args: Arguments): Record<string, string> {
 /** A record has chosen the name of a field, so the shell must take it as text. */
 const shellWord = (text: string): string => (/^\w[\w.,:=-]*$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`)
 
+const SETTING_OPTIONS: Readonly<Record<string, string>> = {
+  'iceberg.tables': '--name',
+  'iceberg.tables.default-id-columns': '--key',
+  'iceberg.tables.default-partition-by': '--partition-by',
+  'iceberg.tables.record-columns': '--add'
+}
+
 function toOption([name, value]: readonly [string, string]): string {
   const field = (prefix: string) => name.slice(prefix.length)
   if (name.startsWith(COLUMN_SETTING) && value === 'omit') return `--omit ${shellWord(field(COLUMN_SETTING))}`
@@ -132,19 +139,21 @@ function toOption([name, value]: readonly [string, string]): string {
   if (name.startsWith(RENAME_SETTING)) return `--rename ${shellWord(`${field(RENAME_SETTING)}=${value}`)}`
   if (name.startsWith(RETYPE_SETTING)) return `--retype ${shellWord(field(RETYPE_SETTING))}`
   if (name === REKEY_SETTING) return '--rekey'
-  if (name === 'iceberg.tables.default-partition-by') return `--partition-by ${shellWord(value)}`
-  return `${name === 'iceberg.tables' ? '--name' : '--key'} ${shellWord(value)}`
+  return name in SETTING_OPTIONS
+    ? `${SETTING_OPTIONS[name]} ${shellWord(value)}`
+    : `--sink ${shellWord(`${name}=${value}`)}`
 }
 
 const advise: Advise = (...settings) => `add ${settings.map(toOption).join(' ')}`
 
-/** The sink's advice names its settings, which are options here. */
-const withOptions = (message: string): string =>
-  message
-    .replace('configuration iceberg.tables:', '--name:')
-    .replace('configuration iceberg.tables.record-columns:', '--add:')
-    .replace('iceberg.tables.default-id-columns', '--key COLUMNS')
-    .replace(/\bset (?=iceberg\.\S+=)/g, 'add --sink ')
+/** The sink's errors refer to settings, which are options of this command. */
+function describeError(error: unknown): string {
+  if (hasReason(error, 'UPSERT_KEY_MISSING')) return 'Upserts need --key COLUMNS, or records whose keys have fields'
+  if (hasReason(error, 'SETTING_INVALID') && error.details.setting in SETTING_OPTIONS) {
+    return `Invalid value for ${SETTING_OPTIONS[error.details.setting]}: ${error.details.problem}`
+  }
+  return errorText(error)
+}
 
 /** A reader finds the current version of a folder's table itself. */
 function readerLines(
@@ -232,7 +241,7 @@ export async function table(argv: readonly string[], io: CommandIo): Promise<num
       reporter.clear()
       throw error.code === 'USAGE'
         ? error
-        : new OdradekError('TOOL_FAILED', withOptions(errorText(error)), { cause: error })
+        : new OdradekError('TOOL_FAILED', describeError(error), { ...copyReason(error), cause: error })
     }
 
     if (args.has('preview')) {

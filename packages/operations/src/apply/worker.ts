@@ -79,6 +79,7 @@ export class Worker {
   /** The topics that the connector has used. Empty on a worker that does not track them. */
   async listActiveTopics(name: string): Promise<readonly string[]> {
     const response = await this.call('GET', connectorPath(name, '/topics')).catch((error) => {
+      // Foreign text: Apache Kafka's Connect API returns 403 for this and for a missing permission.
       if (!/tracking is disabled/i.test(errorText(error))) unlessMissing(error)
     })
     return (response as Record<string, { topics?: string[] }> | undefined)?.[name]?.topics ?? []
@@ -109,6 +110,7 @@ export class Worker {
         String((json as { message?: string })?.message ?? `status ${status}`),
         configs ?? {}
       )
+      // Foreign text: Apache Kafka's Connect API returns 409 for both a rebalance and a duplicate name.
       const isRebalancing = status === 409 && !/already exists/i.test(message)
       if (!isRebalancing || attempt === ATTEMPTS_MAX) {
         throw new Refusal(status === 404 ? 'NOT_FOUND' : status === 409 ? 'CONFLICT' : 'USAGE', message)

@@ -5,6 +5,7 @@
 import { isUtf8 } from 'node:buffer'
 import { closest, OdradekError, parseExactly } from '@odradek/base'
 import type { ConsumerRecord, Header, ProducerRecord } from '@odradek/client'
+import { Refusal } from '../refusal.ts'
 
 const utf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 
@@ -72,11 +73,11 @@ function withOwnNames(line: Fields): Fields {
 }
 
 /**
- * Reads lines, numbered from 1. An object without any field of a record is the value itself. `report` reports unknown
- * fields once, and `parseTime` throws for a text that is no time.
+ * Reads lines, numbered from 1. An object without any field of a record is the value itself. An unknown field is
+ * reported once, or is an error if `report` is 'refuse'. `parseTime` throws for a string that is not a time.
  */
 export function createJsonReader(
-  report: (message: string) => void,
+  report: ((message: string) => void) | 'refuse',
   parseTime: (text: string, name: string) => number
 ): (line: Buffer, lineNumber: number) => InputRecord {
   const reported = new Set(fieldNames)
@@ -96,9 +97,10 @@ export function createJsonReader(
       if (reported.has(name)) continue
       reported.add(name)
       const meant = closest(name, fieldNames)
-      report(
-        `Line ${lineNumber}: a record has no field ${name}, which is left out${meant === undefined ? '' : `; did you mean ${meant}?`}`
-      )
+      const problem = `Line ${lineNumber}: a record has no field ${name}`
+      const hint = meant === undefined ? '' : `; did you mean ${meant}?`
+      if (report === 'refuse') throw new Refusal('USAGE', problem + hint)
+      report(`${problem}, which is left out${hint}`)
     }
     return {
       ...toInputRecord(plain, hasTextsOnly(plain) ? plain : withOwnNames(parseExactly(text) as Fields), wrong),

@@ -4,7 +4,6 @@ import type { ConsumerRecord } from '@odradek/client'
 import { createPartitioner } from '../cluster/actions.ts'
 import type { Clients } from '../cluster/clients.ts'
 import { noPartition, readPartitions } from '../cluster/partitions.ts'
-import { Refusal } from '../refusal.ts'
 import { parseTime } from '../typed-values.ts'
 import { type Content, createViewer, type RecordView } from './contents.ts'
 import { createFinder } from './finder.ts'
@@ -85,10 +84,7 @@ export async function importRecords(
 ): Promise<number> {
   const { length: count } = await readPartitions(clients.admin, topic)
   const choosePartition = await createPartitioner(clients, topic, count)
-  const refuse = (message: string): never => {
-    throw new Refusal('USAGE', message.replace(', which is left out', ''))
-  }
-  const read = createJsonReader(refuse, parseTime)
+  const read = createJsonReader('refuse', parseTime)
   const records = lines
     .replace(/^\ufeff/, '')
     .split('\n')

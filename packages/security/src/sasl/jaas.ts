@@ -93,5 +93,8 @@ function unescaped(text: string): string {
 }
 
 function invalid(what: string): OdradekError {
-  return new OdradekError('SASL_CONFIG_INVALID', `Invalid value [hidden] for configuration sasl.jaas.config: ${what}`)
+  return new OdradekError('SASL_CONFIG_INVALID', `Invalid value [hidden] for configuration sasl.jaas.config: ${what}`, {
+    reason: 'SETTING_INVALID',
+    details: { setting: 'sasl.jaas.config', problem: what }
+  })
 }

@@ -1,7 +1,9 @@
 // Tokens of OAUTHBEARER (RFC 7519, RFC 7515). A token is valid when it is signed by a key that the broker knows, has an
 // accepted issuer and audience, and has not expired. An algorithm is accepted only with a key of its type; `none` and
 // shared secrets are refused. Only a listener that is configured for unsecured tokens uses `checkUnsecuredToken`.
+
 import { constants, createPublicKey, type KeyObject, type VerifyKeyObjectInput, verify } from 'node:crypto'
+import type { ReasonOptions } from '@odradek/base'
 import { authenticationFailed } from './mechanism.ts'
 
 export interface VerificationKey {
@@ -48,7 +50,7 @@ export function checkToken(token: string, rules: TokenRules, nowMs: number): Che
   if (crit !== undefined || typeof alg !== 'string') throw refused('its header is not supported')
   const fitting = keys.filter(({ algorithm = alg }) => algorithm === alg).slice(0, TRIED_KEYS_MAX)
   if (!fitting.some(({ key }) => isSigned(alg, key, `${parts[0]}.${parts[1]}`, parts[2])))
-    throw refused('its signature is wrong')
+    throw refused('its signature is wrong', { reason: 'TOKEN_SIGNATURE_INVALID', details: {} })
   return checkClaims(decodeJsonPart(parts[1]), rules, nowMs)
 }
 
@@ -160,6 +162,6 @@ function decodeJsonPart(part: string): Readonly<Record<string, unknown>> {
   throw refused('it is not JSON')
 }
 
-function refused(what: string): Error {
-  return authenticationFailed(`The token is refused: ${what}`)
+function refused(what: string, options?: ReasonOptions): Error {
+  return authenticationFailed(`The token is refused: ${what}`, options)
 }

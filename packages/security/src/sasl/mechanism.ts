@@ -1,6 +1,6 @@
 // The client side of a SASL mechanism, and of one exchange with it. An exchange is a synchronous state machine from
 // challenges to answers.
-import { OdradekError } from '@odradek/base'
+import { OdradekError, type ReasonOptions } from '@odradek/base'
 
 export interface SaslExchange {
   /**
@@ -22,6 +22,6 @@ export interface SaslMechanism {
 }
 
 /** Never contains a secret. */
-export function authenticationFailed(message: string): OdradekError {
-  return new OdradekError('SASL_AUTHENTICATION_FAILED', message)
+export function authenticationFailed(message: string, options?: ReasonOptions): OdradekError {
+  return new OdradekError('SASL_AUTHENTICATION_FAILED', message, options)
 }

@@ -51,15 +51,16 @@ test('a token needs the expected issuer and audience, a subject, and a valid tim
 
 test('a token needs the signature of its key, or of any key if it names none', () => {
   assert.equal(check(token({}, { kid: undefined })).subject, 'alice')
-  assert.throws(() => check(token({}, { kid: 'k0' })), /signature/)
+  assert.throws(() => check(token({}, { kid: 'k0' })), { reason: 'TOKEN_SIGNATURE_INVALID' })
   assert.throws(() => check(token({}, { kid: 'k2' })), /unknown/)
   assert.throws(() => check(token({}, { crit: ['x'] })), /header/)
-  assert.throws(() => check(token({}, { alg: 'ES384' })), /signature/)
-  assert.throws(
-    () => check(token(), { keys: keySet(jwk(pairs[1].publicKey, { kid: 'k1', alg: 'ES512' })) }),
-    /signature/
-  )
-  assert.throws(() => check(`${encode({ alg: 'none' }, { sub: 'alice', exp: 2_000 })}.`), /signature/)
+  assert.throws(() => check(token({}, { alg: 'ES384' })), { reason: 'TOKEN_SIGNATURE_INVALID' })
+  assert.throws(() => check(token(), { keys: keySet(jwk(pairs[1].publicKey, { kid: 'k1', alg: 'ES512' })) }), {
+    reason: 'TOKEN_SIGNATURE_INVALID'
+  })
+  assert.throws(() => check(`${encode({ alg: 'none' }, { sub: 'alice', exp: 2_000 })}.`), {
+    reason: 'TOKEN_SIGNATURE_INVALID'
+  })
   assert.throws(() => checkUnsecuredToken(token(), {}, NOW_MS), /is signed/)
 })
 
@@ -97,8 +98,8 @@ test('a token without times, with a malformed part or with an odd scope is refus
   for (const text of [`${token()}.`, token({ pad: 'x'.repeat(65_536) }), 'bnVsbA.e30.', token({ sub: 7 })])
     assert.throws(() => check(text), /is refused/)
   const other = keySet(jwk(generateKeyPairSync('ed25519').publicKey, { kid: 'k1' }))
-  assert.throws(() => check(token({}, { alg: 'RS256' }), { keys: other }), /signature/)
-  assert.throws(() => check(token({}, { alg: 'RS256' })), /signature/)
+  assert.throws(() => check(token({}, { alg: 'RS256' }), { keys: other }), { reason: 'TOKEN_SIGNATURE_INVALID' })
+  assert.throws(() => check(token({}, { alg: 'RS256' })), { reason: 'TOKEN_SIGNATURE_INVALID' })
 })
 
 test('an unsecured token needs valid times, its subject and the required scopes', () => {

@@ -74,9 +74,11 @@ export function parseListeners(worker: Settings): Listener[] {
 function parseListener(text: string, setting: ListenersSetting): Listener {
   const match = /^http(s?):\/\/(.*):(\d+)$/i.exec(text)
   if (match === null || Number(match[3]) > 65_535)
-    throw new ConfigError(
-      `Invalid value ${text} for configuration ${setting}: Unable to parse URL '${text}'; write http://HOST:PORT or https://HOST:PORT`
-    )
+    throw ConfigError.forSetting({
+      setting,
+      value: text,
+      problem: `Unable to parse URL '${text}'; write http://HOST:PORT or https://HOST:PORT`
+    })
   const host = match[2].replace(/^\[|\]$/g, '') || '::'
   return { protocol: match[1] === '' ? 'http' : 'https', host, port: Number(match[3]), setting, hasAdmin: true }
 }

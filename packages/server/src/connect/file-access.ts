@@ -26,7 +26,7 @@ export function restrictFileConnectors(
   const allowed = (path: string): string => {
     const real = realPath(path)
     if (real !== undefined && folders.some((folder) => real.startsWith(folder))) return real
-    throw new ConfigError(`Invalid value ${path} for configuration file: it is outside of the worker's ${ALLOWED}`)
+    throw ConfigError.forSetting({ setting: 'file', value: path, problem: `it is outside of the worker's ${ALLOWED}` })
   }
   // A link may appear after the validation, so each opening is checked too.
   const open: World['disk']['open'] = async (path, ...rest) => world.disk.open(allowed(path), ...rest)

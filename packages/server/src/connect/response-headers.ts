@@ -13,9 +13,11 @@ export function responseHeaders(worker: Settings): Map<string, string[]> {
     const rule = (quoted ?? bare).trim()
     const [, action, name, value] = RULE.exec(rule) ?? []
     if (action === undefined)
-      throw new ConfigError(
-        `Invalid value ${rule} for configuration ${SETTING}: a rule is "set NAME: VALUE" or "add NAME: VALUE"`
-      )
+      throw ConfigError.forSetting({
+        setting: SETTING,
+        value: rule,
+        problem: 'a rule is "set NAME: VALUE" or "add NAME: VALUE"'
+      })
     const before = action.toLowerCase() === 'add' ? (headers.get(name.toLowerCase()) ?? []) : []
     headers.set(name.toLowerCase(), [...before, value])
   }

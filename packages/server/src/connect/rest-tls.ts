@@ -2,7 +2,7 @@
 // with the prefix of the listeners hides all `ssl.*` settings without it, which then belong to the connections to
 // brokers alone.
 import { readFile } from 'node:fs/promises'
-import { OdradekError } from '@odradek/base'
+import { hasReason, OdradekError } from '@odradek/base'
 import { ConfigError, oneOf, type Settings, withPrefix } from '@odradek/connect'
 import { checkListenerTls, readTlsSettings, tlsLoader } from '@odradek/transport'
 import type { TlsListenerOptions, TlsOptions, World } from '@odradek/world'
@@ -50,8 +50,8 @@ async function loadListenerTls(
  */
 export function storesLoader(worker: Settings, setting: ListenersSetting, side?: 'server'): () => Promise<TlsOptions> {
   const prefix = tlsPrefix(worker, setting)
-  const load = tlsLoader(readFile, { side, clock: Date })
-  const loadTrusted = tlsLoader(readFile)
+  const load = tlsLoader(readFile, { side, clock: Date, prefix })
+  const loadTrusted = tlsLoader(readFile, { prefix })
   return async () => {
     try {
       const settings = readTlsSettings(withPrefix(worker, prefix))
@@ -68,9 +68,10 @@ export function storesLoader(worker: Settings, setting: ListenersSetting, side?:
       return { ...options, ca: isPem ? withoutIssuers(ca, String(options.cert)) : ca }
     } catch (error) {
       if (!(error instanceof OdradekError)) throw error
-      throw new ConfigError(`${setting}: ${error.message.replace(/(?<=^| )ssl\.(?=\w+\.)/g, `${prefix}ssl.`)}`, {
-        cause: error
-      })
+      if (hasReason(error, 'SETTING_INVALID')) {
+        throw ConfigError.forSetting({ ...error.details, setting: prefix + error.details.setting })
+      }
+      throw new ConfigError(`${setting}: ${error.message}`, { cause: error })
     }
   }
 }

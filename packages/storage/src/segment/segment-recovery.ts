@@ -77,11 +77,16 @@ export async function recoverSegments(
     const fileBytes = segment.size
     const next = home.segments[i + 1]
     const epochs = [...home.epochs.entries]
-    const { endOffset, problem, isOutOfOrder } = await rebuildFromBatches(home, segment, recoveredEpochs, {
-      minOffset: Math.max(nextOffset, segment.baseOffset),
-      next,
-      isMisordered: misordered.includes(segment)
-    })
+    const { endOffset, problem, isCrcMismatch, isOutOfOrder } = await rebuildFromBatches(
+      home,
+      segment,
+      recoveredEpochs,
+      {
+        minOffset: Math.max(nextOffset, segment.baseOffset),
+        next,
+        isMisordered: misordered.includes(segment)
+      }
+    )
 
     // Wrong offsets are corrected, or else skipped, and the recovery begins again. The checkpoints show the end of the
     // last segment, unless they may lie in a gap.
@@ -102,7 +107,7 @@ export async function recoverSegments(
     const endsEarly = !home.mayHaveGaps && isShort(segment, endOffset, next)
     if (endsAtBadBatch || endsEarly) {
       const why = problem ?? `the next segment begins at ${next.baseOffset}; the records before it were not on disk`
-      await endLogAt(home, i, { endOffset, why, fileBytes })
+      await endLogAt(home, i, { endOffset, why, isCrcMismatch, fileBytes })
     }
 
     await finishFiles(home, segment, {
@@ -133,14 +138,19 @@ export function metadataIsDamaged({ endOffset, remedy }: RequiredRecords, damage
 async function endLogAt(
   home: RecoveryHome,
   index: number,
-  { endOffset, why, fileBytes }: { endOffset: number; why: string; fileBytes: number }
+  {
+    endOffset,
+    why,
+    isCrcMismatch,
+    fileBytes
+  }: { endOffset: number; why: string; isCrcMismatch: boolean; fileBytes: number }
 ): Promise<void> {
   const { required, segments } = home
   const segment = segments[index]
   const later = segments.slice(index + 1)
 
   // A wrong CRC or later segments show damage. Other bytes at the very end may be the remains of a failed write.
-  const isDamage = later.length > 0 || why.startsWith('CRC')
+  const isDamage = later.length > 0 || isCrcMismatch
   if (required !== undefined && (endOffset < required.endOffset || (home.refusesDamage && isDamage))) {
     throw metadataIsDamaged(required, `${segment.file.path} is damaged at offset ${endOffset} (${why})`)
   }
@@ -169,7 +179,7 @@ async function rebuildFromBatches(
   segment: Segment,
   epochs: RecoveredEpochs,
   { minOffset, next, isMisordered }: { minOffset: number; next: Segment | undefined; isMisordered: boolean }
-): Promise<{ endOffset: number; problem: string | undefined; isOutOfOrder: boolean }> {
+): Promise<{ endOffset: number; problem: string | undefined; isCrcMismatch: boolean; isOutOfOrder: boolean }> {
   const { node, indexIntervalBytes, producers } = home
   const { size } = segment
   await removeFiles(home, segment, [INDEX_SUFFIX, TIME_INDEX_SUFFIX, TXN_INDEX_SUFFIX])
@@ -223,7 +233,12 @@ async function rebuildFromBatches(
   }
 
   segment.writtenSize = scanned.validBytes
-  return { endOffset: nextOffset, problem: scanned.problem, isOutOfOrder }
+  return {
+    endOffset: nextOffset,
+    problem: scanned.problem,
+    isCrcMismatch: scanned.isCrcMismatch === true,
+    isOutOfOrder
+  }
 }
 
 /** The damaged ranges of a segment that further records follow. `intactEnd` is given when all its bytes are valid. */

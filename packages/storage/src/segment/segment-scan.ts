@@ -33,6 +33,8 @@ export interface ScanResult {
   validBytes: number
   /** The reason why the scan ended before `to`; undefined when every batch was valid. */
   problem: string | undefined
+  /** The problem is a complete batch with a wrong CRC. */
+  isCrcMismatch?: boolean
 }
 
 /** Receives a batch whose bytes are valid until it returns; `false` ends the iteration before this batch. */
@@ -64,7 +66,8 @@ export async function scanSegment(
         if (timers === undefined || walked.bytes < sliceBytes || walked.problem !== undefined) break
         await new Promise<void>((resolve) => timers.defer(resolve))
       }
-      if (walked.problem !== undefined) return { validBytes: position, problem: walked.problem }
+      if (walked.problem !== undefined)
+        return { validBytes: position, problem: walked.problem, isCrcMismatch: walked.isCrcMismatch }
 
       const isLastChunk = read < length || start + length >= to
       if (position === start && isLastChunk) return { validBytes: position, problem: 'the last batch is truncated' }
@@ -113,6 +116,7 @@ interface Walked {
   /** The size of the incomplete batch at the end, if it is known. */
   readonly needed: number
   readonly problem?: string
+  readonly isCrcMismatch?: boolean
 }
 
 /** Iterates over the complete batches of a chunk, until they have `sliceBytes`. */
@@ -130,7 +134,8 @@ function walkChunk(
       const batch = readBatchHeader(chunk, at)
       if (batch.magic >= 2 && size < HEADER_BYTES)
         return { bytes: at, needed: 0, problem: `a batch of ${size} bytes at ${base + at}` }
-      if (checkCrc && !batch.isValid()) return { bytes: at, needed: 0, problem: `CRC mismatch at ${base + at}` }
+      if (checkCrc && !batch.isValid())
+        return { bytes: at, needed: 0, problem: `CRC mismatch at ${base + at}`, isCrcMismatch: true }
       if (visit(batch, base + at) === false)
         return { bytes: at, needed: 0, problem: `a batch out of place at ${base + at}` }
       at += size

@@ -26,11 +26,13 @@ export type TlsSettings = Pick<
 type ReadFile = (path: string) => Promise<Buffer>
 type Version = 'TLSv1.2' | 'TLSv1.3'
 
-/** What decides between the keys of a store. */
+/** What decides between the keys of a store, and how errors name the settings. */
 export interface KeyUse {
   /** Default: client. */
   readonly side?: keyof typeof PURPOSES | undefined
   readonly clock?: { now(): number }
+  /** Precedes `ssl.` in the user's settings, such as `listeners.https.`. */
+  readonly prefix?: string
 }
 
 /** Extended key usages. */
@@ -53,7 +55,7 @@ export function tlsLoader(readFile: ReadFile, use?: KeyUse): (settings: TlsSetti
     const files = new Map<string, Buffer>()
     for (const name of ['ssl.truststore.location', 'ssl.keystore.location'] as const) {
       const path = settings[name]
-      if (path !== null) files.set(path, await read(name, path, readFile))
+      if (path !== null) files.set(path, await read((use?.prefix ?? '') + name, path, readFile))
     }
     const ofTls = Object.entries(settings).filter(([name]) => name.startsWith('ssl.'))
     const source = JSON.stringify([ofTls, Array.from(files.values(), (bytes) => hash('sha256', bytes))])
@@ -65,16 +67,17 @@ export function tlsLoader(readFile: ReadFile, use?: KeyUse): (settings: TlsSetti
 
 /** Rejects with SSL_STORE_INVALID when a store is missing, unreadable or has another password. */
 export async function loadTls(settings: TlsSettings, readFile: ReadFile, use: KeyUse = {}): Promise<TlsOptions> {
-  const trusted = await loadTrusted(settings, readFile)
+  const { prefix = '' } = use
+  const trusted = await loadTrusted(settings, readFile, prefix)
   const own = await loadOwn(settings, readFile, use)
   const enabled = settings['ssl.enabled.protocols'].filter((name): name is Version => versions.includes(name)).sort()
-  if (enabled.length === 0) throw storeInvalid(`ssl.enabled.protocols has none of ${versions.join(', ')}`)
+  if (enabled.length === 0) throw storeInvalid(`${prefix}ssl.enabled.protocols has none of ${versions.join(', ')}`)
   const suites = settings['ssl.cipher.suites']
   // OpenSSL would offer its default suites for a version that has none in the list.
   const usable = enabled.filter(
     (version) => suites.length === 0 || suites.some((suite) => suiteVersion(suite) === version)
   )
-  if (usable.length === 0) throw storeInvalid(`ssl.cipher.suites has no suite for ${enabled.join(' or ')}`)
+  if (usable.length === 0) throw storeInvalid(`${prefix}ssl.cipher.suites has no suite for ${enabled.join(' or ')}`)
   return {
     ...(trusted === undefined ? {} : { ca: trusted }),
     ...own,
@@ -96,27 +99,30 @@ export async function checkListenerTls(network: Network, options: TlsListenerOpt
     await network.checkTls?.(options)
   } catch (error) {
     const { message } = error as Error
+    // Foreign text: OpenSSL's errors for weak keys and digests.
     const hint = /too (small|weak)/.test(message) ? WEAK_HINT : ''
     throw storeInvalid(`The key store or the cipher suites of ${owner} cannot be used: ${message}${hint}`, error)
   }
 }
 
 /** undefined for the certificate authorities of the runtime. */
-async function loadTrusted(settings: TlsSettings, readFile: ReadFile): Promise<string[] | undefined> {
+async function loadTrusted(settings: TlsSettings, readFile: ReadFile, prefix: string): Promise<string[] | undefined> {
   const inline = settings['ssl.truststore.certificates']
   const location = settings['ssl.truststore.location']
   if (inline !== null) {
     if (location !== null)
-      throw storeInvalid('ssl.truststore.certificates and ssl.truststore.location are both given: give one')
-    requireType(settings, 'ssl.truststore', 'PEM')
-    return readCertificates(inline, 'ssl.truststore.certificates')
+      throw storeInvalid(
+        `${prefix}ssl.truststore.certificates and ${prefix}ssl.truststore.location are both given: give one`
+      )
+    requireType(settings, { prefix, store: 'ssl.truststore', wanted: 'PEM' })
+    return readCertificates(inline, `${prefix}ssl.truststore.certificates`)
   }
   if (location === null) return undefined
-  const bytes = await read('ssl.truststore.location', location, readFile)
-  const type = requireType(settings, 'ssl.truststore')
+  const bytes = await read(`${prefix}ssl.truststore.location`, location, readFile)
+  const type = requireType(settings, { prefix, store: 'ssl.truststore' })
   if (type === 'PEM') return readCertificates(decodeText(bytes), location)
   const password = settings['ssl.truststore.password'] ?? undefined
-  const { trusted } = readStore(bytes, location, password, undefined)
+  const { trusted } = readStore(bytes, { path: location, prefix }, password, undefined)
   if (trusted.length === 0) throw storeInvalid(`${location} holds no certificate`)
   return trusted.map(toPem)
 }
@@ -126,26 +132,28 @@ async function loadOwn(
   readFile: ReadFile,
   use: KeyUse
 ): Promise<Pick<TlsOptions, 'cert' | 'key' | 'passphrase'>> {
+  const { prefix = '' } = use
   const inlineKey = settings['ssl.keystore.key']
   const chain = settings['ssl.keystore.certificate.chain']
   const location = settings['ssl.keystore.location']
   const keyPassword = settings['ssl.key.password'] ?? undefined
   if (inlineKey !== null || chain !== null) {
     if (inlineKey === null || chain === null)
-      throw storeInvalid('ssl.keystore.key and ssl.keystore.certificate.chain need each other')
-    if (location !== null) throw storeInvalid('ssl.keystore.key and ssl.keystore.location are both given: give one')
-    requireType(settings, 'ssl.keystore', 'PEM')
-    return pemPair(inlineKey, chain, keyPassword, 'ssl.keystore.key')
+      throw storeInvalid(`${prefix}ssl.keystore.key and ${prefix}ssl.keystore.certificate.chain need each other`)
+    if (location !== null)
+      throw storeInvalid(`${prefix}ssl.keystore.key and ${prefix}ssl.keystore.location are both given: give one`)
+    requireType(settings, { prefix, store: 'ssl.keystore', wanted: 'PEM' })
+    return pemPair(inlineKey, chain, keyPassword, { where: `${prefix}ssl.keystore.key`, prefix })
   }
   if (location === null) return {}
-  const bytes = await read('ssl.keystore.location', location, readFile)
-  if (requireType(settings, 'ssl.keystore') === 'PEM') {
+  const bytes = await read(`${prefix}ssl.keystore.location`, location, readFile)
+  if (requireType(settings, { prefix, store: 'ssl.keystore' }) === 'PEM') {
     const text = decodeText(bytes)
-    return pemPair(text, text, keyPassword, location)
+    return pemPair(text, text, keyPassword, { where: location, prefix })
   }
   const password = settings['ssl.keystore.password'] ?? undefined
-  if (password === undefined) throw storeInvalid('ssl.keystore.password is missing')
-  const { keyEntries } = readStore(bytes, location, password, keyPassword ?? password)
+  if (password === undefined) throw storeInvalid(`${prefix}ssl.keystore.password is missing`)
+  const { keyEntries } = readStore(bytes, { path: location, prefix }, password, keyPassword ?? password)
   const entry = keyEntries.toSorted((a, b) => unfitness(a, use) - unfitness(b, use)).at(0)
   if (entry === undefined) throw storeInvalid(`${location} holds no private key with its certificate`)
   return { cert: entry.chain.map(toPem).join(''), key: entry.key.export({ format: 'pem', type: 'pkcs8' }) }
@@ -159,14 +167,19 @@ function unfitness({ key, chain }: KeyStore['keyEntries'][number], { side = 'cli
   return clock !== undefined && (clock.now() < Date.parse(validFrom) || clock.now() > Date.parse(validTo)) ? 1 : 0
 }
 
-function requireType(settings: TlsSettings, store: 'ssl.truststore' | 'ssl.keystore', wanted?: 'PEM'): string {
+function requireType(
+  settings: TlsSettings,
+  { prefix, store, wanted }: { prefix: string; store: 'ssl.truststore' | 'ssl.keystore'; wanted?: 'PEM' }
+): string {
   const type = settings[`${store}.type`].toUpperCase()
   if (!['PEM', 'PKCS12', 'JKS', 'JCEKS'].includes(type))
-    throw storeInvalid(`${store}.type=${type} is not supported: use PEM, PKCS12, JKS or JCEKS`)
+    throw storeInvalid(`${prefix}${store}.type=${type} is not supported: use PEM, PKCS12, JKS or JCEKS`)
   if (wanted !== undefined && type !== wanted)
-    throw storeInvalid(`Certificates in a setting are PEM: set ${store}.type=PEM`)
+    throw storeInvalid(`Certificates in a setting are PEM: set ${prefix}${store}.type=PEM`)
   if (type === 'PEM' && settings[`${store}.password`] !== null)
-    throw storeInvalid(`${store}.password has no effect with PEM: set ssl.key.password for a private key`)
+    throw storeInvalid(
+      `${prefix}${store}.password has no effect with PEM: set ${prefix}ssl.key.password for a private key`
+    )
   return type
 }
 
@@ -186,7 +199,7 @@ function pemPair(
   keyText: string,
   chainText: string,
   passphrase: string | undefined,
-  where: string
+  { where, prefix }: { where: string; prefix: string }
 ): { cert: string; key: string } {
   const [pem] =
     withLines(keyText).match(/-----BEGIN ([A-Z ]*)PRIVATE KEY-----[\s\S]+?-----END \1PRIVATE KEY-----/) ?? []
@@ -196,7 +209,7 @@ function pemPair(
     return { cert: readCertificates(chainText, where).join('\n'), key }
   } catch (error) {
     if ((error as { code?: unknown }).code === 'SSL_STORE_INVALID') throw error
-    throw storeInvalid(`The private key in ${where} cannot be read: is ssl.key.password right?`, error)
+    throw storeInvalid(`The private key in ${where} cannot be read: is ${prefix}ssl.key.password right?`, error)
   }
 }
 
@@ -223,7 +236,7 @@ async function read(setting: string, path: string, readFile: ReadFile): Promise<
 
 function readStore(
   bytes: Buffer,
-  path: string,
+  { path, prefix }: { path: string; prefix: string },
   password: string | undefined,
   keyPassword: string | undefined
 ): KeyStore {
@@ -232,7 +245,7 @@ function readStore(
   } catch (error) {
     if (decodeText(bytes).includes('-----BEGIN '))
       throw storeInvalid(
-        `${path} is PEM: set ssl.truststore.type or ssl.keystore.type, whichever it is for, to PEM`,
+        `${path} is PEM: set ${prefix}ssl.truststore.type or ${prefix}ssl.keystore.type, whichever it is for, to PEM`,
         error
       )
     const isSaid = (error as { code?: unknown }).code === 'SSL_STORE_INVALID'

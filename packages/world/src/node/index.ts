@@ -85,6 +85,7 @@ export function createNodeWorld(options: NodeWorldOptions = {}): World {
     logger,
     halt(reason, error) {
       const message = systemMessage(error)
+      // Foreign text: the runtime's error may already contain the message of its cause.
       const text = message === undefined || reason.includes(message) ? reason : `${reason}: ${message}`
       logger.log('FATAL', 'kafka.server.KafkaServer', `Halting: ${text}`, message === undefined ? error : undefined)
       onHalt(reason, error)

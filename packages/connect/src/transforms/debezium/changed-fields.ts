@@ -35,9 +35,11 @@ export function headerToValue(settings: Settings): Transform {
   const { headers, fields, operation } = headerSettings.read(settings)
   const isMoving = operation === 'move'
   if (fields.length !== headers.length || fields.some((name) => name.includes('.')))
-    throw new ConfigError(
-      `Invalid value ${fields} for configuration fields: Expected a name without dots for each header`
-    )
+    throw ConfigError.forSetting({
+      setting: 'fields',
+      value: fields.join(),
+      problem: 'Expected a name without dots for each header'
+    })
   return (record) => {
     const found = record.headers.filter(({ name }) => headers.includes(name))
     if (record.value === null || found.length === 0) return record

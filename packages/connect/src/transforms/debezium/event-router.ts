@@ -126,9 +126,11 @@ function readPlacements(settings: Settings): { field: string; target: string; na
   return outboxSettings.get(settings, PLACEMENTS).map((item) => {
     const [field, target = '', name = field, ...more] = item.split(':').map((part) => part.trim())
     if (!/^(?:header|envelope|partition)$/i.test(target) || more.length > 0)
-      throw new ConfigError(
-        `Invalid value ${item} for configuration ${PLACEMENTS}: Expected COLUMN:header|envelope|partition[:NAME]`
-      )
+      throw ConfigError.forSetting({
+        setting: PLACEMENTS,
+        value: item,
+        problem: 'Expected COLUMN:header|envelope|partition[:NAME]'
+      })
     return { field, target: target.toLowerCase(), name }
   })
 }

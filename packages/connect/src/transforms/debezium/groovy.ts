@@ -63,7 +63,7 @@ const NAMES: Readonly<Record<string, Expression>> = {
 /** `setting` is for the ConfigError of an expression that is not supported. */
 export function compileGroovy(text: string, setting: string): Expression {
   const refuse = (why: string): never => {
-    throw new ConfigError(`Invalid value ${text.slice(0, 200)} for configuration ${setting}: ${why}`)
+    throw ConfigError.forSetting({ setting, value: text.slice(0, 200), problem: why })
   }
   if (text.length > LENGTH_MAX) refuse(`An expression has at most ${LENGTH_MAX} characters`)
   return new Parser(text.match(TOKEN) ?? [], refuse).whole()

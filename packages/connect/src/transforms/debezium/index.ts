@@ -26,7 +26,7 @@ const refusing =
   (settings, context) => {
     for (const [name, value] of Object.entries(settings)) {
       if (unserved.test(name) && !/^(?:false)?$/i.test(value.trim())) {
-        throw new ConfigError(`Invalid value ${value} for configuration ${name}: This transform does not support it`)
+        throw ConfigError.forSetting({ setting: name, value, problem: 'This transform does not support it' })
       }
     }
     return make(settings, context)

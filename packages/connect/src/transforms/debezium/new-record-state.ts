@@ -110,7 +110,7 @@ function additions(settings: Settings, setting: 'add.fields' | 'add.headers'): A
   return newStateSettings.get(settings, setting).map((item) => {
     const [path, name = path.replace('.', '_'), ...more] = item.split(':')
     if (more.length > 0 || path.split('.').length > 2)
-      throw new ConfigError(`Invalid value ${item} for configuration ${setting}: Expected [STRUCT.]FIELD[:NAME]`)
+      throw ConfigError.forSetting({ setting, value: item, problem: 'Expected [STRUCT.]FIELD[:NAME]' })
     const [field, given] = path.split('.').reverse()
     const usual = IN_TRANSACTION.includes(field) ? 'transaction' : 'source'
     return { name: prefix + name, field, struct: given ?? (IN_ENVELOPE.includes(field) ? undefined : usual) }

@@ -11,8 +11,6 @@ export function renamer(
     const replacer = pattern.replacer(replacement)
     return (name) => (pattern.whole.test(name) ? replacer.first(name) : undefined)
   } catch (error) {
-    throw new ConfigError(
-      `Invalid value ${replacement} for configuration ${names.replacement}: ${(error as Error).message}`
-    )
+    throw ConfigError.forSetting({ setting: names.replacement, value: replacement, problem: (error as Error).message })
   }
 }

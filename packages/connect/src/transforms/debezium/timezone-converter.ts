@@ -84,7 +84,7 @@ function convert(
 function readSelection(settings: Settings): (topic: string, table: string) => (part: string, field: string) => boolean {
   const [included, excluded] = [readRules(settings, 'include.list'), readRules(settings, 'exclude.list')]
   if (included.length > 0 && excluded.length > 0)
-    throw new ConfigError('Invalid value for configuration exclude.list: include.list is set too')
+    throw ConfigError.forSetting({ setting: 'exclude.list', problem: 'include.list is set too' })
   const isIncluding = included.length > 0
   const rules = [...included, ...excluded]
   const named = (kind: string | undefined, name: string): Rule[] =>
@@ -105,9 +105,11 @@ function readRules(settings: Settings, setting: 'include.list' | 'exclude.list')
   return timezoneSettings.get(settings, setting).map((item) => {
     const [, own, name, field] = /^(?:(source|topic):)?([\w.]+)(?::([\w.]+))?$/.exec(item) ?? []
     if (name === undefined || field?.startsWith('source.'))
-      throw new ConfigError(
-        `Invalid value ${item} for configuration ${setting}: Expected source:TABLE or topic:TOPIC, with or without :COLUMN`
-      )
+      throw ConfigError.forSetting({
+        setting,
+        value: item,
+        problem: 'Expected source:TABLE or topic:TOPIC, with or without :COLUMN'
+      })
     kind = own ?? kind
     return { kind, name, field }
   })

@@ -324,8 +324,11 @@ export class Evolution {
       const isFixed = hasAnyId(column, options.fixedIds ?? [])
       const isPlaceholder = column.origin?.role === 'placeholder' && options.evolves
       if (isUnstored || isPlaceholder || (mayRetype(options, member.path) && !isFixed)) return true
-      const wayOn = adviseRetype(column, member.path, options)
-      throw new ConfigError(`The column ${member.path} exists with another type than the declared one. ${wayOn}`)
+      const advice = adviseRetype(column, member.path, options)
+      throw new ConfigError(
+        `The column ${member.path} exists with another type than the declared one. ${advice.text}`,
+        advice
+      )
     }
 
     const isOutgrown = column.origin?.role === 'placeholder' && hasContent(member)

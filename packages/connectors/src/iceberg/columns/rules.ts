@@ -1,6 +1,7 @@
 // What a user says about columns. A rule names a field by its path: the names of the fields from the record down, with
 // dots between them. Lists and maps on the way have no name.
 
+import type { ReasonOptions } from '@odradek/base'
 import { ConfigError, type Settings } from '@odradek/connect'
 import { decimalDigits, fixedLength, isStruct, typeText } from '../data/schema.ts'
 import type { NestedField, PrimitiveType, Type } from '../data/types.ts'
@@ -80,6 +81,12 @@ function refuseRule(path: string, text: string): never {
 export type Advise = (...settings: readonly (readonly [name: string, value: string])[]) => string
 
 export const adviseSettings: Advise = (...settings) => `set ${settings.map((pair) => pair.join('=')).join(' and ')}`
+
+/** Every error that recommends a new table needs these options, so that the command adds the remembered settings. */
+export const newTableReason = (...retypedFields: string[]): ReasonOptions => ({
+  reason: 'NEW_TABLE_ADVISED',
+  details: { retypedFields }
+})
 
 export const COLUMN_SETTING = 'iceberg.tables.column.'
 export const RENAME_SETTING = 'iceberg.tables.rename.'

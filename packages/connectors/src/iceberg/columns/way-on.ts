@@ -1,5 +1,6 @@
 // The error for a value that its column cannot hold, and the advice on how to go on without a loss.
 
+import type { ReasonOptions } from '@odradek/base'
 import {
   ConfigError,
   DataError,
@@ -14,17 +15,20 @@ import type { NestedField, Type } from '../data/types.ts'
 import { toDecimal } from './casts.ts'
 import { fieldNames } from './field-history.ts'
 import { type ColumnOptions, mayRetype } from './options.ts'
-import { adviseSettings, COLUMN_SETTING, RENAME_SETTING, RETYPE_SETTING } from './rules.ts'
+import { adviseSettings, COLUMN_SETTING, newTableReason, RENAME_SETTING, RETYPE_SETTING } from './rules.ts'
 import { isTemporal, sourceName, type TemporalType } from './source-types.ts'
 import { unitOf } from './times.ts'
 import { findUnit, formatUnits, PLAIN_UNIT } from './units.ts'
+
+/** How to recover, and the reason for the error that reports it. */
+type Advice = { readonly text: string } & ReasonOptions
 
 export class Misfit extends DataError {
   /** The column that must be replaced for the value to fit, if the settings allow that. */
   readonly replaceableId: number | undefined
 
-  constructor(message: string, replaceableId?: number) {
-    super(message)
+  constructor(message: string, replaceableId?: number, options?: ReasonOptions) {
+    super(message, options)
     this.replaceableId = replaceableId
   }
 }
@@ -45,8 +49,8 @@ export function describeMisfit(
 
   const isFree = !hasAnyId(column, options.fixedIds ?? []) && !options.rules?.has(path)
   const replaceableId = isFree && mayRetype(options, path) ? column.id : undefined
-  const wayOn = adviseOnValue({ column, path, type }, given, options)
-  return new Misfit(wayOn === undefined ? problem : `${problem}. ${wayOn}`, replaceableId)
+  const advice = adviseOnValue({ column, path, type }, given, options)
+  return new Misfit(advice === undefined ? problem : `${problem}. ${advice.text}`, replaceableId, advice)
 }
 
 /** For a record with two fields that both belong to the column. */
@@ -67,7 +71,8 @@ export function describeSecondValue(
 export function describeMovedKey(former: string, name: string): ConfigError {
   return new ConfigError(
     `The key column ${former} is renamed to ${name}, and another column has its name. If the source sends all rows again ` +
-      'after a truncate, go on without the renames. Otherwise write a new table from a new snapshot in a new topic'
+      'after a truncate, go on without the renames. Otherwise write a new table from a new snapshot in a new topic',
+    newTableReason()
   )
 }
 
@@ -80,7 +85,7 @@ function adviseOnValue(
   { column, path, type }: { column: NestedField; path: string; type: Type },
   { schema, value }: SchemaAndValue,
   options: ColumnOptions
-): string | undefined {
+): Advice | undefined {
   const { advise = adviseSettings, evolves, rules } = options
   const declare = (text: string) => [COLUMN_SETTING + path, text] as const
   const retype = [RETYPE_SETTING + path, 'true'] as const
@@ -91,21 +96,23 @@ function adviseOnValue(
   const isFixed = hasAnyId(column, options.fixedIds ?? [])
   const mayBeTime = isTemporal(type) && type !== 'date' && (isPlain || isFixed || rules?.has(path))
   const timeAdvice = mayBeTime ? adviseOnTime({ path, type }, { schema, value }, options) : undefined
-  if (timeAdvice !== undefined) return timeAdvice
+  if (timeAdvice !== undefined) return { text: timeAdvice }
 
   if (!evolves) return undefined
-  if (isFixed) return adviseNewTable(options, declare('string'))
+  if (isFixed) return adviseNewTable(options, [path])
   // JSON has an escape for half of a surrogate pair.
-  if (type === 'string' && typeof value === 'string') return `To keep it as JSON, ${advise(retype, declare('json'))}`
+  if (type === 'string' && typeof value === 'string')
+    return { text: `To keep it as JSON, ${advise(retype, declare('json'))}` }
   // For a list or a map, `string` would be the type of its items.
   const textType = typeof column.type === 'string' ? 'string' : 'json'
-  if (rules?.has(path)) return `To keep it in a new column of text, ${advise(retype, declare(textType))}`
+  if (rules?.has(path)) return { text: `To keep it in a new column of text, ${advise(retype, declare(textType))}` }
   if (mayRetype(options, path)) return undefined
 
   const isLongFraction = type === 'double' && value instanceof WrittenNumber && value.isFloat && value.toNumber() !== 0
   const rounding =
     isLongFraction && Number.isFinite(value.toNumber()) ? `To round such numbers, ${advise(declare(type))}. ` : ''
-  return rounding + adviseRetype(column, path, options)
+  const advice = adviseRetype(column, path, options)
+  return { ...advice, text: rounding + advice.text }
 }
 
 function adviseOnTime(
@@ -133,16 +140,21 @@ function adviseOnTime(
   return `If it counts ${unit}, ${declare(`${type}:${formatUnits([...earlier, unit])}`)}`
 }
 
-export function adviseRetype(column: NestedField, path: string, options: ColumnOptions): string {
+export function adviseRetype(column: NestedField, path: string, options: ColumnOptions): Advice {
   const { advise = adviseSettings, fixedIds = [] } = options
   if (!hasAnyId(column, fixedIds))
-    return `To keep the old values in a column of their own, and go on in a new one, ${advise([RETYPE_SETTING + path, 'true'])}`
+    return {
+      text: `To keep the old values in a column of their own, and go on in a new one, ${advise([RETYPE_SETTING + path, 'true'])}`
+    }
 
-  const type = options.rules?.has(path) ? [] : [[COLUMN_SETTING + path, 'string'] as const]
-  return adviseNewTable(options, ...type)
+  return adviseNewTable(options, options.rules?.has(path) ? [] : [path])
 }
 
-function adviseNewTable({ advise = adviseSettings }: ColumnOptions, ...type: (readonly [string, string])[]): string {
-  const settings = advise(['iceberg.tables', 'NEW_TABLE'], ...type)
-  return `The table's key or partitions need this column. To read the topic into a new table, ${settings}`
+function adviseNewTable({ advise = adviseSettings }: ColumnOptions, retypedFields: readonly string[]): Advice {
+  const types = retypedFields.map((path) => [COLUMN_SETTING + path, 'string'] as const)
+  const settings = advise(['iceberg.tables', 'NEW_TABLE'], ...types)
+  return {
+    text: `The table's key or partitions need this column. To read the topic into a new table, ${settings}`,
+    ...newTableReason(...retypedFields)
+  }
 }

@@ -1,7 +1,7 @@
 // What the command does with a record that does not fit: stops, skips it, or copies it to a topic of dead letters
 // first.
 
-import { Lru } from '@odradek/base'
+import { copyReason, Lru, OdradekError, type ReasonOptions } from '@odradek/base'
 import type { Producer } from '@odradek/client'
 import type { TopicRecord } from './topic-consumer.ts'
 
@@ -12,7 +12,7 @@ const HEADER = '__connect.errors.'
 export interface BadRecordOptions {
   readonly skipsMisfits: boolean
   readonly deadLetters?: { readonly topic: string; readonly producer: Producer } | undefined
-  readonly reporter: { warn(message: string): void }
+  readonly reporter: { warn(message: string, reason?: ReasonOptions): void }
 }
 
 export class BadRecords {
@@ -26,14 +26,19 @@ export class BadRecords {
     this.#options = options
   }
 
-  async reject(record: TopicRecord, message: string): Promise<void> {
+  async reject(record: TopicRecord, error: Error): Promise<void> {
+    const { message } = error
     const { skipsMisfits, deadLetters, reporter } = this.#options
     if (!skipsMisfits)
-      throw new Error(`${message}\nThe option --skip-bad skips such records, and --dead-letters TOPIC also keeps them.`)
+      throw new OdradekError(
+        'SERIALIZATION_FAILED',
+        `${message}\nThe option --skip-bad skips such records, and --dead-letters TOPIC also keeps them.`,
+        copyReason(error)
+      )
 
     const place = `${record.topicId} ${record.partition} ${record.offset}`
     if (this.#skipped.get(place)) return
-    reporter.warn(message)
+    reporter.warn(message, copyReason(error))
     if (deadLetters !== undefined) await this.#send(deadLetters, record, message)
     this.#skipped.set(place, true)
     this.count++

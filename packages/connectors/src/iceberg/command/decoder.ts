@@ -2,7 +2,7 @@
 // Nothing here has to equal Connect's converters, so the formats keep what those lose.
 
 import { isUtf8 } from 'node:buffer'
-import { Lru } from '@odradek/base'
+import { errorText, hasReason, Lru } from '@odradek/base'
 import type { ConsumerRecord } from '@odradek/client'
 import {
   DataError,
@@ -169,11 +169,9 @@ function blamingRecord(read: Reader): Reader {
       return read(payload)
     } catch (error) {
       if (error instanceof ServiceError) throw error
-      const { message, cause } = error as Error
-      const detail = message.endsWith(': ') && cause instanceof Error ? cause.message : message
-      throw error instanceof DataError && detail === message
-        ? error
-        : new DataError(`The record does not match its schema: ${detail}`, { cause: error })
+      const problem = hasReason(error, 'JSON_MALFORMED') ? error.details.problem : undefined
+      if (error instanceof DataError && problem === undefined) throw error
+      throw new DataError(`The record does not match its schema: ${problem ?? errorText(error)}`, { cause: error })
     }
   }
 }

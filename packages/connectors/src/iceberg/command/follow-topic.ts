@@ -1,10 +1,10 @@
 // Runs the sink for one topic and one table without a worker, or shows the columns that the table would get.
 
-import { errorText, topicPartitionKey } from '@odradek/base'
+import { copyReason, errorText, OdradekError, type ReasonOptions, topicPartitionKey } from '@odradek/base'
 import { ConfigError, hasOwnTimestamp, RetriableError, type Settings } from '@odradek/connect'
 import { sleep, type World } from '@odradek/world'
 import { Retries } from '../../retries.ts'
-import type { Advise } from '../columns/rules.ts'
+import { type Advise, newTableReason } from '../columns/rules.ts'
 import { icebergSink } from '../connector.ts'
 import { describesSpec } from '../data/partitions.ts'
 import type { IcebergSink } from '../sink.ts'
@@ -48,8 +48,12 @@ export async function followTopic(world: World, options: FollowOptions): Promise
   try {
     await follow(world, run, options)
   } catch (error) {
-    const message = run.remembered.addTo(errorText(error))
-    throw message === errorText(error) ? error : new Error(message, { cause: error })
+    const reason = copyReason(error)
+    if (reason.reason !== 'NEW_TABLE_ADVISED') throw error
+    throw new OdradekError('CONNECTOR_FAILED', run.remembered.addTo(errorText(error), reason), {
+      ...reason,
+      cause: error
+    })
   } finally {
     await run.sink.close()
   }
@@ -74,16 +78,19 @@ async function open(world: World, options: FollowOptions): Promise<Run> {
   connector.check?.(settings)
 
   const remembered = new RememberedOptions()
-  const reporter = { warn: (message: string) => options.reporter.warn(remembered.addTo(message)) }
+  const reporter = {
+    warn: (message: string, reason: ReasonOptions = {}) => options.reporter.warn(remembered.addTo(message, reason))
+  }
   const badRecords = new BadRecords({ ...options, reporter })
   const context: TableContext = {
     settings,
     signal,
     advise,
+    explain: (message, reason) => remembered.addTo(message, reason),
     hasOneTable: true,
     passesRejected: deadLetters !== undefined,
     log: (message) => reporter.warn(message),
-    reject: (record, error) => badRecords.reject((record as ReadRecord).original, error.message),
+    reject: (record, error) => badRecords.reject((record as ReadRecord).original, error),
     flushRejected: () => badRecords.flush(),
     countPartitions: async () => consumer.assignment().length,
     isInOrder: (record) => hasOwnTimestamp(consumer, record, consumer.assignment()),
@@ -117,7 +124,10 @@ async function checkTable({ sink: { environment }, table, remembered }: Run): Pr
   const { partitionBy } = environment.settings.forTable(table)
   if (metadata && partitionBy !== '' && !describesSpec(partitionBy, currentSchema(metadata), findSpec(metadata)))
     environment.context.log(
-      `${table} keeps its partitions. Only a new table, with --name, can be partitioned by ${partitionBy}`
+      remembered.addTo(
+        `${table} keeps its partitions. Only a new table, with --name, can be partitioned by ${partitionBy}`,
+        newTableReason()
+      )
     )
 }
 

@@ -1,6 +1,7 @@
 // A table remembers options that later runs do not repeat. A new table without them would get a left-out field, another
 // key or wrong times, so each message that advises one names them.
 
+import type { ReasonOptions } from '@odradek/base'
 import { COLUMN_SETTING, NO_RULE, withAllUnits } from '../columns/rules.ts'
 import { formatSpec, isTimeTransform } from '../data/partitions.ts'
 import type { SinkEnvironment } from '../sink-environment.ts'
@@ -11,7 +12,7 @@ import { columnIds, TableColumns } from '../table-columns.ts'
 type Setting = readonly [name: string, value: string]
 
 export class RememberedOptions {
-  #describe: ((message: string) => string[]) | undefined
+  #describe: ((retypedFields: readonly string[]) => string[]) | undefined
 
   /** At the start of a run. What the table learns later, it has from this run's options. */
   learn(environment: SinkEnvironment, name: string, metadata: TableMetadata): void {
@@ -26,9 +27,8 @@ export class RememberedOptions {
       (path) => replacedRules.get(path)?.includes('omit') && rules[path] !== 'omit'
     )
 
-    this.#describe = (message) => {
-      const isAdvised = (path: string) =>
-        [' ', " '", COLUMN_SETTING].some((head) => message.includes(`${head}${path}=`))
+    this.#describe = (retypedFields) => {
+      const isAdvised = (path: string) => retypedFields.includes(path)
       const lacking = lackingRules
         .filter(([path]) => !isAdvised(path))
         .map(([path, text]): Setting => [COLUMN_SETTING + path, text])
@@ -44,8 +44,8 @@ export class RememberedOptions {
     }
   }
 
-  addTo(message: string): string {
-    const lines = /\bnew table\b/.test(message) ? (this.#describe?.(message) ?? []) : []
+  addTo(message: string, { reason, details }: ReasonOptions): string {
+    const lines = reason === 'NEW_TABLE_ADVISED' ? (this.#describe?.(details.retypedFields) ?? []) : []
     return [message, ...lines].join('\n')
   }
 }

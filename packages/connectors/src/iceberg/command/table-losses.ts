@@ -3,7 +3,7 @@
 // A table of upserts stops at a loss. A table of appended rows goes on, since it would lose more while it waits, and
 // its run fails at the end.
 
-import { topicPartitionKey } from '@odradek/base'
+import { OdradekError, topicPartitionKey } from '@odradek/base'
 import type { Admin, Consumer, TopicPartitionOffset } from '@odradek/client'
 import {
   type CopyState,
@@ -15,6 +15,7 @@ import {
   type TopicIdentity
 } from '@odradek/connect'
 import type { TableRecord } from '../changes.ts'
+import { newTableReason } from '../columns/rules.ts'
 import { type Source, TableOffsets } from '../offsets.ts'
 import { loadTable, type SinkEnvironment } from '../sink-environment.ts'
 import { countOrphanRows } from './orphan-rows.ts'
@@ -35,6 +36,11 @@ const WAYS_ON = {
     'For a true copy, have the source send all rows again, and write a new table with --name NEW_TABLE. ' +
     'To keep the rows, add --accept-loss. ' +
     'If the topic was restored from a backup, add --sink iceberg.restored.records=skip'
+}
+
+function lossError(kind: keyof typeof WAYS_ON, cause: string): OdradekError {
+  const needsNewTable = kind !== 'snapshot' && kind !== 'moved'
+  return new OdradekError('CONNECTOR_FAILED', `${cause}. ${WAYS_ON[kind]}`, needsNewTable ? newTableReason() : {})
 }
 
 export interface LossOptions {
@@ -157,7 +163,7 @@ export class TableLosses {
       this.#warnOnce(cause)
       this.hasPassedLoss = true
     } else if (kind !== 'tombstones') {
-      throw new Error(`${cause}. ${WAYS_ON[kind]}`)
+      throw lossError(kind, cause)
     } else if (world.clock.monotonicMs() > this.#comparedUntilMs) {
       this.#suspected ??= loss
     }
@@ -172,7 +178,7 @@ export class TableLosses {
       table === undefined ? 0 : await countOrphanRows(this.#environment, table, { consumer, partitions, decode })
 
     const evidence = count === undefined ? '' : `: the topic has no record for ${count} of its keys`
-    if (count !== 0) throw new Error(`${cause}${evidence}. ${WAYS_ON.tombstones}`)
+    if (count !== 0) throw lossError('tombstones', cause + evidence)
     this.#suspected = undefined
     this.#comparedUntilMs = this.#environment.world.clock.monotonicMs() + COMPARED_MS
   }

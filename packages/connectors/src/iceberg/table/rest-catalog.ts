@@ -4,6 +4,7 @@ import { encodeComponent, type S3Credentials } from '@odradek/aws'
 import { parseJsonFields } from '@odradek/base'
 import { RetriableError, type Settings } from '@odradek/connect'
 import type { HttpResponse, World } from '@odradek/world'
+import type { Advise } from '../columns/rules.ts'
 import { awsCredentials } from './bucket-files.ts'
 import { DiskFiles } from './disk-files.ts'
 import { type Files, isInBucket, isOnDisk, retried } from './files.ts'
@@ -54,10 +55,10 @@ export class RestCatalog implements Catalog {
   #delegation: 'vended-credentials' | 'remote-signing' | undefined
   #lacksOwnKeys = false
 
-  constructor(world: World, properties: Settings) {
+  constructor(world: World, properties: Settings, advise?: Advise) {
     this.#world = world
     this.#given = properties
-    this.#session = new RestSession(world, properties)
+    this.#session = new RestSession(world, properties, advise)
     if (isTrue(properties[REMOTE_SIGNING])) this.#delegation = 'remote-signing'
   }
 
@@ -101,7 +102,7 @@ export class RestCatalog implements Catalog {
     if (folder !== undefined) response = await createIn(folder)
 
     if (response.status === CONFLICT) return
-    const advice = `; to give it a location, set iceberg.catalog.${NEW_TABLES}=s3://BUCKET/PREFIX`
+    const advice = `; to give it a location, ${this.#session.advise([`iceberg.catalog.${NEW_TABLES}`, 's3://BUCKET/PREFIX'])}`
     try {
       parseResponse(response, `create the table ${name}`)
     } catch (error) {

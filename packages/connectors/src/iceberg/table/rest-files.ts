@@ -11,7 +11,6 @@ import { parseResponse, type RestSession } from './rest-session.ts'
 
 export const DELEGATION = 'X-Iceberg-Access-Delegation'
 export const REMOTE_SIGNING = 's3.remote-signing-enabled'
-const ADVICE = `if the catalog is to give the access, set iceberg.catalog.header.${DELEGATION}=vended-credentials or set iceberg.catalog.${REMOTE_SIGNING}=true`
 /** The client signs with these, and the catalog's signature replaces that. */
 const NO_KEYS = { accessKeyId: 'none', secretAccessKey: 'none' }
 const SIGNATURE_HEADERS = /^(authorization|x-amz-date|x-amz-content-sha256)$/
@@ -78,10 +77,13 @@ function createAccess(table: RestTable, location: string): Access {
     return { credentials: { get, renew: get }, sign: (request) => signRemotely(table, request) }
   }
 
+  const vending = table.session.advise([`iceberg.catalog.header.${DELEGATION}`, 'vended-credentials'])
+  const signing = table.session.advise([`iceberg.catalog.${REMOTE_SIGNING}`, 'true'])
+  const advice = `if the catalog is to give the access, ${vending} or ${signing}`
   const withAdvice = (error: unknown): never => {
-    throw error instanceof RetriableError ? error : new Error(`${errorText(error)}; ${ADVICE}`, { cause: error })
+    throw error instanceof RetriableError ? error : new Error(`${errorText(error)}; ${advice}`, { cause: error })
   }
-  return { credentials: { get: () => ownKeys.get().catch(withAdvice), renew: () => ownKeys.renew() }, advice: ADVICE }
+  return { credentials: { get: () => ownKeys.get().catch(withAdvice), renew: () => ownKeys.renew() }, advice }
 }
 
 /** Versions of Iceberg up to 1.10 have these properties with the prefix `s3.`. */

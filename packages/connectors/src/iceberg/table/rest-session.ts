@@ -7,6 +7,7 @@ import { RetriableError, type Settings, withPrefix } from '@odradek/connect'
 import { encodeTokenRequest, type GrantedToken, parseTokenResponse } from '@odradek/transport'
 import type { HttpResponse, World } from '@odradek/world'
 import { basicAuthorization, exchange, type Request, StatusError } from '../../http-client.ts'
+import { type Advise, adviseSettings } from '../columns/rules.ts'
 import { awsCredentials, awsRegion } from './bucket-files.ts'
 import { formatJson, parseJson } from './metadata.ts'
 
@@ -46,6 +47,7 @@ export const hasTableToken = (config: Settings = {}): boolean =>
   ['token', ...TOKEN_TYPES].some((name) => Object.hasOwn(config, name))
 
 export class RestSession {
+  readonly advise: Advise
   readonly #world: World
   /** By the configuration of a table that has a token to exchange. */
   readonly #exchanged = new WeakMap<Settings, string>()
@@ -54,7 +56,8 @@ export class RestSession {
   #token: string | undefined
   #renewAtMs = Number.NEGATIVE_INFINITY
 
-  constructor(world: World, properties: Settings) {
+  constructor(world: World, properties: Settings, advise = adviseSettings) {
+    this.advise = advise
     this.#world = world
     this.configure(properties)
   }
@@ -172,7 +175,7 @@ export class RestSession {
 
     const { status, body } = response
     const lacksScope = parseJsonFields(body.toString()).error === 'invalid_scope'
-    const advice = lacksScope ? '; set iceberg.catalog.scope=SCOPE' : ''
+    const advice = lacksScope ? `; ${this.advise(['iceberg.catalog.scope', 'SCOPE'])}` : ''
     throw new Error(`the server of tokens refuses ${what} (HTTP ${status})${findReason(body)}${advice}`)
   }
 }

@@ -269,7 +269,12 @@ function columnMappings(
   const items = read.get(setting).map((item) => {
     const [, tables, columns] =
       form.exec(item) ??
-      refuse(setting, String(pollingSettings.descriptions[setting].doc).replace(' instead', ' are expected'))
+      refuse(
+        setting,
+        setting === 'incrementing.column.mapping'
+          ? 'Items PATTERN:COLUMN are expected.'
+          : 'Items PATTERN:[COLUMNS] are expected, with bars between columns.'
+      )
     return {
       pattern: wholePattern({ [setting]: tables.trim() }, setting),
       columns: columns.split('|').map((name) => name.trim())

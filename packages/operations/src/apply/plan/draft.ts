@@ -170,6 +170,7 @@ export function operational(error: unknown): OdradekError {
 function toProblem(declared: Declared, what: string, error: unknown): Problem {
   const cause = firstCause(error)
   const message = errorText(cause)
+  // Foreign text: Kafka's protocol identifies the rejected setting only in the error message.
   const field = message.match(/[\w.]*\w/g)?.find((word) => word.includes('.') && declared.lines?.[word] !== undefined)
   return { place: fieldPlace(declared, field), text: `${what}: ${message}`, code: cause.code }
 }

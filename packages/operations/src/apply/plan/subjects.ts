@@ -151,6 +151,7 @@ async function checkSchema(
     const advice = 'apply the level with the present schema first'
     draft.refuse(subject, `the new schema of ${name} cannot be tested by a new level: ${advice}`, 'compatibilityLevel')
   } else if (result?.isCompatible === false) {
+    // Foreign text: Confluent's API mixes the old schema and its options into the list of messages.
     const reasons = result.messages.filter((message) => !/^\{(oldSchema|validateFields)/.test(message))
     draft.refuse(subject, `the schema of ${name} is not compatible: ${reasons.join('; ')}`, 'schema')
   }

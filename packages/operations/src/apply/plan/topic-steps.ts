@@ -36,6 +36,7 @@ function refuse(draft: Draft, topic: DeclaredTopic, refusal: { what: string; rig
     return draft.refuse(topic, `cannot ${what}: this user needs the right ${right} on it`)
   }
 
+  // Foreign text: Apache Kafka returns INVALID_CONFIG for both an unknown name and an invalid value.
   const isUnknown = (name: string) => !topicConfigDefinitions.has(name) && errorText(error).includes(name)
   const unknown = error.code === 'INVALID_CONFIG' ? Object.keys(topic.configs).find(isUnknown) : undefined
   if (unknown !== undefined && /unknown/i.test(error.message)) {

@@ -119,6 +119,7 @@ function describeSyntaxError({ code, message }: YAMLError): string {
   if (code === 'DUPLICATE_KEY') return 'this name is given twice; if another resource begins here, put --- before it'
 
   // After a colon the message quotes the file, which may have a password there.
+  // Foreign text: the message comes from the YAML parser.
   return `this is not valid YAML: ${message.replace(/(?<! ): .*/s, '')}`
 }
 

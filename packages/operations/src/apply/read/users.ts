@@ -1,5 +1,5 @@
 // The `spec` of a user: its password, ACLs and quotas. No message quotes a password.
-import { errorText } from '@odradek/base'
+import { errorText, hasReason } from '@odradek/base'
 import { type AclBinding, aclKey } from '@odradek/client'
 import { type ProviderSources, resolveConfigProviders } from '@odradek/config'
 import { CLUSTER_NAME } from '@odradek/security'
@@ -137,7 +137,7 @@ function resolveReference(password: Field, sources: ProviderSources): string | u
     const settings = new Map(Object.entries({ ...PROVIDERS, password: text }))
     return resolveConfigProviders(settings, sources).texts.get('password')
   } catch (error) {
-    return password.refuse(errorText(error).replace(/^password: /, ''))
+    return password.refuse(hasReason(error, 'CONFIG_REFERENCE_UNRESOLVED') ? error.details.problem : errorText(error))
   }
 }
 

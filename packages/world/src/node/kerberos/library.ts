@@ -214,6 +214,7 @@ export class Library {
       this.#gssFunction('display_status')([0], status, type, null, [0], output)
       return this.take(output).toString()
     }
+    // Foreign text: GSSAPI's placeholders for a status without details.
     const detail = minor === 0 ? '' : text(minor, 2).replace(/^(Success|Unknown error.*|No error.*)$/, '')
     const message = detail || (major === GSS_S_FAILURE ? 'The token is invalid' : text(major, 1))
     throw new KerberosError(message, KDC_UNAVAILABLE.includes(minor | 0))

@@ -54,5 +54,6 @@ function describe(reason: string, isTls13: boolean): number {
   if (reason === NO_CERTIFICATE) return isTls13 ? Alert.certificateRequired : Alert.handshakeFailure
   if (reason === 'CERT_HAS_EXPIRED') return Alert.certificateExpired
   if (reason === 'INVALID_PURPOSE') return Alert.unsupportedCertificate
+  // Foreign text: OpenSSL's names for verification failures.
   return /ISSUER|SELF_SIGNED|LEAF_SIGNATURE|UNTRUSTED/.test(reason) ? Alert.unknownCa : Alert.badCertificate
 }
