@@ -281,7 +281,7 @@ export function testApplications(
       }
       await kafka.admin().createTopics([{ name: 'changed-s-changelog', numPartitions: 1 }])
       const message =
-        /changed-s-changelog has 1 partitions and needs 2: reset the application \(kafka-streams-application-reset\)/
+        /s-changelog has 1 partitions and needs 2.*repartition\(\{ name, partitions: 1 \}\)/
       await assert.rejects(open(counting('orders'), 'changed', { logger: {} }).start(), {
         code: 'TOPOLOGY_INVALID',
         message

@@ -199,3 +199,6 @@ export {
 export type { DescribedNode, DescribedSubtopology, TopologyDescription } from './topology/describe.ts'
 export { type SinkOptions, type SourceOptions, type StoreFeed, Topology } from './topology/topology.ts'
 export type { OffsetReset } from './topology/topology-builder.ts'
+export { checkUpgrade, describeState } from './upgrade/check-upgrade.ts'
+export type { StateDescription } from './upgrade/description.ts'
+export type { UpgradeProblem } from './upgrade/problems.ts'

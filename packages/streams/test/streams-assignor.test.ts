@@ -1,4 +1,5 @@
 // Whole rebalances of a classic group, from the bytes of the subscriptions to those of the assignments.
+import { TaskSources } from '../src/assignment/task-sources.ts'
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { randomUuid } from '@odradek/base'
@@ -37,6 +38,7 @@ async function rebalance(
     ({ owns = [], copies = [], zone = '', endsApplication = false, process, offsetSum = end }, at) => {
       const assignor = new StreamsAssignor({
         processId: randomUuid((size) => Buffer.alloc(size, (process ?? at) + 1)),
+        sources: new TaskSources(builder.build().builder, 'app'),
         world: { clock: { now: () => 0, monotonicMs: () => 0 }, logger: { isEnabled: () => false, log() {} } },
         options: readOptions({ applicationId: 'app', clientTags: { zone }, ...options }),
         taskOffsetSums: () =>

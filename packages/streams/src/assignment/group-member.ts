@@ -1,6 +1,7 @@
 // The membership of a thread in the application's group. Classic: the members assign the tasks, in the format of the
 // Java library (streams-assignor.ts). Streams (KIP-1071): the coordinator assigns them and creates the internal topics.
 
+import type { TaskSources } from './task-sources.ts'
 import type { Uuid } from '@odradek/base'
 import { formatAddress, splitAddress } from '@odradek/base'
 import {
@@ -25,6 +26,9 @@ import type { TopicsPlan } from './topics-plan.ts'
 /** What a member uses of its instance of the application. */
 export interface MemberHost extends TasksHost {
   readonly processId: Uuid
+  readonly sources: TaskSources
+  /** The source partitions of each task, as of the last `prepare`. */
+  plannedTasks(): TopicsPlan['tasks']
   prepare(counts: ReadonlyMap<string, number>): Promise<TopicsPlan>
   /** Called when the group has distributed the partitions over the instances. */
   onAssignment(info: Pick<AssignmentInfo, 'partitionsByHost' | 'standbyPartitionsByHost'>): void
@@ -79,6 +83,7 @@ export function groupMember(host: MemberHost, events: MemberEvents): GroupMember
   }
   const assignor = new StreamsAssignor({
     processId: host.processId,
+    sources: host.sources,
     world: host.world,
     options: host.options,
     listEndOffsets: (topicPartitions) => listEndOffsets(host.admin, topicPartitions, { timeoutMs: ENDS_MS }),
@@ -88,8 +93,10 @@ export function groupMember(host: MemberHost, events: MemberEvents): GroupMember
     onAssignment(info) {
       host.onAssignment(info)
       requireTasks(info)
+      // A leader with another topology may number its tasks differently.
+      const standbys = [...info.standbyTasks].filter(([id, inputs]) => inputs.every((input) => host.sources.taskFor(input) === id))
       events.onNews({
-        standbys: new Set(info.standbyTasks.keys()),
+        standbys: new Set(standbys.map(([id]) => id)),
         isReady: true,
         nextRebalanceMs: info.nextRebalanceMs
       })
@@ -142,6 +149,14 @@ const MISSING_CLIENT_TAGS = 6
 /** Heartbeat intervals in which topics that were created a moment ago become known to the coordinator. */
 const PATIENCE_INTERVALS = 2
 
+/** Coordinators reject a changed topology with INVALID_REQUEST, because they do not support topology updates yet. */
+const TOPOLOGY_REFUSALS: readonly number[] = [
+  ErrorCode.INVALID_REQUEST,
+  ErrorCode.STREAMS_INVALID_TOPOLOGY,
+  ErrorCode.STREAMS_INVALID_TOPOLOGY_EPOCH,
+  ErrorCode.STREAMS_TOPOLOGY_FENCED
+]
+
 class GroupApplication implements StreamsApplication {
   readonly processId: string
   readonly topology: StreamsApplication['topology']
@@ -177,9 +192,8 @@ class GroupApplication implements StreamsApplication {
   }
 
   explain(error: KafkaError): KafkaError {
-    if (!/topology/i.test(error.message)) return error
-    const group = this.#host.options.settings['application.id']
-    const message = `${error.message} The group ${group} keeps the topology that its first instance had: stop all instances and delete the group (kafka-streams-groups --delete --group ${group}), which also deletes its offsets; or take another applicationId, or groupProtocol: 'classic'`
+    if (!TOPOLOGY_REFUSALS.includes(error.errorCode)) return error
+    const message = `${error.message} A streams group keeps the topology of its first instance. If the topology has changed, stop all instances and start the new version with groupProtocol: 'classic', which keeps the offsets and the state. Do not delete the group: its input would be processed twice.`
     return new KafkaError(error.errorCode, { message, cause: error, retriable: false })
   }
 

@@ -1,6 +1,7 @@
 // The assignor of streams applications in the classic group protocol. It uses the format of the Java library, so that
 // instances of both can share one application. The leader of the group also creates the internal topics.
 
+import { SOURCES_TAG, type TaskSources } from './task-sources.ts'
 import {
   DecodeError,
   formatAddress,
@@ -38,6 +39,7 @@ type MemberAssignment = Parameters<NonNullable<ConsumerAssignor['onAssignment']>
 
 export interface AssignorHost {
   readonly processId: Uuid
+  readonly sources: TaskSources
   readonly world: Pick<World, 'clock' | 'logger'>
   readonly options: Pick<ReadOptions, 'settings' | 'clientTags' | 'taskAssignor'>
   /** The end offsets of changelogs, by the names of the partitions. */
@@ -53,6 +55,8 @@ export interface AssignorHost {
 interface Member extends AssignableMember {
   readonly info: SubscriptionInfo
   readonly partitions: ReadonlySet<string>
+  /** Its tasks read the same topics as the leader's. */
+  readonly isCompatible: boolean
 }
 
 export class StreamsAssignor implements ConsumerAssignor {
@@ -82,7 +86,7 @@ export class StreamsAssignor implements ConsumerAssignor {
       taskOffsetSums: this.#host.taskOffsetSums(),
       uniqueField: this.#joins,
       errorCode: this.endsApplication ? AssignmentError.SHUTDOWN_REQUESTED : AssignmentError.NONE,
-      clientTags: new Map(Object.entries(options.clientTags))
+      clientTags: new Map([...Object.entries(options.clientTags), [SOURCES_TAG, this.#host.sources.fingerprint]])
     })
   }
 
@@ -105,7 +109,7 @@ export class StreamsAssignor implements ConsumerAssignor {
     )
     const known = [...members]
       .sort(([a], [b]) => (a < b ? -1 : 1))
-      .map(([id, { ownedPartitions, rackId }]): Member => {
+      .map(([id, { ownedPartitions, rackId, topics }]): Member => {
         const info = infos.get(id) as SubscriptionInfo
         const owned = ownedPartitions.map(topicPartitionKey)
         const tasks = owned
@@ -116,13 +120,22 @@ export class StreamsAssignor implements ConsumerAssignor {
           processId: info.processId,
           info,
           rack: rackId ?? undefined,
-          clientTags: info.clientTags,
+          clientTags: new Map([...info.clientTags].filter(([name]) => name !== SOURCES_TAG)),
+ isCompatible: this.#host.sources.agreesWith(info.clientTags.get(SOURCES_TAG), topics),
           partitions: new Set(owned),
           owned: new Set(tasks),
           state: new Set(info.taskOffsetSums.keys())
         }
       })
-    return encodeAssignments(known, await this.#topicPartition(known, plan, partitions), plan)
+
+    const compatible = known.filter(({ isCompatible }) => isCompatible)
+    const placement = await this.#topicPartition(compatible, plan, partitions)
+    if (compatible.length === known.length) return encodeAssignments(known, placement, plan)
+
+    // A static member that restarts with the leader's version triggers no rebalance, so one is scheduled.
+    const { world, options } = this.#host
+    const probeMs = Math.round(world.clock.now()) + options.settings['probing.rebalance.interval.ms']
+    return encodeAssignments(known, { ...placement, probeMs }, plan)
   }
 
   #warnOfAddresses(infos: readonly SubscriptionInfo[]): void {

@@ -28,6 +28,8 @@ export interface PlanOptions {
   readonly applicationId: string
   /** Number of partitions of each topic that exists. */
   readonly counts: ReadonlyMap<string, number>
+  /** Partition counts of existing internal topics, which are kept where the topology allows it. */
+  readonly existing?: ReadonlyMap<string, number>
   /** The additional retention of the changelogs of windows, ms. */
   readonly additionalRetentionMs: number
   /** Settings of the application for all internal topics. */
@@ -69,8 +71,11 @@ export function planTopics(topology: TopologyBuilder, options: PlanOptions): Top
       changelogs: new Map()
     }
 
-  const all = countRepartitions(read, repartitions, counts)
-  for (const topics of topology.copartitionedTopics()) copartition([...topics].map(fullTopicName), repartitions, all)
+  const keptCounts = keptPartitionCounts(topology, read, options)
+  const preferred = new Map([...repartitions].map(([topic, explicit]) => [topic, explicit ?? keptCounts.get(topic)]))
+  const all = countRepartitions(read, preferred, counts)
+  for (const topics of topology.copartitionedTopics())
+    copartition([...topics].map(fullTopicName), { repartitions, keptCounts }, all)
   const internal = new Map<string, InternalTopicPlan>()
   for (const name of repartitions.keys())
     internal.set(name, { partitions: all.get(name) as number, configs: repartitionConfigs(options) })
@@ -151,9 +156,25 @@ function readGroup(
   return { id, sources, sinks, stores: [...connectedStores(topology, nodes)] }
 }
 
+/** An existing repartition topic keeps its partition count, and a new one adopts that of the state that it feeds. */
+function keptPartitionCounts(
+  topology: TopologyBuilder,
+  groups: readonly Group[],
+  { applicationId, existing }: PlanOptions
+): Map<string, number | undefined> {
+  const kept = new Map<string, number | undefined>()
+  for (const { sources, stores } of groups) {
+    const [stateCount] = stores
+      .filter(({ changelog }) => changelog !== undefined)
+      .flatMap(({ name }) => existing?.get(storeChangelogTopic(topology, applicationId, name)) ?? [])
+    for (const topic of sources) kept.set(topic, existing?.get(topic) ?? stateCount)
+  }
+  return kept
+}
+
 /**
- * A repartition topic has as many partitions as the largest topic that its records come from, unless the program sets a
- * number.
+ * A repartition topic has as many partitions as the largest topic that its records come from, unless it already has a
+ * count in `repartitions`.
  */
 function countRepartitions(
   groups: readonly Group[],
@@ -185,12 +206,14 @@ function countRepartitions(
  */
 function copartition(
   topics: readonly string[],
-  repartitions: ReadonlyMap<string, number | undefined>,
+  { repartitions, keptCounts }: Record<'repartitions' | 'keptCounts', ReadonlyMap<string, number | undefined>>,
   counts: Map<string, number>
 ): void {
   const fixed = topics.filter((topic) => !repartitions.has(topic))
   const chosen = fixed.length > 0 ? fixed : topics.filter((topic) => repartitions.get(topic) !== undefined)
-  const wanted = Math.max(...(chosen.length > 0 ? chosen : topics).map((topic) => counts.get(topic) as number))
+  const kept = topics.filter((topic) => keptCounts.get(topic) !== undefined)
+  const deciding = [chosen, kept].find(({ length }) => length > 0) ?? topics
+  const wanted = Math.max(...deciding.map((topic) => counts.get(topic) as number))
   const others = topics.filter((topic) => chosen.includes(topic) || repartitions.get(topic) !== undefined)
   if (others.some((topic) => counts.get(topic) !== wanted)) {
     const said = others.map((topic) => `${topic} ${counts.get(topic)}`).join(', ')

@@ -1,5 +1,6 @@
 // Streams grouped by key, and their aggregations: tables of counts, sums and other values, in total or by window.
 
+import { setStoreTraits } from '../topology/store-traits.ts'
 import { number } from '@odradek/client'
 import { requireSettled, topologyInvalid } from '../errors.ts'
 import { type Aggregation, StreamAggregate } from '../processor/aggregate.ts'
@@ -20,7 +21,7 @@ import { KTable } from './k-table.ts'
 import { type MaterializedOptions, materialize, merged, type NamedOptions, speaksOfStore } from './options.ts'
 import { type Part, part, processorNode, type StreamPart } from './part.ts'
 import { describeRepartition, repartitionNode } from './repartition.ts'
-import { type FixedWindows, SessionWindows, SlidingWindows, type Windowed } from './windows.ts'
+import { type FixedWindows, SessionWindows, SlidingWindows, TimeWindows, UnlimitedWindows, type Windowed } from './windows.ts'
 
 export type EmitStrategy = 'onWindowUpdate' | 'onWindowClose'
 export const EmitStrategy = {
@@ -204,10 +205,18 @@ export function windowAggregate<K, V, VOut>(
   const caching = options.caching !== false && !emitsFinal
   const ofStore = { ...options, key, value, sizeMs, retentionMs, caching, isByTime: emitsFinal }
   const store = timestampedWindowStore<K, VOut>(name, ofStore).ofDsl(windowStoreWithHeaders(name, ofStore))
+  setStoreTraits(store, { kind: 'window', windows: describeWindows(windows) })
   const settings = { store, emitsFinal, ...what }
   return windows instanceof SlidingWindows
     ? new SlidingWindowAggregate(windows, settings)
     : new FixedWindowAggregate(windows, settings)
+}
+
+/** Stored in the topology description and compared as a string, so the wording must not change. */
+function describeWindows(windows: FixedWindows | SlidingWindows): string | undefined {
+  if (windows instanceof SlidingWindows) return `sliding ${windows.timeDifferenceMs} ms`
+  if (windows instanceof UnlimitedWindows) return 'unlimited'
+  return windows instanceof TimeWindows ? `${windows.sizeMs} ms every ${windows.advanceMs} ms` : undefined
 }
 
 export function minimumRetentionMs(windows: FixedWindows | SlidingWindows): number {

@@ -1,5 +1,6 @@
 // A stream of independent records. Functions get the key and the value; both may be null for records without them. They
 // may be async, and results are then those of synchronous functions.
+import { setStoreTraits } from '../topology/store-traits.ts'
 import { inspect } from 'node:util'
 import type { Serde } from '@odradek/client'
 import { requireSettled, topologyInvalid } from '../errors.ts'
@@ -442,6 +443,7 @@ export class KStream<K, V> {
             name: `${name}-Buffer`,
             build: () => new TimeOrderedBuffer<unknown, unknown>(`${name}-Buffer`, serdes as never)
           })
+    setStoreTraits(buffer, { kind: 'join-buffer' })
     const view = table[part].operator.view()
     const supplier = joinWithTable({ view: view as TableView<unknown, unknown>, joiner, isLeft, buffer, graceMs })
     const traits = { joinsNullKeys: isLeft, neededHistoryMs: graceMs }

@@ -1,5 +1,6 @@
 // The nodes of a stream-stream join in the graph: two that store records, two that look up partners, and one that
 // merges the results.
+import { setStoreTraits } from '../topology/store-traits.ts'
 import { passThrough } from '../processor/stream-functions.ts'
 import { type Joiner, keepForJoin, StreamJoin, selfJoin } from '../processor/stream-join.ts'
 import { supplierStores } from '../processor/types.ts'
@@ -72,6 +73,7 @@ export function joinStreams<K, V, VOther, VOut>(
           build: () => new OuterJoinStore<unknown, unknown, unknown>(storesByName.unmatched, serdes as never)
         }).ofDsl()
       : undefined
+  setStoreTraits(unmatched, { kind: 'outer-join' })
   if (unmatched !== undefined) graph.topology.needingTransactions.add('a left or outer join of streams')
   const settings = { windows, joiner, outer, stores, unmatched }
   graph.add(left.node, processorNode(names.leftWindow, keepForJoin(stores.left)))

@@ -22,7 +22,12 @@ export interface StoreHost {
 const STORE_METHODS = 'the methods of a store'
 
 export function storeChangelogTopic(topology: TopologyBuilder, applicationId: string, store: string): string {
-  return topology.sourceChangelogs.get(store) ?? `${applicationId}-${store}-changelog`
+  return topology.sourceChangelogs.get(store) ?? `${applicationId}-${changelogName(topology, store)}`
+}
+
+/** The name of a store's own changelog, without the application id. */
+export function changelogName(topology: TopologyBuilder, store: string): string {
+  return `${topology.previousStoreNames.get(store) ?? store}-changelog`
 }
 
 export function hasChangelog(topology: TopologyBuilder, store: string): boolean {
@@ -56,7 +61,7 @@ export class TaskStores {
       const started = store.init({
         serdes: host.written.defaultsFor({
           topic: changelogTopic,
-          internalTopic: `${applicationId}-${builder.name}-changelog`
+          internalTopic: `${applicationId}-${changelogName(topology, builder.name)}`
         }),
         changelogTopic,
         cache,

@@ -1,7 +1,7 @@
 // Creates the internal topics of an application, with the settings that Kafka Streams gives them.
 import type { Admin } from '@odradek/client'
 import { planTopics, type TopicsPlan } from '../assignment/topics-plan.ts'
-import { topologyInvalid } from '../errors.ts'
+import { toProblem, topologyIncompatible } from '../upgrade/problems.ts'
 import type { TopologyBuilder } from '../topology/topology-builder.ts'
 import type { ReadOptions } from './options.ts'
 
@@ -19,14 +19,21 @@ export class InternalTopics {
   }
 
   /** `counts` are the partitions of existing topics. */
-  async prepare(counts: ReadonlyMap<string, number>): Promise<TopicsPlan> {
+  plan(counts: ReadonlyMap<string, number>): TopicsPlan {
     const { settings, topicConfigs } = this.#options
-    const plan = planTopics(this.#topology, {
+    return planTopics(this.#topology, {
       counts,
+      // The coordinator of a streams group derives all partition counts from the input topics.
+      existing: settings['group.protocol'] === 'streams' ? undefined : new Map([...counts, ...this.#made]),
       topicConfigs,
       applicationId: settings['application.id'],
       additionalRetentionMs: settings['windowstore.changelog.additional.retention.ms']
     })
+  }
+
+  async prepare(counts: ReadonlyMap<string, number>): Promise<TopicsPlan> {
+    const { settings } = this.#options
+    const plan = this.plan(counts)
 
     // The coordinator of a streams group creates the internal topics.
     if (settings['group.protocol'] === 'streams') return plan
@@ -44,10 +51,11 @@ export class InternalTopics {
     const created = await this.#admin.createTopics(topics, { ifNotExists: true })
     for (const { name, numPartitions } of topics) {
       const found = created.get(name)?.numPartitions ?? numPartitions
-      if (found !== numPartitions && found !== -1)
-        throw topologyInvalid(
-          `${name} has ${found} partitions and needs ${numPartitions}: reset the application (kafka-streams-application-reset), or read topics with the former partition count`
-        )
+      if (found !== numPartitions && found !== -1) {
+        const id = settings['application.id']
+        const topic = name.slice(id.length + 1)
+        throw topologyIncompatible(id, [toProblem({ kind: 'partitions-changed', topic, from: found, to: numPartitions })])
+      }
       this.#made.set(name, numPartitions)
     }
     return plan

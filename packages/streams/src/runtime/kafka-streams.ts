@@ -1,6 +1,8 @@
 // An application on a cluster: its threads, its topics, its state. Instances with the same applicationId share the
 // work, also with those in Java.
 
+import { UpgradeCheck } from '../upgrade/startup.ts'
+import { TaskSources } from '../assignment/task-sources.ts'
 import { randomUuid, type Uuid } from '@odradek/base'
 import {
   type Admin,
@@ -472,25 +474,37 @@ export class KafkaStreams implements AsyncDisposable {
 
   async #prepareTopics(): Promise<void> {
     const probe = this.#kafka.consumer()
-    const missing = await this.#awaitSources(probe).finally(() => probe.close())
-    if (missing.length === 0) return
-    const message = `The application reads ${missing.join(', ')}, which ${missing.length === 1 ? 'does' : 'do'} not exist: create it first`
-    throw new KafkaError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, { message, retriable: false })
+    const counts = await this.#awaitSources(probe).finally(() => probe.close())
+    const { missing } = this.#internalTopics.plan(counts)
+    if (missing.length > 0) {
+      const message = `The application reads ${missing.join(', ')}, which ${missing.length === 1 ? 'does' : 'do'} not exist: create it first`
+      throw new KafkaError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, { message, retriable: false })
+    }
+
+    const upgrade = new UpgradeCheck({
+      world: this.#world,
+      kafka: this.#kafka,
+      admin: this.#admin,
+      options: this.#options,
+      topology: this.#topology.builder,
+      plan: (current) => this.#internalTopics.plan(current),
+      warn: (message) => this.#warn(message, undefined)
+    })
+    await this.#prepare(await upgrade.run(counts))
   }
 
   /**
-   * Returns the source topics that are still missing. Brokers learn of a topic a moment after the controller has
+   * Returns the partition counts of all topics. Brokers learn of a topic a moment after the controller has
    * confirmed its creation.
    */
-  async #awaitSources(probe: Consumer): Promise<readonly string[]> {
+  async #awaitSources(probe: Consumer): Promise<ReadonlyMap<string, number>> {
     const { clock, timers } = this.#world
     for (const endMs = clock.monotonicMs() + NEW_TOPIC_MS; ; ) {
       const topics = await probe.listTopics()
-      const { missing } = await this.#prepare(
-        new Map([...topics].map(([topic, partitions]) => [topic, partitions.length]))
-      )
+      const counts = new Map([...topics].map(([topic, partitions]) => [topic, partitions.length]))
+      const { missing } = this.#internalTopics.plan(counts)
       const isComplete = missing.length === 0 && this.#global.task.topics.every((topic) => topics.has(topic))
-      if (isComplete || clock.monotonicMs() >= endMs || this.#closing !== undefined) return missing
+      if (isComplete || clock.monotonicMs() >= endMs || this.#closing !== undefined) return counts
       await new Promise<void>((resolve) => void timers.schedule(NEW_TOPIC_MS / 10, resolve))
     }
   }
@@ -512,6 +526,8 @@ export class KafkaStreams implements AsyncDisposable {
       processId: this.#processId,
       global: this.#global.task,
       started: this.#started,
+      sources: new TaskSources(this.#topology.builder, this.#options.settings['application.id']),
+      plannedTasks: () => this.#metadata.plan?.tasks ?? new Map(),
       prepare: (counts) => this.#prepare(counts),
       isInTransaction: () => [...this.#threads].some((thread) => thread.isInTransaction),
       longestBlockMs: () => Math.max(0, ...Array.from(this.#threads, (thread) => thread.longestBlockMs)),

@@ -121,11 +121,17 @@ export interface StreamsOptions extends Settings, KafkaOptions {
   readonly consumer?: Omit<ConsumerOptions, 'groupId' | 'group.id'>
   /** Options of the producers. */
   readonly producer?: Omit<ProducerOptions, 'transactionalId' | 'transactional.id'>
+  /**
+   * The ids of incompatible topology changes to accept, as printed by a failed `start()`. The affected internal topics
+   * are deleted. An id covers one specific change, so it does not accept a different one in a later deployment.
+   */
+  readonly acceptStateLoss?: readonly string[]
   /** Settings of internal topics. They override those of Kafka Streams. */
   readonly topicConfigs?: Readonly<Record<string, string>>
 }
 
 const own = [
+  'acceptStateLoss',
   'key',
   'value',
   'timestampExtractor',
@@ -296,7 +302,9 @@ function takeOfClients(rest: Values): Record<'consumer' | 'producer', Values> {
   return found
 }
 
-function requireConsistent({ settings, producer, clientTags }: ReadOptions): void {
+function requireConsistent({ settings, producer, clientTags, acceptStateLoss = [] }: ReadOptions): void {
+  if (!Array.isArray(acceptStateLoss) || acceptStateLoss.some((each) => typeof each !== 'string'))
+    throw invalid('acceptStateLoss must be an array of ids: start without it, and copy the ids from the error')
   const { 'application.id': id, 'application.server': server, 'commit.interval.ms': commitMs } = settings
   if (id === '') throw invalid('An application needs an applicationId: its group and its topics are named after it')
   if (settings['state.dir'] !== '' && id.split(/[/\\]/).some((part) => /^\.{0,2}$/.test(part)))

@@ -26,6 +26,10 @@ const asJson: Serde<unknown> = {
   }
 }
 
+export function isDefaultJson(serde: Serde<unknown>): boolean {
+  return serde === asJson
+}
+
 const exactJson = storedValues(asJson)
 const asStoredJson: Serde<unknown> = {
   serialize: (value, topic) => (Buffer.isBuffer(value) ? asJson : exactJson).serialize(value, topic),

@@ -6,7 +6,8 @@ import { ignoreRejection, isThenable, processingFailed } from '../errors.ts'
 import type { FailedRecord, OutgoingRecord, RawRecord } from '../processor/record.ts'
 import type { ReadOptions } from '../runtime/options.ts'
 
-const ADVICE = 'To go on without such records, set onRecordFailure or errorsDeadLetterQueueTopicName'
+const ADVICE = 'To skip such records, set onRecordFailure or errorsDeadLetterQueueTopicName'
+const PROCESSOR_ADVICE = `If a store cannot read its existing values, restore its previous serde. Otherwise the record may be at fault. ${ADVICE}`
 
 /** Throws when the application must stop. Returns the dead letter, if there is one. */
 export function decideOnFailure(
@@ -25,8 +26,9 @@ export function decideOnFailure(
     ignoreRejection(decision)
     throw processingFailed(`${error.message}. onRecordFailure cannot be async: return the decision itself`, error.cause)
   }
+  const advice = failed.node === undefined ? ADVICE : PROCESSOR_ADVICE
   if (decision !== 'continue' && decision !== 'deadLetter')
-    throw onRecordFailure === undefined ? processingFailed(`${error.message}. ${ADVICE}`, error.cause) : error
+    throw onRecordFailure === undefined ? processingFailed(`${error.message}. ${advice}`, error.cause) : error
   return decision === 'deadLetter' ? deadLetter(topic, error, failed.record) : undefined
 }
 

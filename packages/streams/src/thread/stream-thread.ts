@@ -77,6 +77,7 @@ export class StreamThread {
    * Assigned tasks whose folder another thread still has. That thread may need a rebalance, so this one keeps polling.
    */
   #awaited: readonly TaskId[] = []
+  #hasUnusablePartitions = false
   readonly #givingUp = new AbortController()
   #committing: DeletedTopicsWatch | undefined
   #nextCommitMs = 0
@@ -506,7 +507,8 @@ export class StreamThread {
 
   /** Opens the assigned tasks and standbys that are missing. */
   async #open(): Promise<void> {
-    const partitions = this.#consumer.assignment().filter(({ topic, partition }) => !this.#tasks.at(topic, partition))
+    const usable = await this.#suspendIncompleteTasks()
+    const partitions = usable.filter(({ topic, partition }) => !this.#tasks.at(topic, partition))
     const byTask = Map.groupBy(partitions, (topicPartition) => this.#tasks.taskForPartition(topicPartition))
     await this.#tasks.keepStandbys(new Set([...this.#news.standbys, ...byTask.keys()]))
 
@@ -541,6 +543,31 @@ export class StreamThread {
     this.#sinks.invalidate()
     this.#on(this.#news.isReady ? 'joined' : 'unassigned')
     this.#host.onChange()
+  }
+
+  /**
+   * Pauses the partitions that a leader with another topology has assigned without the rest of their task, and returns
+   * the others. The thread still counts as running, because a rolling deployment must proceed to replace that leader.
+   */
+  async #suspendIncompleteTasks(): Promise<readonly TopicPartition[]> {
+    const { sources, world, options } = this.#host
+    const assigned = this.#consumer.assignment()
+    const unusable = sources.findUnusable(assigned, this.#host.plannedTasks())
+    const isRepeated = this.#hasUnusablePartitions
+    this.#hasUnusablePartitions = unusable.length > 0
+    if (unusable.length === 0) return assigned
+
+    this.#consumer.pause(unusable)
+    for (const topicPartition of unusable) await this.#tasks.remove(topicPartition)
+
+    // A restarted static member gets the assignment of its previous version, which one rebalance corrects.
+    const rebalanceMs = world.clock.now() + (isRepeated ? options.settings['probing.rebalance.interval.ms'] : 0)
+    this.#news = { ...this.#news, nextRebalanceMs: Math.min(this.#news.nextRebalanceMs, rebalanceMs) }
+    if (isRepeated) {
+      const names = unusable.map(({ topic, partition }) => partitionKey(topic, partition)).join(', ')
+      this.#log(`The group leader runs another topology. Processing of ${names} resumes when all instances run the same version`, undefined)
+    }
+    return assigned.filter((topicPartition) => !unusable.includes(topicPartition))
   }
 
   /** A source may have its own reset policy, and repartition topics are read from the beginning. */

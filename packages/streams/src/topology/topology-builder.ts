@@ -67,6 +67,8 @@ export class TopologyBuilder {
   readonly internalTopics = new Map<string, InternalTopic>()
   /** Stores that use an existing topic as changelog. */
   readonly sourceChangelogs = new Map<string, string>()
+  /** Stores whose changelog is named after an earlier name of the store. */
+  readonly previousStoreNames = new Map<string, string>()
   readonly globalTopics = new Set<string>()
   /** The kinds of operators that lose a result when a crash lets a changelog overtake their output. */
   readonly needingTransactions = new Set<string>()

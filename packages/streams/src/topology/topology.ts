@@ -1,4 +1,5 @@
 // The public topology, created by StreamsBuilder or node by node.
+import { topologyInvalid } from '../errors.ts'
 import type { Serde } from '@odradek/client'
 import type {
   ProcessorSupplier,
@@ -102,6 +103,15 @@ export class Topology {
 
   connectProcessorAndStateStores(processor: string, stores: Parents): this {
     this.builder.connect(processor, list(stores))
+    return this
+  }
+
+  /** Lets a renamed store keep the changelog, and therefore the state, that it had as `previousStore`. */
+  reuseChangelog({ store, previousStore }: { readonly store: string; readonly previousStore: string }): this {
+    if (this.builder.stores.get(store)?.changelog === undefined)
+      throw topologyInvalid(`There is no store named ${store} with a changelog: topology.describe() lists the stores`)
+    if (!previousStore) throw topologyInvalid(`reuseChangelog() needs the previous name of ${store} in previousStore`)
+    this.builder.previousStoreNames.set(store, previousStore)
     return this
   }
 

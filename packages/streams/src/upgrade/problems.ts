@@ -1,0 +1,104 @@
+// The ways in which a new topology can conflict with existing state, and the message and fix for each.
+import { OdradekError } from '@odradek/base'
+import { fingerprint } from './description.ts'
+
+export interface FormatChange {
+  readonly property: 'kind' | 'key' | 'value' | 'windows' | 'partitionedBy'
+  readonly from: string
+  readonly to: string
+}
+
+/** `topic` is the affected internal topic, without the application id. */
+export type Conflict = { readonly topic: string } & (
+  | { readonly kind: 'store-renamed'; readonly store: string; readonly previousStore: string }
+  | { readonly kind: 'store-removed'; readonly store: string }
+  | { readonly kind: 'store-changed'; readonly store: string; readonly changes: readonly FormatChange[] }
+  | { readonly kind: 'changelog-replaced'; readonly store: string; readonly restoredFrom: string }
+  | { readonly kind: 'partitions-changed'; readonly from: number; readonly to: number }
+  | { readonly kind: 'repartition-removed' }
+  | { readonly kind: 'repartition-changed'; readonly changes: readonly FormatChange[] }
+  | { readonly kind: 'instances-running' }
+)
+
+export type UpgradeProblem = Conflict & {
+  /** The entry for `acceptStateLoss` that accepts this change and no other. Absent if it cannot be accepted. */
+  readonly id?: string
+  /** What would be lost, and how to keep it. */
+  readonly message: string
+}
+
+export function conflictId(conflict: Conflict): string {
+  return `${conflict.topic}:${fingerprint(conflict)}`
+}
+
+export function toProblem(conflict: Conflict): UpgradeProblem {
+  const message = explainConflict(conflict)
+  if (conflict.kind === 'instances-running') return { ...conflict, message }
+  const id = conflictId(conflict)
+  return { ...conflict, id, message: `${message} To delete this data instead, add '${id}' to acceptStateLoss.` }
+}
+
+export function topologyIncompatible(applicationId: string, problems: readonly UpgradeProblem[]): OdradekError {
+  const list = problems.map(({ message }) => `\n- ${message}`).join('')
+  return new OdradekError('TOPOLOGY_INVALID', `The topology is incompatible with the state of ${applicationId}:${list}`, {
+    reason: 'TOPOLOGY_INCOMPATIBLE',
+    details: { problems }
+  })
+}
+
+const DRAIN = 'let the previous version process all its input, and stop all its instances before you start this one'
+const LABELS = { kind: 'type', key: 'key serde', value: 'value serde', windows: 'windows', partitionedBy: 'partitioning serde' }
+
+function explainConflict(conflict: Conflict): string {
+  const { topic } = conflict
+  switch (conflict.kind) {
+    case 'store-renamed':
+      return `The store ${conflict.previousStore} appears to be named ${conflict.store} now, and would lose its state. ${renameFix(conflict)}`
+    case 'store-removed':
+      return `No store uses the changelog of ${conflict.store} any more. Restore that store, or pass its state to another one with topology.reuseChangelog({ store, previousStore: '${changelogStore(topic)}' }).`
+    case 'store-changed':
+      return `The store ${conflict.store} would misread its state: ${listChanges(conflict.changes)}. To keep the state, ${listFixes(conflict.changes)}.`
+    case 'changelog-replaced':
+      return `The store ${conflict.store} was restored from ${conflict.restoredFrom}, and a changelog of its own would lack those records. Build the topology with the optimization reuse.ktable.source.topics, as before.`
+    case 'partitions-changed':
+      return `The internal topic ${topic} has ${conflict.from} partitions and needs ${conflict.to}. To keep the state, pass each input of the stateful operator through repartition({ name, partitions: ${conflict.from} }).`
+    case 'repartition-removed':
+      return `The internal topic ${topic} is no longer read, but may have unprocessed records. ${repartitionFix(topic)}`
+    case 'repartition-changed':
+      return `Unprocessed records in the internal topic ${topic} would be misread: ${listChanges(conflict.changes)}. Either ${listFixes(conflict.changes)}, or ${DRAIN}.`
+    case 'instances-running':
+      return `The internal topic ${topic} cannot be deleted while the application is running. Stop all instances, wait until they have left the group, and start again.`
+  }
+}
+
+export function changelogStore(changelog: string): string {
+  return changelog.replace(/-changelog$/, '')
+}
+
+/** The `store` option sets the exact name for tables and aggregations. Joins and `suppress` append a suffix. */
+function renameFix({ store, previousStore }: { store: string; previousStore: string }): string {
+  const hasStoreOption = /(?<!SUPPRESS-|SUBSCRIPTION-)STATE-STORE-\d{10}$/.test(store)
+  return hasStoreOption
+    ? `Give its operator the option { store: '${previousStore}' }.`
+    : `Call topology.reuseChangelog({ store: '${store}', previousStore: '${previousStore}' }) on the built topology.`
+}
+
+function listChanges(changes: readonly FormatChange[]): string {
+  return changes.map(({ property, from, to }) => `its ${LABELS[property]} changed from ${from} to ${to}`).join(', and ')
+}
+
+function listFixes(changes: readonly FormatChange[]): string {
+  const fixes = changes.map(({ property, from }) => {
+    if (property === 'key' || property === 'value') return `give its operator { ${property}: ${from} }`
+    if (property === 'partitionedBy') return `group or repartition its input, and whatever it is joined with, using { key: ${from} }`
+    return `restore the previous ${LABELS[property]}`
+  })
+  return fixes.join(' and ')
+}
+
+/** The generated topic names of a foreign-key join cannot be set explicitly. */
+function repartitionFix(topic: string): string {
+  if (!topic.endsWith('-repartition')) return `To keep them, ${DRAIN}.`
+  const name = topic.replace(/-repartition$/, '')
+  return `Either keep the topic, with { name: '${name}' } on the groupBy or on a repartition() before the operator, or ${DRAIN}.`
+}
