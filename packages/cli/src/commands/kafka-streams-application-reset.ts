@@ -1,10 +1,11 @@
 // kafka-streams-application-reset: resets the offsets of a Kafka Streams application and deletes its internal topics.
 // Flags, output and exit codes are those of Kafka's tool.
+import { readOwnershipEvidence } from '../groups/ownership-evidence.ts'
 import { OdradekError } from '@odradek/base'
 import type { Admin, MemberDescription, TopicPartition } from '@odradek/client'
 import { partitionKey } from '@odradek/client/admin'
 import { csvRows } from '../groups/csv.ts'
-import { isInternalTopicOf } from '../groups/internal-topics.ts'
+import { DESCRIPTION_SUFFIX, findOwnershipDoubt, isInternalTopicOf } from '../groups/internal-topics.ts'
 import type { PartitionOffset } from '../groups/reset.ts'
 import {
   executionException,
@@ -35,6 +36,7 @@ interface Context {
   readonly options: Options
   readonly io: ToolIo
   readonly applicationId: string
+  readonly target: { readonly bootstrapServer: string; readonly commandConfig: string | undefined }
 }
 
 async function run(options: Options, io: ToolIo): Promise<number> {
@@ -49,7 +51,7 @@ async function run(options: Options, io: ToolIo): Promise<number> {
       bootstrapServer: options.value('bootstrap-server') ?? 'localhost:9092',
       commandConfig: options.value('config-file') ?? options.value('command-config')
     }
-    return await withAdmin(target, io, (admin) => resetApplication({ admin, options, io, applicationId }))
+    return await withAdmin(target, io, (admin) => resetApplication({ admin, options, io, applicationId, target }))
   } catch (error) {
     if (!(error instanceof OdradekError) || error instanceof UsageError) throw error
     io.err(`ERROR: ${javaError(error)}\n${causeLine(error)}`)
@@ -63,8 +65,10 @@ async function resetApplication(context: Context): Promise<number> {
   const topics = stringOrder([...(await wrapped(call('listTopics', admin.listTopics()), executionException)).keys()])
   if (options.has('dry-run'))
     io.out('----Dry run displays the actions which will be performed when running Streams Reset Tool----\n')
+  // A failure to determine the owners must not leave reset offsets beside the old state.
+  const doubts = await findDoubtfulTopics(context, topics)
   const exitCode = await resetOffsets(context, topics)
-  await deleteInternalTopics(context, topics)
+  await deleteInternalTopics(context, topics, doubts)
   return exitCode
 }
 
@@ -297,12 +301,30 @@ function readPlan(path: string, io: ToolIo): PartitionOffset[] {
 
 // ---- internal topics
 
+/** The topics that are deleted only if `--internal-topics` lists them, each with the reason. */
+async function findDoubtfulTopics(context: Context, topics: readonly string[]): Promise<ReadonlyMap<string, string>> {
+  const { options, applicationId } = context
+  const doubts = new Map<string, string>()
+  const candidates = topics.filter((topic) => isInternalTopicOf(applicationId, topic))
+  if (candidates.length === 0 || options.values('internal-topics').length > 0) return doubts
+
+  const evidence = await readOwnershipEvidence(context, topics)
+  for (const topic of candidates) {
+    const doubt = findOwnershipDoubt({ applicationId, topic }, evidence)
+    if (doubt !== undefined) doubts.set(topic, doubt)
+  }
+  return doubts
+}
+
 async function deleteInternalTopics(
   { admin, options, io, applicationId }: Context,
-  topics: readonly string[]
+  topics: readonly string[],
+  doubts: ReadonlyMap<string, string>
 ): Promise<void> {
   const named = [...options.values('input-topics'), ...options.values('intermediate-topics')]
-  const inferred = topics.filter((topic) => !named.includes(topic) && isInternalTopicOf(applicationId, topic))
+  const isInternal = (topic: string): boolean => topic === applicationId + DESCRIPTION_SUFFIX || isInternalTopicOf(applicationId, topic)
+  const inferred = topics.filter((topic) => !named.includes(topic) && !doubts.has(topic) && isInternal(topic))
+  for (const [topic, doubt] of doubts) io.out(`Keeping ${topic}: ${doubt}. Only --internal-topics deletes it.\n`)
   const specified = options.values('internal-topics')
   if (!specified.every((topic) => inferred.includes(topic)))
     throw new ToolError(

@@ -8,14 +8,13 @@ import { type DefaultSerdes, isDefaultJson, toBytes } from './serde-source.ts'
 export interface SerdeFormats {
   readonly key?: string
   readonly value?: string
+  /** The store of an outer join has the values of both sides. */
+  readonly otherValue?: string
 }
 
 const NUMBER_FORMS = ['short', 'int', 'long', 'float', 'double'] as const
 
-/**
- * The formats of the serdes that `resolve` resolves. A derived serde has the format of its parts, and the store of an
- * outer join lists the value formats of both sides.
- */
+/** The formats of the serdes that `resolve` resolves. A derived serde, such as a windowed one, has that of its part. */
 export function observeFormats(defaults: DefaultSerdes, resolve: (defaults: DefaultSerdes) => unknown): SerdeFormats {
   const found: Record<'key' | 'value', (string | undefined)[]> = { key: [], value: [] }
   resolve({
@@ -23,8 +22,7 @@ export function observeFormats(defaults: DefaultSerdes, resolve: (defaults: Defa
     value: defaults.value,
     onResolved: (serde, kind) => found[kind].push(identifyFormat(serde))
   })
-  const values = found.value[0] === undefined ? [] : found.value.filter((format) => format !== undefined)
-  return { key: found.key[0], value: [...new Set(values)].join(', otherValue: ') || undefined }
+  return { key: found.key[0], value: found.value[0], otherValue: found.value[1] }
 }
 
 function identifyFormat(serde: Serde<unknown>): string | undefined {

@@ -74,7 +74,7 @@ function storeConflict({ before, after }: Pair<StoreDescription>, partitions: nu
   // Reading the same JSON input with json() instead of string(), or the reverse, does not change the stored bytes.
   const isSameText = [before, after].every(({ value, inputValue }) => value === inputValue && (value === 'json()' || value === 'string()'))
   const properties: FormatChange['property'][] = ['kind', 'windows', 'key']
-  if (!isSameText) properties.push('value')
+  if (!isSameText) properties.push('value', 'otherValue')
   const changes = formatChanges({ before, after }, properties)
 
   const canMoveKeys = (before.isRepartitioned || after.isRepartitioned) && (partitions !== 1 || changes.length > 0)

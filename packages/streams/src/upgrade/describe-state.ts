@@ -76,7 +76,7 @@ function storeFormats(builder: StoreBuilder, defaults: DefaultSerdes): SerdeForm
       serdes,
       changelogTopic: '',
       record: () => ({ topic: '', partition: -1, offset: -1, timestamp: -1, headers: noHeaders }),
-      open: (part) => new MemoryStorage().open(builder, part),
+      open: () => new MemoryStorage().open(builder),
       log() {}
     })
     store.close?.()

@@ -45,7 +45,7 @@ export interface StoredDescription extends StateDescription {
   readonly dormant?: readonly StoreDescription[]
   /** The fingerprints of recent descriptions, oldest first. */
   readonly history?: readonly string[]
-  /** The partition count of every internal topic that the application owns. The reset tool reads the names. */
+  /** The partition count of every internal topic that the application owns, by name. The reset tool reads this. */
   readonly topics?: Readonly<Record<string, number>>
 }
 

@@ -3,7 +3,7 @@ import { OdradekError } from '@odradek/base'
 import { fingerprint } from './description.ts'
 
 export interface FormatChange {
-  readonly property: 'kind' | 'key' | 'value' | 'windows' | 'partitionedBy'
+  readonly property: 'kind' | 'key' | 'value' | 'otherValue' | 'windows' | 'partitionedBy'
   readonly from: string
   readonly to: string
 }
@@ -47,7 +47,7 @@ export function topologyIncompatible(applicationId: string, problems: readonly U
 }
 
 const DRAIN = 'let the previous version process all its input, and stop all its instances before you start this one'
-const LABELS = { kind: 'type', key: 'key serde', value: 'value serde', windows: 'windows', partitionedBy: 'partitioning serde' }
+const LABELS = { kind: 'type', key: 'key serde', value: 'value serde', otherValue: 'other value serde', windows: 'windows', partitionedBy: 'partitioning serde' }
 
 function explainConflict(conflict: Conflict): string {
   const { topic } = conflict
@@ -89,7 +89,7 @@ function listChanges(changes: readonly FormatChange[]): string {
 
 function listFixes(changes: readonly FormatChange[]): string {
   const fixes = changes.map(({ property, from }) => {
-    if (property === 'key' || property === 'value') return `give its operator { ${property}: ${from} }`
+    if (property === 'key' || property === 'value' || property === 'otherValue') return `give its operator { ${property}: ${from} }`
     if (property === 'partitionedBy') return `group or repartition its input, and whatever it is joined with, using { key: ${from} }`
     return `restore the previous ${LABELS[property]}`
   })
