@@ -280,8 +280,7 @@ export function testApplications(
         return builder.build()
       }
       await kafka.admin().createTopics([{ name: 'changed-s-changelog', numPartitions: 1 }])
-      const message =
-        /s-changelog has 1 partitions and needs 2.*repartition\(\{ name, partitions: 1 \}\)/
+      const message = /s-changelog has 1 partitions and needs 2.*repartition\(\{ name, partitions: 1 \}\)/
       await assert.rejects(open(counting('orders'), 'changed', { logger: {} }).start(), {
         code: 'TOPOLOGY_INVALID',
         message

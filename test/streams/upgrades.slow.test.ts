@@ -12,7 +12,9 @@ import { memoryIo } from '../../packages/cli/test/support/memory-io.ts'
 import { Deployments, type Environment } from '../../packages/streams/test/upgrade/deployments.ts'
 
 for (const seed of [1, 2])
-  test(`a changed topology is refused, or continues every count on disk (seed ${seed})`, { timeout: 240_000 }, async (t) => {
+  test(`a changed topology is refused, or continues every count on disk (seed ${seed})`, {
+    timeout: 240_000
+  }, async (t) => {
     const folder = mkdtempSync(join(tmpdir(), 'odradek-upgrades-'))
     t.after(() => rmSync(folder, { recursive: true, force: true }))
     await using broker = await startKafka()
@@ -37,7 +39,10 @@ test('a reset deletes its own topics and description, and keeps those of stopped
   const admin = kafka.admin()
   // The application `app-old` has neither a description nor a group.
   await admin.createTopics(['in', 'app-old-n-changelog'])
-  for (const [applicationId, store] of [['app', 'v2-totals'], ['app-v2', 'n']]) {
+  for (const [applicationId, store] of [
+    ['app', 'v2-totals'],
+    ['app-v2', 'n']
+  ]) {
     const builder = new StreamsBuilder()
     builder.table('in', { store })
     await using streams = new KafkaStreams(builder.build(), { applicationId, brokers })

@@ -1,11 +1,12 @@
 // Whole rebalances of a classic group, from the bytes of the subscriptions to those of the assignments.
-import { TaskSources } from '../src/assignment/task-sources.ts'
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { randomUuid } from '@odradek/base'
 import { decodeAssignmentInfo } from '../src/assignment/assignment-info.ts'
 import { StreamsAssignor } from '../src/assignment/streams-assignor.ts'
 import { formatTaskId, RUNS_HERE } from '../src/assignment/subscription-info.ts'
+import { TaskSources } from '../src/assignment/task-sources.ts'
 import { planTopics } from '../src/assignment/topics-plan.ts'
 import { StreamsBuilder, type StreamsOptions } from '../src/index.ts'
 import { readOptions } from '../src/runtime/options.ts'

@@ -1,11 +1,12 @@
 // kafka-streams-application-reset: resets the offsets of a Kafka Streams application and deletes its internal topics.
 // Flags, output and exit codes are those of Kafka's tool.
-import { readOwnershipEvidence } from '../groups/ownership-evidence.ts'
+
 import { OdradekError } from '@odradek/base'
 import type { Admin, MemberDescription, TopicPartition } from '@odradek/client'
 import { partitionKey } from '@odradek/client/admin'
 import { csvRows } from '../groups/csv.ts'
 import { DESCRIPTION_SUFFIX, findOwnershipDoubt, isInternalTopicOf } from '../groups/internal-topics.ts'
+import { readOwnershipEvidence } from '../groups/ownership-evidence.ts'
 import type { PartitionOffset } from '../groups/reset.ts'
 import {
   executionException,
@@ -322,7 +323,8 @@ async function deleteInternalTopics(
   doubts: ReadonlyMap<string, string>
 ): Promise<void> {
   const named = [...options.values('input-topics'), ...options.values('intermediate-topics')]
-  const isInternal = (topic: string): boolean => topic === applicationId + DESCRIPTION_SUFFIX || isInternalTopicOf(applicationId, topic)
+  const isInternal = (topic: string): boolean =>
+    topic === applicationId + DESCRIPTION_SUFFIX || isInternalTopicOf(applicationId, topic)
   const inferred = topics.filter((topic) => !named.includes(topic) && !doubts.has(topic) && isInternal(topic))
   for (const [topic, doubt] of doubts) io.out(`Keeping ${topic}: ${doubt}. Only --internal-topics deletes it.\n`)
   const specified = options.values('internal-topics')

@@ -34,7 +34,9 @@ export function findOwnershipDoubt(
   const name = topic.slice(applicationId.length + 1, topic.length - ending.length)
   if (!name.includes('-') || /^(KSTREAM|KTABLE|COGROUPKSTREAM)-/.test(name)) return undefined
 
-  const longer = applicationIds.find((id) => id.length > applicationId.length && `${applicationId}-${name}`.startsWith(`${id}-`))
+  const longer = applicationIds.find(
+    (id) => id.length > applicationId.length && `${applicationId}-${name}`.startsWith(`${id}-`)
+  )
   if (longer !== undefined) return `its name also fits the application ${longer}`
   return own === undefined ? undefined : `the stored topology of ${applicationId} does not list it`
 }

@@ -38,9 +38,15 @@ export async function readOwnershipEvidence(
   for (const id of related) {
     try {
       const names = await readTopicNames(consumer, id + DESCRIPTION_SUFFIX)
-      if (names !== undefined) described.set(id, names.map((name) => `${id}-${name}`))
+      if (names !== undefined)
+        described.set(
+          id,
+          names.map((name) => `${id}-${name}`)
+        )
     } catch (error) {
-      io.err(`WARN: Cannot read ${id}${DESCRIPTION_SUFFIX}, so its topics are inferred from names: ${errorText(error)}\n`)
+      io.err(
+        `WARN: Cannot read ${id}${DESCRIPTION_SUFFIX}, so its topics are inferred from names: ${errorText(error)}\n`
+      )
     }
   }
   return evidence

@@ -3,7 +3,14 @@ import { test } from 'node:test'
 import { findOwnershipDoubt } from '../../src/groups/internal-topics.ts'
 
 const TOPIC = 'app-v2-n-changelog'
-const cases: [title: string, id: string, topic: string, ids: string[], described: Record<string, string[]>, isKept: boolean][] = [
+const cases: [
+  title: string,
+  id: string,
+  topic: string,
+  ids: string[],
+  described: Record<string, string[]>,
+  isKept: boolean
+][] = [
   ['no other application is known', 'app', TOPIC, ['app', 'app-v'], {}, false],
   ['a longer group id fits', 'app', TOPIC, ['app-v2'], {}, true],
   ['only a shorter group id fits', 'app-v2', TOPIC, ['app'], {}, false],
@@ -16,6 +23,9 @@ const cases: [title: string, id: string, topic: string, ids: string[], described
 ]
 for (const [title, applicationId, topic, applicationIds, described, isKept] of cases)
   test(`a reset ${isKept ? 'keeps' : 'deletes'} a topic if ${title}`, () => {
-    const doubt = findOwnershipDoubt({ applicationId, topic }, { applicationIds, described: new Map(Object.entries(described)) })
+    const doubt = findOwnershipDoubt(
+      { applicationId, topic },
+      { applicationIds, described: new Map(Object.entries(described)) }
+    )
     assert.equal(doubt !== undefined, isKept)
   })

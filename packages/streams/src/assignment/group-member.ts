@@ -1,7 +1,6 @@
 // The membership of a thread in the application's group. Classic: the members assign the tasks, in the format of the
 // Java library (streams-assignor.ts). Streams (KIP-1071): the coordinator assigns them and creates the internal topics.
 
-import type { TaskSources } from './task-sources.ts'
 import type { Uuid } from '@odradek/base'
 import { formatAddress, splitAddress } from '@odradek/base'
 import {
@@ -21,6 +20,7 @@ import type { TasksHost } from '../thread/thread-tasks.ts'
 import { AssignmentError, type AssignmentInfo } from './assignment-info.ts'
 import { groupTopology } from './group-topology.ts'
 import { StreamsAssignor } from './streams-assignor.ts'
+import type { TaskSources } from './task-sources.ts'
 import type { TopicsPlan } from './topics-plan.ts'
 
 /** What a member uses of its instance of the application. */
@@ -94,7 +94,9 @@ export function groupMember(host: MemberHost, events: MemberEvents): GroupMember
       host.onAssignment(info)
       requireTasks(info)
       // A leader with another topology may number its tasks differently.
-      const standbys = [...info.standbyTasks].filter(([id, inputs]) => inputs.every((input) => host.sources.taskFor(input) === id))
+      const standbys = [...info.standbyTasks].filter(([id, inputs]) =>
+        inputs.every((input) => host.sources.taskFor(input) === id)
+      )
       events.onNews({
         standbys: new Set(standbys.map(([id]) => id)),
         isReady: true,

@@ -1,7 +1,6 @@
 // The assignor of streams applications in the classic group protocol. It uses the format of the Java library, so that
 // instances of both can share one application. The leader of the group also creates the internal topics.
 
-import { SOURCES_TAG, type TaskSources } from './task-sources.ts'
 import {
   DecodeError,
   formatAddress,
@@ -11,7 +10,6 @@ import {
   withUnusableAddress
 } from '@odradek/base'
 import type { ConsumerAssignor, TopicPartition } from '@odradek/client'
-
 import type { World } from '@odradek/world'
 import type { TaskId } from '../processor/task-id.ts'
 import type { ReadOptions } from '../runtime/options.ts'
@@ -32,6 +30,7 @@ import {
   RUNS_HERE,
   type SubscriptionInfo
 } from './subscription-info.ts'
+import { SOURCES_TAG, type TaskSources } from './task-sources.ts'
 import type { TopicsPlan } from './topics-plan.ts'
 
 type AssignorInput = Parameters<ConsumerAssignor['assign']>[0]
@@ -121,7 +120,7 @@ export class StreamsAssignor implements ConsumerAssignor {
           info,
           rack: rackId ?? undefined,
           clientTags: new Map([...info.clientTags].filter(([name]) => name !== SOURCES_TAG)),
- isCompatible: this.#host.sources.agreesWith(info.clientTags.get(SOURCES_TAG), topics),
+          isCompatible: this.#host.sources.agreesWith(info.clientTags.get(SOURCES_TAG), topics),
           partitions: new Set(owned),
           owned: new Set(tasks),
           state: new Set(info.taskOffsetSums.keys())

@@ -23,7 +23,9 @@ export class TaskSources {
     const groups = topology.groups().filter(({ isGlobal }) => !isGlobal)
     this.#groups = groups.map(({ id, nodes }) => {
       const sources = nodes.filter((node) => node.kind === 'source')
-      const topics = sources.flatMap((source) => source.topics).map((name) => qualifiedTopicName(topology, applicationId, name))
+      const topics = sources
+        .flatMap((source) => source.topics)
+        .map((name) => qualifiedTopicName(topology, applicationId, name))
       return { id, topics: topics.sort(), patterns: sources.flatMap(({ pattern }) => pattern ?? []) }
     })
     this.#named = new Set(this.#groups.flatMap(({ topics }) => topics))
@@ -32,7 +34,9 @@ export class TaskSources {
 
   /** Undefined for a topic that this version does not read. */
   taskFor({ topic, partition }: TopicPartition): TaskId | undefined {
-    const group = this.#groups.find(({ topics, patterns }) => topics.includes(topic) || patterns.some((each) => matches(each, topic)))
+    const group = this.#groups.find(
+      ({ topics, patterns }) => topics.includes(topic) || patterns.some((each) => matches(each, topic))
+    )
     return group && formatTaskId(group.id, partition)
   }
 
@@ -46,7 +50,8 @@ export class TaskSources {
   /** The assigned partitions that belong to no task, or to a task that lacks one of its named sources. */
   findUnusable(assigned: readonly TopicPartition[], tasks: TopicsPlan['tasks']): TopicPartition[] {
     const keys = new Set(assigned.map(topicPartitionKey))
-    const isMissing = (source: TopicPartition): boolean => this.#named.has(source.topic) && !keys.has(topicPartitionKey(source))
+    const isMissing = (source: TopicPartition): boolean =>
+      this.#named.has(source.topic) && !keys.has(topicPartitionKey(source))
     return assigned.filter((partition) => {
       const task = this.taskFor(partition)
       return task === undefined || tasks.get(task)?.some(isMissing)

@@ -1,6 +1,5 @@
 // Streams grouped by key, and their aggregations: tables of counts, sums and other values, in total or by window.
 
-import { setStoreTraits } from '../topology/store-traits.ts'
 import { number } from '@odradek/client'
 import { requireSettled, topologyInvalid } from '../errors.ts'
 import { type Aggregation, StreamAggregate } from '../processor/aggregate.ts'
@@ -15,13 +14,21 @@ import {
   timestampedWindowStore,
   windowStoreWithHeaders
 } from '../state/create-store.ts'
+import { setStoreTraits } from '../topology/store-traits.ts'
 import { CogroupedKStream } from './cogrouped-stream.ts'
 import type { GraphNode, NodeTraits } from './graph.ts'
 import { KTable } from './k-table.ts'
 import { type MaterializedOptions, materialize, merged, type NamedOptions, speaksOfStore } from './options.ts'
 import { type Part, part, processorNode, type StreamPart } from './part.ts'
 import { describeRepartition, repartitionNode } from './repartition.ts'
-import { type FixedWindows, SessionWindows, SlidingWindows, TimeWindows, UnlimitedWindows, type Windowed } from './windows.ts'
+import {
+  type FixedWindows,
+  SessionWindows,
+  SlidingWindows,
+  TimeWindows,
+  UnlimitedWindows,
+  type Windowed
+} from './windows.ts'
 
 export type EmitStrategy = 'onWindowUpdate' | 'onWindowClose'
 export const EmitStrategy = {

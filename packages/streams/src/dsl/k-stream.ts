@@ -1,6 +1,6 @@
 // A stream of independent records. Functions get the key and the value; both may be null for records without them. They
 // may be async, and results are then those of synchronous functions.
-import { setStoreTraits } from '../topology/store-traits.ts'
+
 import { inspect } from 'node:util'
 import type { Serde } from '@odradek/client'
 import { requireSettled, topologyInvalid } from '../errors.ts'
@@ -31,6 +31,7 @@ import {
 import { plainUnlessDefault } from '../serdes/serde-source.ts'
 import { StoreBuilder } from '../state/state-store.ts'
 import { TimeOrderedBuffer } from '../state/time-ordered-buffer.ts'
+import { setStoreTraits } from '../topology/store-traits.ts'
 import { GraphNode, type NodeTraits } from './graph.ts'
 import { KGroupedStream } from './grouped-stream.ts'
 import { type GlobalKTable, KTable } from './k-table.ts'

@@ -1,6 +1,6 @@
 // The nodes of a stream-stream join in the graph: two that store records, two that look up partners, and one that
 // merges the results.
-import { setStoreTraits } from '../topology/store-traits.ts'
+
 import { passThrough } from '../processor/stream-functions.ts'
 import { type Joiner, keepForJoin, StreamJoin, selfJoin } from '../processor/stream-join.ts'
 import { supplierStores } from '../processor/types.ts'
@@ -10,6 +10,7 @@ import { OuterJoinStore } from '../state/outer-join-store.ts'
 import { StoreBuilder } from '../state/state-store.ts'
 import { customStore } from '../state/stores.ts'
 import type { WindowStore } from '../state/window-store.ts'
+import { setStoreTraits } from '../topology/store-traits.ts'
 import type { TopologyBuilder } from '../topology/topology-builder.ts'
 import { GraphNode, type LogicalGraph } from './graph.ts'
 import type { StreamJoinedOptions } from './options.ts'

@@ -1,8 +1,8 @@
 // Creates the internal topics of an application, with the settings that Kafka Streams gives them.
 import type { Admin } from '@odradek/client'
 import { planTopics, type TopicsPlan } from '../assignment/topics-plan.ts'
-import { toProblem, topologyIncompatible } from '../upgrade/problems.ts'
 import type { TopologyBuilder } from '../topology/topology-builder.ts'
+import { toProblem, topologyIncompatible } from '../upgrade/problems.ts'
 import type { ReadOptions } from './options.ts'
 
 export class InternalTopics {
@@ -54,7 +54,9 @@ export class InternalTopics {
       if (found !== numPartitions && found !== -1) {
         const id = settings['application.id']
         const topic = name.slice(id.length + 1)
-        throw topologyIncompatible(id, [toProblem({ kind: 'partitions-changed', topic, from: found, to: numPartitions })])
+        throw topologyIncompatible(id, [
+          toProblem({ kind: 'partitions-changed', topic, from: found, to: numPartitions })
+        ])
       }
       this.#made.set(name, numPartitions)
     }

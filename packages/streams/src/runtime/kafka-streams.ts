@@ -1,8 +1,6 @@
 // An application on a cluster: its threads, its topics, its state. Instances with the same applicationId share the
 // work, also with those in Java.
 
-import { UpgradeCheck } from '../upgrade/startup.ts'
-import { TaskSources } from '../assignment/task-sources.ts'
 import { randomUuid, type Uuid } from '@odradek/base'
 import {
   type Admin,
@@ -17,6 +15,7 @@ import { MetricsSnapshot, worldOf } from '@odradek/client/world'
 import { ErrorCode } from '@odradek/protocol'
 import { type World, warnOfNames } from '@odradek/world'
 import { SHUTDOWN_REQUESTED } from '../assignment/group-member.ts'
+import { TaskSources } from '../assignment/task-sources.ts'
 import type { TopicsPlan } from '../assignment/topics-plan.ts'
 import { isThenable, requireSettled } from '../errors.ts'
 import { createThreadMetrics, ThreadMetrics } from '../metrics/thread-metrics.ts'
@@ -39,6 +38,7 @@ import type { OffsetToCommit } from '../thread/record-collector.ts'
 import { StreamThread, type ThreadHost } from '../thread/stream-thread.ts'
 import { requireExplicitNames } from '../topology/explicit-names.ts'
 import type { Topology } from '../topology/topology.ts'
+import { UpgradeCheck } from '../upgrade/startup.ts'
 import { InternalTopics } from './internal-topics.ts'
 import { type ReadOptions, readOptions, type StreamsOptions } from './options.ts'
 

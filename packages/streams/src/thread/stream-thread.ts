@@ -565,7 +565,10 @@ export class StreamThread {
     this.#news = { ...this.#news, nextRebalanceMs: Math.min(this.#news.nextRebalanceMs, rebalanceMs) }
     if (isRepeated) {
       const names = unusable.map(({ topic, partition }) => partitionKey(topic, partition)).join(', ')
-      this.#log(`The group leader runs another topology. Processing of ${names} resumes when all instances run the same version`, undefined)
+      this.#log(
+        `The group leader runs another topology. Processing of ${names} resumes when all instances run the same version`,
+        undefined
+      )
     }
     return assigned.filter((topicPartition) => !unusable.includes(topicPartition))
   }

@@ -1,6 +1,7 @@
 // The public topology, created by StreamsBuilder or node by node.
-import { topologyInvalid } from '../errors.ts'
+
 import type { Serde } from '@odradek/client'
+import { topologyInvalid } from '../errors.ts'
 import type {
   ProcessorSupplier,
   StreamPartitioner,

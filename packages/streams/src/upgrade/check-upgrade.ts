@@ -11,7 +11,10 @@ import type { UpgradeProblem } from './problems.ts'
 const ASSUMED_PARTITIONS = 2
 
 /** Plain JSON that describes the state of a topology. Save it with a release, and pass it to `checkUpgrade` later. */
-export function describeState(topology: Topology, options: Pick<StreamsOptions, 'key' | 'value'> = {}): StateDescription {
+export function describeState(
+  topology: Topology,
+  options: Pick<StreamsOptions, 'key' | 'value'> = {}
+): StateDescription {
   return describeTopologyState(topology.builder, options)
 }
 
@@ -24,13 +27,20 @@ export function checkUpgrade(
   next: Topology,
   options: Pick<StreamsOptions, 'key' | 'value' | 'acceptStateLoss'> = {}
 ): readonly UpgradeProblem[] {
-  const before = previous instanceof Topology ? describeState(previous, options) : parseDescription(JSON.stringify(previous))
+  const before =
+    previous instanceof Topology ? describeState(previous, options) : parseDescription(JSON.stringify(previous))
   if (before === undefined)
-    throw topologyInvalid('checkUpgrade() needs a topology, or a result of describeState() from this or an earlier release')
+    throw topologyInvalid(
+      'checkUpgrade() needs a topology, or a result of describeState() from this or an earlier release'
+    )
 
   const topics = [...before.stores.map(({ changelog }) => changelog), ...before.repartitions.map(({ name }) => name)]
   return compare(
     { previous: before, next: describeState(next, options), accepted: options.acceptStateLoss ?? [] },
-    { partitions: new Map(topics.map((topic) => [topic, ASSUMED_PARTITIONS])), planned: new Map(), retention: new Map() }
+    {
+      partitions: new Map(topics.map((topic) => [topic, ASSUMED_PARTITIONS])),
+      planned: new Map(),
+      retention: new Map()
+    }
   ).problems
 }

@@ -106,7 +106,7 @@ export class ClusterState {
       if (await isEmpty(topic, partitions).catch(() => false)) empty.add(topic)
     }
 
-    const consumed = [...(offsets?.values() ?? [])].filter(({ offset }) => offset > 0).map(({ topic }) => topic)
+    const consumed = [...(offsets?.values() ?? [])].flatMap((each) => (each !== null && each.offset > 0 ? [each.topic] : []))
     return { isRunning, empty, consumed: new Set(consumed) }
   }
 
@@ -123,12 +123,23 @@ export class ClusterState {
     return false
   }
 
-  async #ranges(name: string, { partitions, timeoutMs }: { partitions: number; timeoutMs: number }): Promise<OffsetRange[]> {
+  async #ranges(
+    name: string,
+    { partitions, timeoutMs }: { partitions: number; timeoutMs: number }
+  ): Promise<OffsetRange[]> {
     const topic = this.fullName(name)
     const list = (spec: 'earliest' | 'latest') =>
-      this.#host.admin.listOffsets(Array.from({ length: partitions }, (_, partition) => ({ topic, partition, spec })), { timeoutMs })
+      this.#host.admin.listOffsets(
+        Array.from({ length: partitions }, (_, partition) => ({ topic, partition, spec })),
+        { timeoutMs }
+      )
     const [starts, ends] = await Promise.all([list('earliest'), list('latest')])
-    return [...ends].map(([key, { partition, offset }]) => ({ topic, partition, start: starts.get(key)?.offset ?? 0, end: offset }))
+    return [...ends].map(([key, { partition, offset }]) => ({
+      topic,
+      partition,
+      start: starts.get(key)?.offset ?? 0,
+      end: offset
+    }))
   }
 
   async *#read({ start, end, ...partition }: OffsetRange, timeoutMs: number) {
@@ -146,7 +157,9 @@ export class ClusterState {
       consumer.seek(partition, start)
       while ((await consumer.position(partition)) < end) {
         if (world.clock.monotonicMs() > deadlineMs)
-          throw new KafkaError(ErrorCode.REQUEST_TIMED_OUT, { message: `Could not read ${partition.topic} within ${timeoutMs} ms` })
+          throw new KafkaError(ErrorCode.REQUEST_TIMED_OUT, {
+            message: `Could not read ${partition.topic} within ${timeoutMs} ms`
+          })
         yield* await consumer.poll({ timeoutMs: 100 })
       }
     } finally {

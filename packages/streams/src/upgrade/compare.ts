@@ -53,12 +53,20 @@ export interface Upgrade {
 export function compare(upgrade: Upgrade, facts: ClusterFacts): Comparison {
   const { previous, next, accepted } = upgrade
   const conflicts = [
-    ...(previous ? findConflicts(previous, next, facts.partitions) : findRenumbered(next, [...facts.partitions.keys()])),
+    ...(previous
+      ? findConflicts(previous, next, facts.partitions)
+      : findRenumbered(next, [...facts.partitions.keys()])),
     ...partitionConflicts(facts)
   ]
-  const { loses = [], recreate = [], keep = [] } = Object.groupBy(conflicts, (conflict) => judge(conflict, upgrade, facts))
+  const {
+    loses = [],
+    recreate = [],
+    keep = []
+  } = Object.groupBy(conflicts, (conflict) => judge(conflict, upgrade, facts))
 
-  const dropped = new Set([...recreate, ...loses.filter((each) => accepted.includes(conflictId(each)))].map(({ topic }) => topic))
+  const dropped = new Set(
+    [...recreate, ...loses.filter((each) => accepted.includes(conflictId(each)))].map(({ topic }) => topic)
+  )
   const deleted = [...dropped].filter((topic) => facts.partitions.has(topic))
   const open = loses.filter(({ topic }) => !dropped.has(topic))
   if (facts.activity?.isRunning) open.push(...deleted.map((topic): Conflict => ({ kind: 'instances-running', topic })))
@@ -76,11 +84,16 @@ export function compare(upgrade: Upgrade, facts: ClusterFacts): Comparison {
   }
 }
 
-function judge(conflict: Conflict, { previous, next }: Upgrade, facts: ClusterFacts): 'harmless' | 'keep' | 'recreate' | 'loses' {
+function judge(
+  conflict: Conflict,
+  { previous, next }: Upgrade,
+  facts: ClusterFacts
+): 'harmless' | 'keep' | 'recreate' | 'loses' {
   const { kind, topic } = conflict
   const { activity } = facts
   if (kind === 'partitions-changed') return 'loses'
-  if (kind === 'changelog-replaced') return activity?.consumed.has(conflict.restoredFrom) === false ? 'harmless' : 'loses'
+  if (kind === 'changelog-replaced')
+    return activity?.consumed.has(conflict.restoredFrom) === false ? 'harmless' : 'loses'
   if (!facts.partitions.has(topic)) return 'harmless'
 
   if (activity?.empty.has(topic) && !activity.isRunning) {
@@ -91,7 +104,8 @@ function judge(conflict: Conflict, { previous, next }: Upgrade, facts: ClusterFa
 
   // A rollback, or an old instance that restarts during a rolling deployment, leaves newer state in place.
   const hasRunBefore = previous?.history?.includes(fingerprint(next)) === true
-  if (kind === 'store-removed' && !facts.planned.has(topic) && (hasRunBefore || isDormant(previous, topic))) return 'keep'
+  if (kind === 'store-removed' && !facts.planned.has(topic) && (hasRunBefore || isDormant(previous, topic)))
+    return 'keep'
   if (kind === 'repartition-removed' && hasRunBefore && activity?.isRunning) return 'keep'
   return 'loses'
 }
@@ -110,7 +124,8 @@ function partitionConflicts({ planned, partitions }: ClusterFacts): Conflict[] {
 
 /** Without a description, these may belong to a renamed store, but also to an application with a longer id. */
 function unexplainedChangelogs({ planned, partitions, activity }: ClusterFacts): string[] {
-  const changelogs = (topics: ReadonlyMap<string, unknown>) => [...topics.keys()].filter((topic) => topic.endsWith('-changelog'))
+  const changelogs = (topics: ReadonlyMap<string, unknown>) =>
+    [...topics.keys()].filter((topic) => topic.endsWith('-changelog'))
   const hasNewStore = changelogs(planned).some((topic) => !partitions.has(topic))
   if (!hasNewStore || activity?.consumed.size === 0) return []
   return changelogs(partitions).filter((topic) => !planned.has(topic) && !activity?.empty.has(topic))

@@ -19,7 +19,8 @@ const hasSameFlow: Match = (a, b) => hasSameInput(a, b) && String(a.sinks) === S
  */
 function pairStores({ stores, dormant = [] }: StoredDescription, next: StateDescription) {
   const rules: Match[] = [
-    (a, b) => hasSameChangelog(a, b) && (!isGenerated(b) || b.name !== changelogStore(b.changelog) || hasSameFlow(a, b)),
+    (a, b) =>
+      hasSameChangelog(a, b) && (!isGenerated(b) || b.name !== changelogStore(b.changelog) || hasSameFlow(a, b)),
     (a, b) => isGenerated(a) && isGenerated(b) && hasSameFlow(a, b) && a.sinks.length > 0,
     (a, b) => hasSameChangelog(a, b) && hasSameInput(a, b),
     (a, b) => isGenerated(a) && isGenerated(b) && hasSameFlow(a, b),
@@ -61,7 +62,10 @@ interface Pair<T> {
   readonly after: T | undefined
 }
 
-function storeConflict({ before, after }: Pair<StoreDescription>, partitions: number | undefined): Conflict | undefined {
+function storeConflict(
+  { before, after }: Pair<StoreDescription>,
+  partitions: number | undefined
+): Conflict | undefined {
   const { changelog: topic, restoredFrom } = before
   // A store that is restored from its input topic has no state of its own to lose.
   if (after?.restoredFrom !== undefined) return undefined
@@ -72,7 +76,9 @@ function storeConflict({ before, after }: Pair<StoreDescription>, partitions: nu
   if (after.changelog !== topic) return renamed(topic, after)
 
   // Reading the same JSON input with json() instead of string(), or the reverse, does not change the stored bytes.
-  const isSameText = [before, after].every(({ value, inputValue }) => value === inputValue && (value === 'json()' || value === 'string()'))
+  const isSameText = before.value !== after.value && [before, after].every(
+    ({ value, inputValue }) => value === inputValue && (value === 'json()' || value === 'string()')
+  )
   const properties: FormatChange['property'][] = ['kind', 'windows', 'key']
   if (!isSameText) properties.push('value', 'otherValue')
   const changes = formatChanges({ before, after }, properties)
@@ -119,10 +125,14 @@ export function findRenumbered(next: StateDescription, existing: readonly string
     }
   }
 
-  for (const [family, names] of Map.groupBy(next.repartitions.map(({ name }) => name), nameFamily)) {
+  for (const [family, names] of Map.groupBy(
+    next.repartitions.map(({ name }) => name),
+    nameFamily
+  )) {
     const topics = families.get(family) ?? []
     if (names.every((name) => topics.includes(name))) continue
-    for (const topic of topics.filter((each) => !names.includes(each))) conflicts.push({ kind: 'repartition-removed', topic })
+    for (const topic of topics.filter((each) => !names.includes(each)))
+      conflicts.push({ kind: 'repartition-removed', topic })
   }
   return conflicts
 }

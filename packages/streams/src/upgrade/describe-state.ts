@@ -1,6 +1,7 @@
 // Describes the state that a topology keeps in Kafka. Global stores and stores without a changelog keep none there.
-import { topologyInvalid } from '../errors.ts'
+
 import { assert, compareText } from '@odradek/base'
+import { topologyInvalid } from '../errors.ts'
 import { noHeaders } from '../processor/record.ts'
 import { connectedStores } from '../processor/task.ts'
 import { changelogName, hasChangelog } from '../processor/task-stores.ts'
@@ -127,7 +128,9 @@ class FlowGraph {
 
   outputTopics(start: TopologyNode): string[] {
     const downstream = reach(start, (node) => this.#children.get(node))
-    const topics = downstream.flatMap((node) => (node.kind === 'sink' && typeof node.topic === 'string' ? [node.topic] : []))
+    const topics = downstream.flatMap((node) =>
+      node.kind === 'sink' && typeof node.topic === 'string' ? [node.topic] : []
+    )
     return [...new Set(topics)].filter((topic) => !this.#topology.internalTopics.has(topic)).sort()
   }
 }

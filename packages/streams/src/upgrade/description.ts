@@ -59,7 +59,9 @@ export function parseDescription(text: string): StoredDescription | undefined {
     const parsed: StoredDescription = JSON.parse(text)
     const { version, stores, repartitions, dormant = [], history = [] } = parsed
     const strings = [
-      ...stores.concat(dormant).flatMap(({ name, changelog, sources, sinks }) => [name, changelog, ...sources, ...sinks]),
+      ...stores
+        .concat(dormant)
+        .flatMap(({ name, changelog, sources, sinks }) => [name, changelog, ...sources, ...sinks]),
       ...repartitions.map(({ name }) => name),
       ...history
     ]

@@ -40,14 +40,25 @@ export function toProblem(conflict: Conflict): UpgradeProblem {
 
 export function topologyIncompatible(applicationId: string, problems: readonly UpgradeProblem[]): OdradekError {
   const list = problems.map(({ message }) => `\n- ${message}`).join('')
-  return new OdradekError('TOPOLOGY_INVALID', `The topology is incompatible with the state of ${applicationId}:${list}`, {
-    reason: 'TOPOLOGY_INCOMPATIBLE',
-    details: { problems }
-  })
+  return new OdradekError(
+    'TOPOLOGY_INVALID',
+    `The topology is incompatible with the state of ${applicationId}:${list}`,
+    {
+      reason: 'TOPOLOGY_INCOMPATIBLE',
+      details: { problems }
+    }
+  )
 }
 
 const DRAIN = 'let the previous version process all its input, and stop all its instances before you start this one'
-const LABELS = { kind: 'type', key: 'key serde', value: 'value serde', otherValue: 'other value serde', windows: 'windows', partitionedBy: 'partitioning serde' }
+const LABELS = {
+  kind: 'type',
+  key: 'key serde',
+  value: 'value serde',
+  otherValue: 'other value serde',
+  windows: 'windows',
+  partitionedBy: 'partitioning serde'
+}
 
 function explainConflict(conflict: Conflict): string {
   const { topic } = conflict
@@ -89,8 +100,10 @@ function listChanges(changes: readonly FormatChange[]): string {
 
 function listFixes(changes: readonly FormatChange[]): string {
   const fixes = changes.map(({ property, from }) => {
-    if (property === 'key' || property === 'value' || property === 'otherValue') return `give its operator { ${property}: ${from} }`
-    if (property === 'partitionedBy') return `group or repartition its input, and whatever it is joined with, using { key: ${from} }`
+    if (property === 'key' || property === 'value' || property === 'otherValue')
+      return `give its operator { ${property}: ${from} }`
+    if (property === 'partitionedBy')
+      return `group or repartition its input, and whatever it is joined with, using { key: ${from} }`
     return `restore the previous ${LABELS[property]}`
   })
   return fixes.join(' and ')

@@ -93,7 +93,9 @@ export class UpgradeCheck {
     const partitions = cluster.withinApplication(counts)
     const { previous, obstacle }: Previous = partitions.has(DESCRIPTION_TOPIC) ? await this.#readPrevious() : {}
     const planned = cluster.withinApplication(this.#host.plan(counts).internal)
-    const expiring = this.#next.stores.filter(({ retentionMs, changelog }) => retentionMs !== undefined && partitions.has(changelog))
+    const expiring = this.#next.stores.filter(
+      ({ retentionMs, changelog }) => retentionMs !== undefined && partitions.has(changelog)
+    )
     const retention = await cluster.readRetention(expiring.map(({ changelog }) => changelog))
 
     const upgrade = { previous, next: this.#next, accepted: options.acceptStateLoss ?? [] }
@@ -119,7 +121,9 @@ export class UpgradeCheck {
     assert(topicId !== undefined, 'a topic is described before it is deleted')
 
     // Brokers before Kafka 2.8 have no topic ids.
-    const { errors } = await this.#host.admin.deleteTopics(topicId === ZERO_UUID ? [name] : { topicIds: [topicId] }).outcomes()
+    const { errors } = await this.#host.admin
+      .deleteTopics(topicId === ZERO_UUID ? [name] : { topicIds: [topicId] })
+      .outcomes()
     for (const error of errors.values()) {
       if (!ALREADY_DELETED.includes(error.code)) throw error
     }
@@ -140,7 +144,8 @@ export class UpgradeCheck {
 
   async #store({ previous, obstacle, description, adjustments, counts }: Assessment): Promise<void> {
     const topic = this.#cluster.fullName(DESCRIPTION_TOPIC)
-    const warn = (reason: string): void => this.#host.warn(`Topology changes are not fully checked, because ${topic} ${reason}.`)
+    const warn = (reason: string): void =>
+      this.#host.warn(`Topology changes are not fully checked, because ${topic} ${reason}.`)
     if (previous === undefined && description.stores.length === 0) return
     if (obstacle !== undefined) return warn(obstacle)
 

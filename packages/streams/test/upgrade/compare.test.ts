@@ -2,7 +2,15 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { bigint, json, number, string } from '@odradek/client'
 import { planTopics } from '../../src/assignment/topics-plan.ts'
-import { checkUpgrade, describeState, JoinWindows, SessionWindows, StreamsBuilder, TimeWindows, type Topology } from '../../src/index.ts'
+import {
+  checkUpgrade,
+  describeState,
+  JoinWindows,
+  SessionWindows,
+  StreamsBuilder,
+  TimeWindows,
+  type Topology
+} from '../../src/index.ts'
 import { type Activity, type ClusterFacts, compare } from '../../src/upgrade/compare.ts'
 import type { StoredDescription } from '../../src/upgrade/description.ts'
 
@@ -21,13 +29,23 @@ function input(builder: StreamsBuilder, filters = 0) {
 const named = { store: 's' }
 const stateless = build((b) => input(b).to('out'))
 const count = (options: object, filters = 0) => build((b) => input(b, filters).groupByKey().count(options))
-const regrouped = (options: object) => build((b) => input(b).groupBy((key) => key, options).count({ ...named, key: string() }))
-const windowed = (sizeMs: number, graceMs = 0) => build((b) => input(b).groupByKey().windowedBy(new TimeWindows(sizeMs, { graceMs })).count(named))
-const sessions = (gapMs: number) => build((b) => input(b).groupByKey().windowedBy(new SessionWindows(gapMs)).count(named))
+const regrouped = (options: object) =>
+  build((b) =>
+    input(b)
+      .groupBy((key) => key, options)
+      .count({ ...named, key: string() })
+  )
+const windowed = (sizeMs: number, graceMs = 0) =>
+  build((b) => input(b).groupByKey().windowedBy(new TimeWindows(sizeMs, { graceMs })).count(named))
+const sessions = (gapMs: number) =>
+  build((b) => input(b).groupByKey().windowedBy(new SessionWindows(gapMs)).count(named))
 const counts = (...topics: string[]) => build((b) => topics.map((topic) => b.stream(topic, text).groupByKey().count()))
-const table = (options: object, optimization?: string) => build((b) => b.table('a', { ...text, ...named, ...options }), optimization)
-const join = (ms: number, options: object, filters = 0) => build((b) => input(b, filters).leftJoin(b.stream('b', text), (value) => value, new JoinWindows(ms), options))
-const suppressed = (filters: number) => build((b) => input(b, filters).groupByKey().count(named).suppress({ untilTimeLimitMs: 1 }))
+const table = (options: object, optimization?: string) =>
+  build((b) => b.table('a', { ...text, ...named, ...options }), optimization)
+const join = (ms: number, options: object, filters = 0) =>
+  build((b) => input(b, filters).leftJoin(b.stream('b', text), (value) => value, new JoinWindows(ms), options))
+const suppressed = (filters: number) =>
+  build((b) => input(b, filters).groupByKey().count(named).suppress({ untilTimeLimitMs: 1 }))
 const custom = { serialize: () => assert.fail('a custom serde was called'), deserialize: () => 0 }
 const double = count({ ...named, value: number() })
 
@@ -53,14 +71,22 @@ const edits: [title: string, previous: Topology, next: Topology, kinds: string[]
   ['sessions instead of windows', windowed(10), sessions(10), ['store-changed']],
   ['a longer session gap', sessions(10), sessions(50), []],
   ['a longer join window', join(10, named), join(50, named), []],
-  ['another serde in a join', join(10, named), join(10, { ...named, otherValue: json() }), ['store-changed', 'store-changed']],
+  [
+    'another serde in a join',
+    join(10, named),
+    join(10, { ...named, otherValue: json() }),
+    ['store-changed', 'store-changed']
+  ],
   ['a renamed table that is restored from its input', table({}, 'all'), table({ store: 't' }, 'all'), []],
   ['a table that is no longer restored from its input', table({}, 'all'), table({}), ['changelog-replaced']]
 ]
 for (const [title, previous, next, kinds] of edits)
   test(`${kinds.length === 0 ? 'accepts' : 'refuses'} ${title}`, () => {
     const problems = checkUpgrade(JSON.parse(JSON.stringify(describeState(previous))), next)
-    assert.deepEqual(problems.map(({ kind }) => kind), kinds)
+    assert.deepEqual(
+      problems.map(({ kind }) => kind),
+      kinds
+    )
     assert.deepEqual(checkUpgrade(previous, next, { acceptStateLoss: problems.flatMap(({ id }) => id ?? []) }), [])
   })
 
@@ -73,9 +99,13 @@ test('the advice for renumbered stores and topics works as printed', () => {
 
   for (const version of [suppressed, (filters: number) => join(10, {}, filters)]) {
     const next = version(1)
-    const advice = checkUpgrade(version(0), next).map((problem) => problem.message).join()
+    const advice = checkUpgrade(version(0), next)
+      .map((problem) => problem.message)
+      .join()
     assert.notEqual(advice, '')
-    for (const [, store, previousStore] of advice.matchAll(/reuseChangelog\(\{ store: '(.+?)', previousStore: '(.+?)'/g)) {
+    for (const [, store, previousStore] of advice.matchAll(
+      /reuseChangelog\(\{ store: '(.+?)', previousStore: '(.+?)'/g
+    )) {
       assert.equal(store.replace(/\d+/, ''), previousStore.replace(/\d+/, ''))
       next.reuseChangelog({ store, previousStore })
     }
@@ -85,7 +115,8 @@ test('the advice for renumbered stores and topics works as printed', () => {
 
 test('an accepted id does not accept the next change of the same store', () => {
   const acceptStateLoss = checkUpgrade(windowed(10), windowed(20)).flatMap(({ id }) => id ?? [])
-  for (const next of [windowed(30), windowed(10), stateless]) assert.equal(checkUpgrade(windowed(20), next, { acceptStateLoss }).length, 1)
+  for (const next of [windowed(30), windowed(10), stateless])
+    assert.equal(checkUpgrade(windowed(20), next, { acceptStateLoss }).length, 1)
 })
 
 test('invalid descriptions and shared changelogs are rejected', () => {
@@ -105,7 +136,14 @@ function deploy(versions: readonly Topology[], { isUndescribed, ...facts }: Situ
   let previous: StoredDescription | undefined
   let summary: string[] = []
   for (const [at, topology] of versions.entries()) {
-    const { internal } = planTopics(topology.builder, { applicationId: '', counts: new Map([['a', 2], ['b', 2]]), additionalRetentionMs: 5 })
+    const { internal } = planTopics(topology.builder, {
+      applicationId: '',
+      counts: new Map([
+        ['a', 2],
+        ['b', 2]
+      ]),
+      additionalRetentionMs: 5
+    })
     const { problems, adjustments, unused, description } = compare(
       { previous: isUndescribed ? undefined : previous, next: describeState(topology), accepted: [] },
       {
@@ -115,7 +153,10 @@ function deploy(versions: readonly Topology[], { isUndescribed, ...facts }: Situ
         ...(at === versions.length - 1 && facts)
       }
     )
-    const effects = [...adjustments.map((each) => ('value' in each ? `${each.name}=${each.value}` : each.kind)), ...unused]
+    const effects = [
+      ...adjustments.map((each) => ('value' in each ? `${each.name}=${each.value}` : each.kind)),
+      ...unused
+    ]
     summary = problems.length > 0 ? problems.map(({ kind }) => kind) : effects
     previous = description
   }
@@ -131,7 +172,12 @@ const situations: [title: string, versions: Topology[], situation: Situation, ex
   ['deleted state cannot be lost', [count(named), double], { partitions: new Map() }, []],
   ['an empty store can change', [count(named), double], { activity: idle }, []],
   ['running instances can still fill an empty store', [count(named), double], { activity: running }, ['store-changed']],
-  ['an empty changelog of another type is replaced', [windowed(10), count(named)], { activity: idle }, ['delete-topic']],
+  [
+    'an empty changelog of another type is replaced',
+    [windowed(10), count(named)],
+    { activity: idle },
+    ['delete-topic']
+  ],
   ['a drained repartition topic can be renamed', [regrouped({}), regrouped({ name: 'r' })], { activity: idle }, []],
   ['a rollback keeps the newer store', [stateless, count(named), stateless], {}, ['s-changelog']],
   ['a dormant store is reported once', [stateless, count(named), stateless, stateless], {}, []],
@@ -141,12 +187,27 @@ const situations: [title: string, versions: Topology[], situation: Situation, ex
   ['retention never shrinks', [windowed(10, 90), windowed(10)], retaining(105), []],
   ['unlimited retention stays', [windowed(10), windowed(10, 90)], retaining(-1), []],
   ['a sufficient override stays', [windowed(10), windowed(10)], retaining(12), []],
-  ['an insufficient retention is raised', [windowed(10), windowed(10)], { ...retaining(9), ...undescribed }, ['retention.ms=15']],
+  [
+    'an insufficient retention is raised',
+    [windowed(10), windowed(10)],
+    { ...retaining(9), ...undescribed },
+    ['retention.ms=15']
+  ],
   ['compaction waits for a new history', [table({}), table({ historyMs: 7 })], {}, ['min.compaction.lag.ms=86400007']],
   ['an unchanged application needs no description', [count({}), count({})], undescribed, []],
   ['renumbering is found without a description', [count({}), count({}, 1)], undescribed, ['store-renamed']],
-  ['a rename without a description is only suspected', [count(named), count({ store: 't' })], undescribed, ['s-changelog']],
-  ['a new application ignores similar topics', [count(named)], { partitions: new Map([['v2-s-changelog', 2]]), activity: idle }, []]
+  [
+    'a rename without a description is only suspected',
+    [count(named), count({ store: 't' })],
+    undescribed,
+    ['s-changelog']
+  ],
+  [
+    'a new application ignores similar topics',
+    [count(named)],
+    { partitions: new Map([['v2-s-changelog', 2]]), activity: idle },
+    []
+  ]
 ]
 for (const [title, versions, situation, expected] of situations)
   test(title, () => assert.deepEqual(deploy(versions, situation), expected))

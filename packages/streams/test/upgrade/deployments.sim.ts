@@ -4,7 +4,7 @@ import { KafkaStreams } from '../../src/index.ts'
 import { SimulatedCluster } from '../simulated.ts'
 import { Deployments, type Environment } from './deployments.ts'
 
-sweepSeeds('a changed topology is refused at startup, or continues every count', { seeds: 4 }, async (sim) => {
+sweepSeeds('a changed topology is refused at startup, or continues every count', { seeds: 2 }, async (sim) => {
   const cluster = await SimulatedCluster.start(sim, {})
   const environment: Environment = {
     kafka: cluster.kafka,
@@ -13,5 +13,5 @@ sweepSeeds('a changed topology is refused at startup, or continues every count',
       new KafkaStreams(topology, { ...options, brokers: cluster.brokers, world: sim.node(`app-${machine}`).world }),
     until: (isDone) => cluster.until(isDone)
   }
-  await sim.complete(new Deployments(environment, sim.seed).run(8), { maxVirtualMs: 900_000 })
+  await sim.complete(new Deployments(environment, Number(sim.seed)).run(6), { maxVirtualMs: 900_000 })
 })

@@ -3,7 +3,14 @@
 import assert from 'node:assert/strict'
 import { createPrng, OdradekError } from '@odradek/base'
 import { type Kafka, number } from '@odradek/client'
-import { type KafkaStreams, StreamsBuilder, type StreamsOptions, TimeWindows, type Topology, type UpgradeProblem } from '../../src/index.ts'
+import {
+  type KafkaStreams,
+  StreamsBuilder,
+  type StreamsOptions,
+  TimeWindows,
+  type Topology,
+  type UpgradeProblem
+} from '../../src/index.ts'
 import { text } from '../simulated.ts'
 
 export interface Environment {
@@ -41,12 +48,18 @@ function build(counters: readonly Counter[]): Topology {
     let stream = builder.stream(input, text)
     if (isMerged) stream = stream.merge(builder.stream(`${input}-more`, text))
     for (let count = 0; count < filters; count++) stream = stream.filter(() => true)
-    const grouped = isRegrouped ? stream.groupBy((key) => key, { ...text, name: `by-${input}` }) : stream.groupByKey(text)
+    const grouped = isRegrouped
+      ? stream.groupBy((key) => key, { ...text, name: `by-${input}` })
+      : stream.groupByKey(text)
     const options = { store, caching: false, value: number(isDouble ? 'double' : 'long') }
     const counts =
       windowMs === undefined
         ? grouped.count(options).toStream()
-        : grouped.windowedBy(new TimeWindows(windowMs, { graceMs })).count(options).toStream().selectKey(({ key }) => key)
+        : grouped
+            .windowedBy(new TimeWindows(windowMs, { graceMs }))
+            .count(options)
+            .toStream()
+            .selectKey(({ key }) => key)
     counts.mapValues((key, count) => `${input} ${key} ${count}`).to('out', text)
   }
   const topology = builder.build()
@@ -87,7 +100,9 @@ export class Deployments {
 
   async run(count: number): Promise<void> {
     const topics = ['out', ...INPUTS, ...INPUTS.map((input) => `${input}-more`)]
-    await this.#environment.kafka.admin().createTopics(topics.map((name) => ({ name, numPartitions: name === 'out' ? 1 : 2 })))
+    await this.#environment.kafka
+      .admin()
+      .createTopics(topics.map((name) => ({ name, numPartitions: name === 'out' ? 1 : 2 })))
     this.#counters = INPUTS.slice(0, 2).map((input) => this.#newCounter(input))
     try {
       for (let step = 0; step <= count; step++) {
@@ -236,7 +251,10 @@ export class Deployments {
     const { kafka, timestamp } = this.#environment
     await using producer = kafka.producer()
     for (const { input } of counters) {
-      await producer.sendBatch(input, KEYS.map((key) => ({ key, value: 'x', timestamp })))
+      await producer.sendBatch(
+        input,
+        KEYS.map((key) => ({ key, value: 'x', timestamp }))
+      )
       for (const name of KEYS.map((key) => `${input} ${key}`)) {
         this.#counts.set(name, (this.#counts.get(name) ?? 0) + 1)
         this.#expected.push(`${name} ${this.#counts.get(name)}`)
@@ -245,7 +263,10 @@ export class Deployments {
   }
 
   async #verify(): Promise<void> {
-    await using consumer = this.#environment.kafka.consumer({ isolationLevel: 'read_committed', autoOffsetReset: 'earliest' })
+    await using consumer = this.#environment.kafka.consumer({
+      isolationLevel: 'read_committed',
+      autoOffsetReset: 'earliest'
+    })
     consumer.assign([{ topic: 'out', partition: 0 }])
     const actual: string[] = []
     await this.#environment.until(async () => {

@@ -28,21 +28,33 @@ type Step = (stream: KStream<string, string>) => KStream<string, string>
 
 function counting(step: Step = (stream) => stream, options: object = {}): Program {
   return (builder) =>
-    step(builder.stream('in', text)).groupByKey(text).count({ store: 'n', caching: false, ...options })
-      .toStream().mapValues((_, count) => String(count)).to('out', text)
+    step(builder.stream('in', text))
+      .groupByKey(text)
+      .count({ store: 'n', caching: false, ...options })
+      .toStream()
+      .mapValues((_, count) => String(count))
+      .to('out', text)
 }
 const passing: Program = (builder) => builder.stream('in', text).to('out', text)
 const via = (name: string, partitions?: number) => counting((stream) => stream.repartition({ name, partitions }))
 
 /** Runs a version for one record of each key, checks that every key has this output, and returns the warnings. */
-async function deploy(cluster: SimulatedCluster, program: Program, output: string, options: StreamsOptions = {}): Promise<string[]> {
+async function deploy(
+  cluster: SimulatedCluster,
+  program: Program,
+  output: string,
+  options: StreamsOptions = {}
+): Promise<string[]> {
   const { world, warnings } = cluster.machine('a')
   const before = (await cluster.values('out')).length
   await using streams = cluster.instance('a', program, { ...exactlyOnce, ...options, world })
   await streams.start()
   await cluster.send('in', records)
   await cluster.until(async () => (await cluster.values('out')).length >= before + KEYS.length)
-  assert.deepEqual((await cluster.values('out')).slice(before), KEYS.map(() => output))
+  assert.deepEqual(
+    (await cluster.values('out')).slice(before),
+    KEYS.map(() => output)
+  )
   return warnings
 }
 
@@ -50,18 +62,30 @@ async function refusals(cluster: SimulatedCluster, program: Program, options?: S
   return (await tryStart(cluster.instance('b', program, options))).map(({ kind }) => kind)
 }
 
-scenario('a stateless application creates no topic, and an unchanged one writes its description once', async (cluster) => {
-  assert.deepEqual(await deploy(cluster, passing, 'x'), [])
-  assert.equal((await cluster.admin.listTopics()).size, 3)
-  for (const count of ['1', '2']) assert.deepEqual(await deploy(cluster, counting(), count), [])
-  assert.equal((await cluster.values(DESCRIPTION)).length, 1)
-})
+scenario(
+  'a stateless application creates no topic, and an unchanged one writes its description once',
+  async (cluster) => {
+    assert.deepEqual(await deploy(cluster, passing, 'x'), [])
+    assert.equal((await cluster.admin.listTopics()).size, 3)
+    for (const count of ['1', '2']) assert.deepEqual(await deploy(cluster, counting(), count), [])
+    assert.equal((await cluster.values(DESCRIPTION)).length, 1)
+  }
+)
 
 for (const operation of ['ALL', 'READ', 'WRITE'] as const)
   scenario(`an application that is denied ${operation} on the description warns once and runs`, async (cluster) => {
     await deploy(cluster, counting(), '1')
-    const acl = { resourceType: 'TOPIC', resourceName: DESCRIPTION, patternType: 'LITERAL', principal: 'User:ANONYMOUS', host: '*' } as const
-    await cluster.admin.createAcls([{ ...acl, operation: 'ALL', permissionType: 'ALLOW' }, { ...acl, operation, permissionType: 'DENY' }])
+    const acl = {
+      resourceType: 'TOPIC',
+      resourceName: DESCRIPTION,
+      patternType: 'LITERAL',
+      principal: 'User:ANONYMOUS',
+      host: '*'
+    } as const
+    await cluster.admin.createAcls([
+      { ...acl, operation: 'ALL', permission: 'ALLOW' },
+      { ...acl, operation, permission: 'DENY' }
+    ])
     await cluster.sleep(500)
     const warnings = await deploy(cluster, via('r'), '2')
     assert.equal(warnings.length, 1, warnings.join('\n'))
@@ -100,7 +124,8 @@ scenario('accepted state is deleted once, and only while the application is stop
 scenario('a longer grace period raises the retention of the changelog', async (cluster) => {
   for (const graceMs of [0, 5000]) {
     await using streams = cluster.instance('a', (builder) =>
-      builder.stream('in', text).groupByKey().windowedBy(new TimeWindows(1000, { graceMs })).count({ store: 'n' }))
+      builder.stream('in', text).groupByKey().windowedBy(new TimeWindows(1000, { graceMs })).count({ store: 'n' })
+    )
     await streams.start()
   }
   const [{ entries }] = (await cluster.admin.describeConfigs([{ type: 'TOPIC', name: 'app-n-changelog' }])).values()
@@ -124,14 +149,23 @@ scenario('a repartition topic cannot be renamed while it has unprocessed records
 
 scenario('the advice for a changed topology in a streams group keeps offsets and state', async (cluster) => {
   await deploy(cluster, counting(), '1', { groupProtocol: 'streams' })
-  await assert.rejects(cluster.instance('b', via('r'), { groupProtocol: 'streams' }).start(), /groupProtocol: 'classic'/)
+  await assert.rejects(
+    cluster.instance('b', via('r'), { groupProtocol: 'streams' }).start(),
+    /groupProtocol: 'classic'/
+  )
   await deploy(cluster, via('r'), '2')
   await deploy(cluster, via('r'), '3', { groupProtocol: 'streams' })
 })
 
 const joining: Program = (builder) =>
-  builder.stream('in', text).join(builder.table('users', { ...text, store: 'users' }), (value) => value).to('out', text)
-const separate: Program = (builder, sleep) => [builder.table('users', { ...text, store: 'users' }), passing(builder, sleep)]
+  builder
+    .stream('in', text)
+    .join(builder.table('users', { ...text, store: 'users' }), (value) => value)
+    .to('out', text)
+const separate: Program = (builder, sleep) => [
+  builder.table('users', { ...text, store: 'users' }),
+  passing(builder, sleep)
+]
 
 for (const [title, leader, follower] of [
   ['adds a source', passing, joining],
@@ -140,22 +174,30 @@ for (const [title, leader, follower] of [
   ['separates two sources', joining, separate]
 ] as const) {
   for (const isLeaderAware of [true, false])
-    scenario(`a rolling deployment that ${title} loses nothing, if the leader ${isLeaderAware ? 'notices' : 'ignores'} it`, async (cluster, t) => {
-      if (!isLeaderAware) t.mock.method(TaskSources.prototype, 'agreesWith', () => true)
-      await cluster.send('users', records)
-      const output = cluster.follow('out')
-      const [first, second] = [leader, follower].map((program, at) => cluster.instance(`app-${at}`, program, { ...exactlyOnce, numStandbyReplicas: 1 }))
-      await first.start()
-      await second.start()
-      await cluster.sleep(3000)
-      await cluster.send('in', records)
-      await cluster.sleep(2000)
-      if (isLeaderAware) assert.equal(output.length, KEYS.length, 'processing continues during the deployment')
+    scenario(
+      `a rolling deployment that ${title} loses nothing, if the leader ${isLeaderAware ? 'notices' : 'ignores'} it`,
+      async (cluster, t) => {
+        if (!isLeaderAware) t.mock.method(TaskSources.prototype, 'agreesWith', () => true)
+        await cluster.send('users', records)
+        const output = cluster.follow('out')
+        const [first, second] = [leader, follower].map((program, at) =>
+          cluster.instance(`app-${at}`, program, { ...exactlyOnce, numStandbyReplicas: 1 })
+        )
+        await first.start()
+        await second.start()
+        await cluster.sleep(3000)
+        await cluster.send('in', records)
+        await cluster.sleep(2000)
+        if (isLeaderAware) assert.equal(output.length, KEYS.length, 'processing continues during the deployment')
 
-      await first.close()
-      await cluster.send('in', records)
-      await cluster.until(() => second.error ?? output.length >= 2 * KEYS.length)
-      assert.deepEqual([first.error, second.error], [undefined, undefined])
-      assert.deepEqual(output.sort(), KEYS.flatMap((key) => [`${key}=x`, `${key}=x`]))
-    })
+        await first.close()
+        await cluster.send('in', records)
+        await cluster.until(() => second.error ?? output.length >= 2 * KEYS.length)
+        assert.deepEqual([first.error, second.error], [undefined, undefined])
+        assert.deepEqual(
+          output.sort(),
+          KEYS.flatMap((key) => [`${key}=x`, `${key}=x`])
+        )
+      }
+    )
 }

@@ -8,7 +8,14 @@ const date = new Date('2026-03-01T00:00:00Z')
 function storeDate(value: Serde<{ last: unknown }> | undefined): unknown {
   const visits = topic('visits', { key: string(), value: string() })
   const builder = new StreamsBuilder()
-  builder.stream(visits).groupByKey().aggregate<{ last: unknown }>(() => ({ last: null }), () => ({ last: date }), { store: 's', value })
+  builder
+    .stream(visits)
+    .groupByKey()
+    .aggregate<{ last: unknown }>(
+      () => ({ last: null }),
+      () => ({ last: date }),
+      { store: 's', value }
+    )
   using driver = new TopologyTestDriver(builder.build())
   driver.createInputTopic(visits).pipeInput('ann', '/tea')
   return driver.getKeyValueStore('s').get('ann')
