@@ -106,7 +106,9 @@ export class ClusterState {
       if (await isEmpty(topic, partitions).catch(() => false)) empty.add(topic)
     }
 
-    const consumed = [...(offsets?.values() ?? [])].flatMap((each) => (each !== null && each.offset > 0 ? [each.topic] : []))
+    const consumed = [...(offsets?.values() ?? [])].flatMap((each) =>
+      each !== null && each.offset > 0 ? [each.topic] : []
+    )
     return { isRunning, empty, consumed: new Set(consumed) }
   }
 

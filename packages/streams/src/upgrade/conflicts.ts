@@ -76,9 +76,11 @@ function storeConflict(
   if (after.changelog !== topic) return renamed(topic, after)
 
   // Reading the same JSON input with json() instead of string(), or the reverse, does not change the stored bytes.
-  const isSameText = before.value !== after.value && [before, after].every(
-    ({ value, inputValue }) => value === inputValue && (value === 'json()' || value === 'string()')
-  )
+  const isSameText =
+    before.value !== after.value &&
+    [before, after].every(
+      ({ value, inputValue }) => value === inputValue && (value === 'json()' || value === 'string()')
+    )
   const properties: FormatChange['property'][] = ['kind', 'windows', 'key']
   if (!isSameText) properties.push('value', 'otherValue')
   const changes = formatChanges({ before, after }, properties)
