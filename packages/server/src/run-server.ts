@@ -164,7 +164,7 @@ export async function runServer(options: RunServerOptions): Promise<number> {
 
 /** Runs a joined node that is started without --join. With the default settings it could delete records too early. */
 async function runWithJoinedSettings(options: RunServerOptions, config: BrokerConfig): Promise<number> {
-  const joined = await readJoined(nodeDisk, config.metadataLogDir)
+  const joined = await readJoined(nodeDisk, config.metadataLogDir, { hasJoinOption: false })
   assert(joined !== undefined, 'the node has joined')
 
   // Such a command names its quorum itself.

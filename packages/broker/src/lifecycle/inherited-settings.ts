@@ -7,11 +7,13 @@ import { errorText } from '@odradek/base'
 import {
   ConfigSource,
   clusterSettingNames,
+  describePins,
   findInheritanceProblem,
   INHERITED_SETTING,
   type Inheritance,
   inherit,
   isInheritanceCurrent,
+  reviewPins,
   type SettingsReport,
   toSettingsReport
 } from '@odradek/config'
@@ -47,7 +49,11 @@ export class InheritedSettings {
   #storedText: string | undefined
   #timer: TimerHandle | undefined
   #retryCount = 0
-  /** Without founders, a start needs a review: the others may have taken over a value of this node's last run. */
+  #pinWarnings: readonly string[] = []
+  /**
+   * Without founders, a start needs a review: the others may have taken over a value of this node's last run. So does
+   * a start with pins, because the node's own settings may have changed.
+   */
   #needsFirstReview: boolean
   #isReviewing = false
   #isClosed = false
@@ -62,7 +68,7 @@ export class InheritedSettings {
     this.#cluster = cluster
     this.#connections = new BrokerPeers(cluster, nodeClientId(cluster.nodeId, 'settings'))
     this.#inheritance = inheritance
-    this.#needsFirstReview = inheritance.founders.length === 0
+    this.#needsFirstReview = inheritance.founders.length === 0 || inheritance.pins !== undefined
     this.#onChange = onChange
   }
 
@@ -118,7 +124,8 @@ export class InheritedSettings {
     const peers = await Promise.all(this.#peers.map(async (peer) => ({ ...peer, report: await this.#ask(peer.id) })))
     if (this.#isClosed) return undefined
 
-    const { inheritance, unknown } = inherit(this.#inheritance, peers)
+    const { inheritance: read, unknown } = inherit(this.#inheritance, peers)
+    const inheritance = unknown.length === 0 ? reviewPins(config, read) : read
     const problem = findInheritanceProblem(config, inheritance)
     if (problem !== undefined) return `the settings of the cluster do not fit its own: ${problem}`
 
@@ -130,6 +137,7 @@ export class InheritedSettings {
     this.#inheritance = inheritance
     this.#needsFirstReview = false
     this.#apply()
+    this.#warnOfPins()
     await this.#store()
 
     if (unknown.length === 0) return undefined
@@ -166,6 +174,14 @@ export class InheritedSettings {
     } catch (error) {
       world.logger.log('WARN', LOGGER, `${INHERITED_FILE} cannot be written: ${errorText(error)}`)
     }
+  }
+
+  #warnOfPins(): void {
+    const warnings = describePins(this.#cluster.config)
+    for (const warning of warnings) {
+      if (!this.#pinWarnings.includes(warning)) this.#cluster.world.logger.log('WARN', LOGGER, warning)
+    }
+    this.#pinWarnings = warnings
   }
 
   #report(obstacle: string): void {

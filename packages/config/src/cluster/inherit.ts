@@ -3,7 +3,7 @@
 // The node follows the founders, the brokers that were the cluster before any node joined, as long as all of them
 // belong to it. Where they disagree, the safest value counts. Otherwise a value only ever gets safer, so that no node
 // can shorten a retention by leaving. The way down is then a dynamic setting, which hides the inherited one.
-import { INHERITED_SETTING, type Inheritance, parseInheritance, type SettingTexts } from './inheritance.ts'
+import { applyPins, INHERITED_SETTING, type Inheritance, parseInheritance, type SettingTexts } from './inheritance.ts'
 import { safestSettings } from './safety.ts'
 import { clusterSettingNames } from './scope.ts'
 
@@ -93,6 +93,8 @@ export function inherit(
   // The first candidate gives the settings that have no safer direction.
   const haveFoundersSpoken = founders.length > 0 && unknown.length === 0
   const kept = copies.map(({ settings }) => settings)
+  // Without founders the safest value of any node spreads, and a pinned one must not give way to a less safe one.
+  if (previous?.pins && founders.length === 0) kept.unshift(applyPins(previous))
   const everyValue = previous === undefined ? [...reported, ...kept] : [...kept, ...reported]
 
   // Neither deletion nor compaction is safer. A new node takes the one that the others all use, if they agree.
@@ -100,5 +102,5 @@ export function inherit(
   const usual = isNew ? safestSettings(reported, kept.at(0)) : kept.at(0)
   const settings = safestSettings(haveFoundersSpoken ? reported : everyValue, usual)
 
-  return { inheritance: { settings, founders, epochs }, unknown }
+  return { inheritance: { settings, founders, epochs, ...(previous?.pins && { pins: previous.pins }) }, unknown }
 }

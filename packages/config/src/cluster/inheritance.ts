@@ -7,6 +7,14 @@ export const INHERITED_SETTING = 'odradek.inherited.settings'
 
 export type SettingTexts = Readonly<Record<string, string>>
 
+/** A setting that keeps the value it had before the node was upgraded from release 0.4. See pins.ts. */
+export interface Pin {
+  /** What the node had inherited, under any synonym of the setting. Empty for the default. */
+  readonly texts: SettingTexts
+  /** The less safe value that would apply without the pin. Undefined until the cluster's settings have been read. */
+  readonly insteadOf?: string
+}
+
 export interface Inheritance {
   /** The cluster's settings, also those that the node overrides. */
   readonly settings: SettingTexts
@@ -14,6 +22,8 @@ export interface Inheritance {
   readonly founders: readonly number[]
   /** The epochs of the brokers that the settings were read from, by id. Static settings change only with the epoch. */
   readonly epochs: Readonly<Record<number, number>>
+  /** By setting name. They apply only to this node. */
+  readonly pins?: Readonly<Record<string, Pin>>
 }
 
 const hasOnly = (values: unknown, type: 'string' | 'number'): boolean =>
@@ -22,23 +32,34 @@ const hasOnly = (values: unknown, type: 'string' | 'number'): boolean =>
 /** Throws CONFIG_INVALID. */
 export function parseInheritance(text: string): Inheritance {
   try {
-    const { settings, founders, epochs } = JSON.parse(text)
+    const { settings, founders, epochs, pins } = JSON.parse(text)
     const isValid = hasOnly(settings, 'string') && Array.isArray(founders) && hasOnly(epochs, 'number')
-    if (isValid) return { settings, founders, epochs }
+    const hasValidPins = Object.values<Pin>(pins ?? {}).every(({ texts }) => hasOnly(texts, 'string'))
+    if (isValid && hasValidPins) return { settings, founders, epochs, ...(pins && { pins }) }
   } catch {
     // Text that is no JSON gets the same error as JSON of another shape.
   }
   throw configInvalid(`${INHERITED_SETTING} is written by odradek start --join: remove it from the settings`)
 }
 
+/** The cluster's settings, with the pinned ones replaced. */
+export function applyPins({ settings, pins = {} }: Inheritance): SettingTexts {
+  const pinnedNames = Object.keys(pins).flatMap(brokerConfigSynonyms)
+  const unpinned = Object.entries(settings).filter(([name]) => !pinnedNames.includes(name))
+  return Object.fromEntries([...unpinned, ...Object.values(pins).flatMap(({ texts }) => Object.entries(texts))])
+}
+
 /**
- * Lays the inherited settings under a node's own. An own log.retention.hours also hides an inherited log.retention.ms.
+ * Lays the inherited settings under a node's own. An own log.retention.hours also hides an inherited log.retention.ms,
+ * unless that is pinned: in release 0.4 the finer unit took precedence.
  */
 export function withInherited(own: ReadonlyMap<string, string>): ReadonlyMap<string, string> {
   const text = own.get(INHERITED_SETTING)
   if (text === undefined) return own
 
   const isHidden = (name: string): boolean => brokerConfigSynonyms(name).some((synonym) => own.has(synonym))
-  const inherited = Object.entries(parseInheritance(text).settings).filter(([name]) => !isHidden(name))
-  return new Map([...inherited, ...own])
+  const inheritance = parseInheritance(text)
+  const visible = Object.entries(inheritance.settings).filter(([name]) => !isHidden(name))
+  const inherited = applyPins({ ...inheritance, settings: Object.fromEntries(visible) })
+  return new Map([...Object.entries(inherited), ...own])
 }

@@ -37,6 +37,17 @@ export const safetySettings: readonly BrokerConfigName[] = [
   'log.message.timestamp.type'
 ]
 
+/** Whether a change of one of the `safetySettings` can remove or endanger data that the old value keeps. */
+export function isUnsafeChange(
+  name: BrokerConfigName,
+  { from, to }: { from: BrokerConfig; to: BrokerConfig }
+): boolean {
+  if (name === POLICY) return to.get(POLICY).some((policy) => !from.get(POLICY).includes(policy))
+
+  const rank = name === 'log.cleaner.enable' ? less : RANKS.get(name)
+  return rank === undefined ? from.get(name) !== to.get(name) : rank(to.get(name)) < rank(from.get(name))
+}
+
 /**
  * The settings of the first candidate, with the safest value of all candidates wherever one is safer than another.
  * Between deletion and compaction, `usual` decides.

@@ -6,7 +6,8 @@ import {
   adminConfigDefinitions,
   type BrokerConfig,
   findInheritanceProblem,
-  parseBootstrapServers
+  parseBootstrapServers,
+  reviewPins
 } from '@odradek/config'
 import { formatStorage } from '@odradek/metadata'
 import { firstCause } from '@odradek/operations/groups'
@@ -142,9 +143,12 @@ async function renew(command: JoinCommand, stored: Joined, clusterId: string | u
     if ((await clients.admin.describeCluster()).clusterId !== clusterId) return stored
     const joined = await withCurrentVoters(clients, stored)
 
-    const { inheritance, unknown } = await readInheritance(clients, joined, { timeoutMs: RENEWAL_MS })
-    const fits = findInheritanceProblem(configFor(command, joined), inheritance) === undefined
-    return unknown.length === 0 && fits ? { ...joined, inheritance } : joined
+    const { inheritance: read, unknown } = await readInheritance(clients, joined, { timeoutMs: RENEWAL_MS })
+    if (unknown.length > 0) return joined
+
+    const config = configFor(command, joined)
+    const inheritance = reviewPins(config, read)
+    return findInheritanceProblem(config, inheritance) === undefined ? { ...joined, inheritance } : joined
   })
 }
 

@@ -2,7 +2,14 @@
 // The command writes joined.json. The broker renews inherited.json while it runs.
 
 import { errorText, METADATA_TOPIC, OdradekError } from '@odradek/base'
-import { type Inheritance, parseInheritance, type SettingTexts, settingScope } from '@odradek/config'
+import {
+  applyPins,
+  createPins,
+  type Inheritance,
+  parseInheritance,
+  type SettingTexts,
+  settingScope
+} from '@odradek/config'
 import { INHERITED_FILE, JOINED_FILE } from '@odradek/storage'
 import { type Disk, sleep, type World } from '@odradek/world'
 
@@ -22,10 +29,14 @@ const FIRST_NODE_ID = 1
 const COPY_INTERVAL_MS = 1000
 
 /** Undefined for a node that has not joined. */
-export async function readJoined(disk: Disk, directory: string): Promise<Joined | undefined> {
+export async function readJoined(
+  disk: Disk,
+  directory: string,
+  { hasJoinOption = true } = {}
+): Promise<Joined | undefined> {
   const path = `${directory}/${JOINED_FILE}`
   if (!(await disk.exists(path))) return undefined
-  const stored = parseJoined(path, String(await disk.readFile(path)))
+  const stored = parseJoined(path, String(await disk.readFile(path)), hasJoinOption)
   // A node whose metadata log was emptied after the loss of a quorum asks for its vote like a new one.
   const joined = { ...stored, hadVote: stored.hadVote && (await hasMetadataLog(disk, directory)) }
 
@@ -43,17 +54,22 @@ async function hasMetadataLog(disk: Disk, directory: string): Promise<boolean> {
   return (await disk.exists(folder)) && (await disk.readdir(folder)).some((name) => name.endsWith('.log'))
 }
 
-/** The first form of the file has only `id`, `isVoter` and `properties`. */
-function parseJoined(path: string, text: string): Joined {
+/** Release 0.4 wrote only `id`, `isVoter` and `properties`, and ignored the file when started without --join. */
+function parseJoined(path: string, text: string, hasJoinOption: boolean): Joined {
   try {
-    const { id, isVoter, properties, hadVote = isVoter, founders = [FIRST_NODE_ID] } = JSON.parse(text)
+    const { id, isVoter, properties, hadVote = isVoter, founders, pins } = JSON.parse(text)
     if (!Number.isInteger(id) || typeof isVoter !== 'boolean') throw new Error('it lacks the id or the role')
 
     const { cluster = [], node = [] } = Object.groupBy(
       Object.entries<string>(properties),
       ([name]) => settingScope(name) ?? 'node'
     )
-    const inheritance = { settings: Object.fromEntries(cluster), founders, epochs: {} }
+    const settings = Object.fromEntries(cluster)
+    const usedBefore = hasJoinOption ? [settings] : [settings, {}]
+    const inheritance =
+      founders === undefined
+        ? { settings, founders: [FIRST_NODE_ID], epochs: {}, pins: createPins(usedBefore) }
+        : { settings, founders, epochs: {}, ...(pins && { pins }) }
     return { id, isVoter, hadVote, properties: Object.fromEntries(node), inheritance }
   } catch (error) {
     throw new OdradekError(
@@ -64,8 +80,9 @@ function parseJoined(path: string, text: string): Joined {
 }
 
 export async function writeJoined(disk: Disk, directory: string, { inheritance, ...joined }: Joined): Promise<void> {
-  const properties = { ...inheritance.settings, ...joined.properties }
-  const text = JSON.stringify({ ...joined, founders: inheritance.founders, properties }, undefined, 2)
+  const { founders, pins } = inheritance
+  const properties = { ...applyPins(inheritance), ...joined.properties }
+  const text = JSON.stringify({ ...joined, founders, pins, properties }, undefined, 2)
   await disk.writeFileAtomic(`${directory}/${JOINED_FILE}`, Buffer.from(`${text}\n`))
 }
 
