@@ -239,7 +239,7 @@ postgresTest(
   }
 )
 
-postgresTest('a value that its column would change is refused, and the advised type keeps it', async (database) => {
+postgresTest('a key that its column would change is refused, and the advised type keeps it', async (database) => {
   const cases: [type: string, old: string, value: ConnectValue, advised: string, rows: string[]][] = [
     ['integer', '7', '01067', 'text', ['7', '01067']],
     ['smallint', '7', 70_000, 'bigint', ['7', '70000']],
@@ -257,7 +257,9 @@ postgresTest('a value that its column would change is refused, and the advised t
     await database.sql(
       `DROP TABLE IF EXISTS topic; CREATE TABLE topic (id int, v ${type}); INSERT INTO topic VALUES (1, ${old})`
     )
-    const write = () => writeTo(sink, { ...database.sink, ...AUTO }, records({ id: 2, v: value }))
+    // In a key, even rounding that the table declares is refused.
+    const settings = { ...database.sink, ...AUTO, 'pk.mode': 'record_value', 'pk.fields': 'v' }
+    const write = () => writeTo(sink, settings, records({ id: 2, v: value }))
     const [refusal] = await write()
     const statement = /ALTER TABLE .*;/.exec(refusal?.error.message)?.[0] ?? assert.fail(`${type} takes ${value}`)
     assert.ok(statement.includes(`"v" TYPE ${advised} USING`), statement)

@@ -3,7 +3,14 @@
 import assert from 'node:assert/strict'
 import { getEventListeners } from 'node:events'
 import { test } from 'node:test'
-import { type ConnectValue, decimalSchema, type GivenRecord, RetriableError, type Settings } from '@odradek/connect'
+import {
+  type ConnectValue,
+  decimalSchema,
+  type GivenRecord,
+  RetriableError,
+  type Schema,
+  type Settings
+} from '@odradek/connect'
 import type { Text } from '../../src/postgres/database.ts'
 import { postgresSink } from '../../src/postgres/sink/sink.ts'
 import { groupIntoRuns } from '../../src/postgres/sink/sink-statements.ts'
@@ -22,6 +29,8 @@ const ids = (...values: ConnectValue[]): GivenRecord[] => values.map((id) => ({ 
 
 class FakeTarget extends FakeServer {
   tables: Record<string, string[]> = { '"t"': ['id', 'note', 'generated'] }
+  /** What the catalog reports for the column `note`, if it is not text. */
+  noteType = {}
   /** The parameters of the committed statements. */
   readonly written: Text[] = []
   /** The transaction, and its savepoints. */
@@ -44,7 +53,12 @@ class FakeTarget extends FakeServer {
       this.tables[table] = [...(this.tables[table] ?? []), ...added.matchAll(/"(\w+)"/g).map(([, name]) => name)]
     if (text.includes('parse_ident')) return [[values[0]?.startsWith('"missing".') ? 'f' : 't']]
     const columns = text.includes('to_regclass') ? this.tables[String(values[0])] : []
-    return columns?.map((name) => ({ name, type: 'text', isGenerated: name === 'generated' }))
+    return columns?.map((name) => ({
+      name,
+      type: 'text',
+      isGenerated: name === 'generated',
+      ...(name === 'note' && this.noteType)
+    }))
   }
 
   #write(values: readonly Text[]): void {
@@ -369,5 +383,44 @@ test('a column without a field gets one warning, unless a setting decides', asyn
     const { write, warnings } = await new FakeTarget(t).openSink({ ...UPSERTS, ...settings })
     await write([1, 2].map((key) => ({ key, value: {} })))
     assert.equal(warnings.filter((text) => /"note".*absent.fields=clear/.test(text)).length, count)
+  }
+})
+
+test('with auto.evolve, declared rounding gets a warning, and a possible change of type is refused', async (t) => {
+  const column = (type: string, category: string, modifier = -1) => ({ type, category, modifier, isArray: false })
+  const money = column('numeric', 'N', (10 << 16) + 2 + 4)
+  const double: Schema = { type: 'FLOAT64' }
+  const rows: [
+    type: object,
+    value: ConnectValue,
+    isWritten: boolean,
+    schema?: Schema | undefined,
+    settings?: Settings
+  ][] = [
+    [money, 3 * 1.1, true],
+    [money, '2.555', true],
+    [money, 3 * 1.1, true, double],
+    [{ ...money, isArray: true }, [3 * 1.1, null], true],
+    [column('float4', 'N'), 3 * 1.1, true],
+    [column('timestamptz', 'D'), '2024-01-03T10:00:00.123456789Z', true],
+    [column('date', 'D'), '2024-01-03T10:00', true],
+    [money, '01067', false],
+    [money, 3 * 1.1, false, undefined, { 'pk.mode': 'record_value', 'pk.fields': 'note' }],
+    [column('float4', 'N'), 3 * 1.1, false, double],
+    [column('int4', 'N'), 1.5, false],
+    [column('date', 'D'), 20240103, false],
+    [column('timestamp', 'D'), '2024-01-03T10:00:00+02:00', false]
+  ]
+  const server = new FakeTarget(t)
+  for (const [index, [type, note, isWritten, schema, settings]] of rows.entries()) {
+    server.noteType = type
+    const { write, rejected, warnings } = await server.openSink({ ...EVOLVES, ...TOLERANT, ...settings })
+    const valueSchema: Schema | null = schema ? { type: 'STRUCT', fields: [{ name: 'note', schema }] } : null
+    await write([
+      { value: { note }, valueSchema },
+      { value: { note }, valueSchema }
+    ])
+    const counts = [server.written.splice(0).length, warnings.length, rejected.length]
+    assert.deepEqual(counts, isWritten ? [2, 1, 0] : [0, 0, 2], `row ${index}`)
   }
 })

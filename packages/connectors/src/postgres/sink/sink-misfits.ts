@@ -15,6 +15,7 @@ import {
 } from '@odradek/connect'
 import { quoteName } from '../database.ts'
 import { commentStatement, withValuesMark } from './sink-comments.ts'
+import type { SinkSettings } from './sink-settings.ts'
 import { JSON_DOCUMENT, sqlColumnType, type Target } from './sink-types.ts'
 
 /** The names that the converters give to the structs for Avro's unions, Protobuf's oneofs and JSON Schema's oneOf. */
@@ -118,6 +119,32 @@ export function findWiderType(given: Typed, column: Target, format: (item: Typed
   const isCount = schema?.avroType !== undefined || (type === 'interval' && typeof value !== 'string')
   const isNumber = NUMBERS.has(type) || isCount || (type === 'text' && PLAIN_NUMBER.test(format(given)))
   return isNumber ? widerForNumber(type, format(given), column) : 'text'
+}
+
+/**
+ * Whether a value that does not fit only loses precision, in a column whose type the sink never chooses for such a
+ * field. The table's owner has then asked for the rounding. Any other misfit can mean that the source has changed a type.
+ */
+export function isDeclaredRounding(
+  { schema, value }: Typed,
+  column: Target,
+  { dialect }: Pick<SinkSettings, 'dialect'>
+): boolean {
+  // Without a schema the sink creates only unlimited numerics. With one, only Debezium's dialect sets a precision.
+  const isDeclared = schema === null || (column.modifier >= 0 && dialect !== 'debezium')
+  if (!isDeclared || column.isArray !== Array.isArray(value)) return false
+
+  const itemSchema = column.isArray ? (schema?.values ?? null) : schema
+  const items: ConnectValue[] = Array.isArray(value) ? value.flat(Number.POSITIVE_INFINITY) : [value]
+  return items.every((item) => {
+    if (item === null) return true
+    const type = sqlColumnType(itemSchema, item)
+    const text = typeof item === 'string' ? item : ''
+    // Dropping an offset changes the instant, which is not rounding.
+    if (OFFSET.test(text) && /^time(?:stamp)?$/.test(column.type)) return false
+    if (column.category === 'D') return /^(?:date|time)/.test(type) || INSTANT.test(text) || CLOCK.test(text)
+    return /^(?:float[48]|numeric)$/.test(column.type) && (NUMBERS.has(type) || PLAIN_NUMBER.test(text))
+  })
 }
 
 function widerForTime(type: string, text: string, { type: columnType, modifier }: Target): string | undefined {

@@ -8,7 +8,7 @@ import { type ClearableColumn, findCleared } from './sink-absent.ts'
 import { commentStatement, VALUES_MARK } from './sink-comments.ts'
 import { debeziumColumnType, type TableNames } from './sink-dialect.ts'
 import { findWiderKey, UNIQUE_INDEXES, type UniqueIndex } from './sink-keys.ts'
-import { adapt, findWiderType, hasType, type Typed, wideningStatement } from './sink-misfits.ts'
+import { adapt, findWiderType, hasType, isDeclaredRounding, type Typed, wideningStatement } from './sink-misfits.ts'
 import type { Cell, Row } from './sink-rows.ts'
 import type { SinkSettings } from './sink-settings.ts'
 import { inZone, sqlColumnType, type Target, toSqlText } from './sink-types.ts'
@@ -123,7 +123,7 @@ export class SinkTables {
     return [...key, ...others].map((name) => this.#known.get(table)?.get(name)?.declared ?? 'text')
   }
 
-  /** In a table that its user has made, the column's type is a wish, so a value that it changes gets only a warning. */
+  /** A value that its column would change gets a warning if the user has chosen the type, and is refused otherwise. */
   #toText(cell: Cell, row: Row, { table, column }: { table: string; column: TargetColumn }): Text {
     const { choosesTypes, zone } = this.#settings
     const format = ({ schema, value }: Typed, target: Target): Text =>
@@ -140,9 +140,11 @@ export class SinkTables {
     const type = sqlColumnType(adapted.schema, adapted.value)
     const misfit = `the column ${quoteName(cell.name)} of ${table} has the type ${column.declared}, which does not keep a value of the type ${type}`
     const remedy = `run ${wideningStatement(table, column, wider)}`
-    if (choosesTypes) throw new DataError(`${misfit}: ${remedy} and restart the task`)
+    // Rounding a key would merge rows.
+    const isIntended = !row.key.includes(cell) && isDeclaredRounding(seen, column, this.#settings)
+    if (choosesTypes && !isIntended) throw new DataError(`${misfit}: ${remedy} and restart the task`)
     this.#warn(`${misfit}; to keep such values, ${remedy}`)
-    return format(cell, column)
+    return format(adapted, column)
   }
 
   /**
