@@ -16,6 +16,8 @@ async function openReleased() {
     readFileSync(new URL('../release/fixtures/cfa1ccb3/iceberg.json', import.meta.url))
   )
   const lake = new VirtualLake()
+  // The fixture was recorded with the same seed, so new files would get the names of its files.
+  lake.world.random.bytes(10_000)
   lake.tables.set('db.t', table)
   for (const [path, base64] of Object.entries(files)) lake.objects.set(path, Buffer.from(base64, 'base64'))
   return await lake.open(SETTINGS)
@@ -43,4 +45,24 @@ test('its column of microseconds takes no milliseconds later', async () => {
   await task.commit()
 
   assert.deepEqual({ ids: await task.lake.ids(), rejected: task.rejected }, { ids: [1, 2, 4], rejected: [6] })
+})
+
+test('upkeep leaves no delete files in it, until a setting has allowed them', async () => {
+  const { lake, commit, write } = await openReleased()
+  const history = [...EARLIER.flat(), ...Array.from({ length: 20 }, (_, at) => change(10 + at, 'new'))]
+  await write(...history)
+  await commit()
+
+  const leavesDeletes = async (id: number, settings = {}) => {
+    const task = await lake.open({ ...SETTINGS, ...settings })
+    history.push(change(id, null))
+    await task.write(...history)
+    await task.commit()
+    await task.upkeep()
+    assert.ok(!(await lake.ids()).includes(id))
+    return (await lake.files()).some(({ content }) => content !== 0)
+  }
+  assert.equal(await leavesDeletes(10), false)
+  assert.equal(await leavesDeletes(11, { 'iceberg.upkeep.deleted-percent': '30' }), true)
+  assert.equal(await leavesDeletes(12), true)
 })

@@ -155,7 +155,7 @@ const definitions = definePluginSettings({
   'iceberg.upkeep.commits': count(10, 1, 'After this many commits, snapshots expire and small files are merged.'),
   'iceberg.upkeep.deleted-percent': {
     ...setting.wholeNumber(30, { min: 0, max: 100 }),
-    doc: 'A file is written again when this much of it is deleted. With `0`, upkeep leaves no delete files.'
+    doc: 'A file is written again when this much of it is deleted. With `0`, upkeep leaves no delete files; that is the default for an older table that has no position deletes.'
   }
 })
 
@@ -292,6 +292,7 @@ export function readSettings(settings: Settings) {
     routes,
     connector: settings.name ?? '',
     upserts: values['iceberg.tables.upsert-mode-enabled'],
+    hasDeletedPercent: Boolean(settings['iceberg.upkeep.deleted-percent']),
     columnRules: readColumnRules(settings, values),
     columnOptions: readColumnOptions(settings, values),
     createProperties: withPrefix(settings, 'iceberg.tables.auto-create-props.'),

@@ -14,7 +14,13 @@ import { givenProperties, type SinkEnvironment } from './sink-environment.ts'
 import { type KeyChange, sameNames } from './source-watch.ts'
 import type { NewTable } from './table/metadata.ts'
 import type { Table } from './table/table.ts'
-import { CREATED_PROPERTY, columnIds, recordKeyNames, TableColumns } from './table-columns.ts'
+import {
+  CREATED_PROPERTY,
+  columnIds,
+  POSITION_DELETES_PROPERTY,
+  recordKeyNames,
+  TableColumns
+} from './table-columns.ts'
 
 /** A record that needs the change, and the records for the same table that have come after it. */
 export interface Cause {
@@ -37,6 +43,7 @@ export function newTable({ settings }: SinkEnvironment, name: string, columns: T
     'write.parquet.compression-codec': 'zstd',
     'write.metadata.delete-after-commit.enabled': 'true',
     [CREATED_PROPERTY]: 'true',
+    ...(settings.upserts && { [POSITION_DELETES_PROPERTY]: 'true' }),
     ...givenProperties(settings),
     ...own
   }

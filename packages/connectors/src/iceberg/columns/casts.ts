@@ -24,7 +24,7 @@ type Whole = number | bigint
 export interface CastOptions {
   /**
    * Whether a person has chosen the column's type for these values. It then reads texts as Apache's sink does, such as
-   * `"01067"` for 1067 and Base64 for bytes. Otherwise it takes a text only if that text can be had back.
+   * `"01067"` for 1067 and Base64 for bytes. Otherwise it takes a text only in the usual spelling of its type.
    */
   readonly isChosen?: boolean
   /** Whether a setting names the type. Such a column rounds times down to microseconds. */
@@ -36,6 +36,8 @@ export interface CastOptions {
 }
 
 const NUMBER_LENGTH_MAX = 400
+const PLAIN_INTEGER = /^(?:0|-?[1-9]\d*)$/
+const PLAIN_FRACTION = /^-?(?:0|[1-9]\d*)\.\d+$/
 const UUID_TEXT = /^[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}$/i
 /** A smaller number without a unit is more likely in seconds than in milliseconds before 1973. */
 const PLAIN_MS_MIN = 1e11
@@ -73,8 +75,9 @@ function numberCast(type: PrimitiveType, rounds: boolean): Cast {
   throw unknownTypeError(type)
 }
 
-/** Whether the column's value would be printed as this text. */
+/** Whether the text is a usual spelling of a number, unlike identifiers such as `01067`, `+49` and `12E3`. */
 function isPlainNumber(text: string, type: PrimitiveType): boolean {
+  if (PLAIN_FRACTION.test(text) || PLAIN_INTEGER.test(text)) return true
   if (type === 'float' || type === 'double') return String(Number(text)) === text
   const exact = toDecimal(text, null)
   return exact?.scale === (decimalDigits(type)?.scale ?? 0) && exact.toString() === text

@@ -418,7 +418,7 @@ export class Evolution {
       const type = sourceType(schema)
       if (type === 'list' || type === 'map') return type
       if (type === 'empty') return 'boolean'
-      const isNumber = type === 'decimal' && this.#options.hasLogicalTypes
+      const isNumber = type === 'decimal' && this.#options.hasLogicalTypes && this.#rule(part)?.kind !== 'struct'
       return schema.type === 'STRUCT' && !isNumber ? 'struct' : 'primitive'
     }
 

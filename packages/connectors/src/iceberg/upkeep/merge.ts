@@ -12,6 +12,7 @@ import { branchHead, currentSchema } from '../table/metadata.ts'
 import { commitSnapshot, sizeTier } from '../table/snapshots.ts'
 import { ConflictError, type Table } from '../table/table.ts'
 import { isOwnPositions, TableRows } from '../table/table-rows.ts'
+import { POSITION_DELETES_PROPERTY } from '../table-columns.ts'
 import { EqualityDeletes } from './equality-deletes.ts'
 
 const MERGED_FILES = 5
@@ -78,10 +79,20 @@ function planMerge({ settings }: SinkEnvironment, table: Table, files: readonly 
   return { sequence, small, inputs, deletes, dropsDeletes, hasMoreDeletes: deletes.length < relevant.length }
 }
 
+/** Release 0.4 left no delete files, so the readers of a table that has no position deletes may not support them. */
+function chooseDeletedPercent({ settings }: SinkEnvironment, { metadata }: Table): number {
+  const allowsDeletes =
+    settings.hasDeletedPercent ||
+    metadata.properties[POSITION_DELETES_PROPERTY] === 'true' ||
+    metadata.snapshots.some(({ summary }) => Number(summary?.['total-position-deletes']) > 0)
+  return allowsDeletes ? settings['iceberg.upkeep.deleted-percent'] : 0
+}
+
 /** For the input files of one partition. */
 async function mergePartition(job: Job, files: readonly LiveFile[]): Promise<void> {
   const { environment, table, plan, rows, deletes, added, removed } = job
-  const { 'iceberg.buffer.bytes': memoryBytes, 'iceberg.upkeep.deleted-percent': percentMax } = environment.settings
+  const memoryBytes = environment.settings['iceberg.buffer.bytes']
+  const percentMax = chooseDeletedPercent(environment, table)
   const writer = createWriter(environment, table)
   for (const file of files) {
     const isRewritten = (deletedRows: number): boolean =>

@@ -39,7 +39,7 @@ test('a column that nobody has chosen takes a text only if the text can be had b
     { zip: 1067, share: 2.5, paid: false }
   ])
 
-  for (const text of ['{"zip":"01067"}', '{"zip":"+49"}', '{"zip":"12E3"}', '{"share":"2.50"}', '{"paid":"TRUE"}'])
+  for (const text of ['{"zip":"01067"}', '{"zip":"+49"}', '{"zip":"12E3"}', '{"share":"02.5"}', '{"paid":"TRUE"}'])
     assert.throws(() => write(table, text), /is a string that does not fit .* set iceberg.tables.retype/, text)
   assert.deepEqual(write(withRules({ zip: 'int' }), '{"zip":"01067"}'), [{ zip: 1067 }])
 })
