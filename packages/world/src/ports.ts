@@ -56,6 +56,8 @@ export interface FileStat {
   mtimeMs: number
   /** A copy of a file has another one, and a new file may get that of a deleted one. Simulated disks have none. */
   inode?: number
+  /** The POSIX mode. Simulated disks have none. */
+  mode?: number
   /** When the file was created. Where the file system does not know it, this is 0 or the time of the last change. */
   birthtimeMs?: number
   /** True for a pipe, a socket or a device. */
@@ -135,9 +137,9 @@ export interface Disk {
   writeFileAtomic(path: string, data: Buffer, options?: { sync?: boolean; isPrivate?: boolean }): Promise<void>
   /**
    * Takes all permissions of a file or folder from other users, where this user may. A disk without permissions lacks
-   * the method.
+   * the method. With `keepsGroup` the file's group keeps its permissions.
    */
-  makePrivate?(path: string): Promise<void>
+  makePrivate?(path: string, options?: { keepsGroup?: boolean }): Promise<void>
   /** Creates the folder and its missing parents. True when it did not exist. */
   mkdir(path: string): Promise<boolean>
   /** Names in the folder, sorted. */

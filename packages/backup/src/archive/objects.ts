@@ -1,17 +1,25 @@
 // The objects of one location: a folder, or a prefix of a bucket.
 import { isRemoteNotFound } from '@odradek/remote'
 import { FolderStore, S3Store } from '@odradek/remote/stores'
-import type { World } from '@odradek/world'
+import type { Disk, World } from '@odradek/world'
 
 export type Allocate = (length: number) => Buffer
 
 const S3_PART_BYTES = 16 * 1024 * 1024
 const S3_ATTEMPT_MS = 120_000
+const GROUP_READ = 0o040
+const OTHERS_READ = 0o004
 
 export function openObjects(world: World, location: string, signal: AbortSignal): Objects {
   const [, bucket, path] = /^s3:\/\/([^/]+)\/*(.*?)\/*$/.exec(location) ?? []
   if (bucket === undefined) {
-    const folder = new FolderStore(world.disk, { type: 'folder', root: location, createsRoot: true, isPrivate: true })
+    const folder = new FolderStore(world.disk, {
+      type: 'folder',
+      root: location,
+      createsRoot: true,
+      isPrivate: true,
+      isSharedWithGroup: (disk) => isSharedWithGroup(disk, location)
+    })
     return new Objects(folder, '', signal)
   }
 
@@ -30,6 +38,19 @@ export function openObjects(world: World, location: string, signal: AbortSignal)
     callTimeoutMs: undefined
   })
   return new Objects(store, path === '' ? '' : `${path}/`, signal)
+}
+
+/**
+ * A location stays as readable for its group as its manifests are. A new one is shared if its folder admits the group
+ * and nobody else; the usual mode 755 is no such decision.
+ */
+async function isSharedWithGroup(disk: Disk, location: string): Promise<boolean> {
+  if (disk.makePrivate === undefined) return false
+  const readMode = async (path: string) => (await disk.stat(path).catch(() => undefined))?.mode
+
+  const ofManifests = await readMode(`${location}/backups`)
+  if (ofManifests !== undefined) return (ofManifests & GROUP_READ) !== 0
+  return (((await readMode(location)) ?? 0) & (GROUP_READ | OTHERS_READ)) === GROUP_READ
 }
 
 export class Objects {

@@ -21,19 +21,28 @@ const SYNCED_FOLDERS_MAX = 1000
 /** Folders have the id of their topic in their name, so only its start can be in the way, as in `aux.events`. */
 const isDeviceName = (name: string): boolean => !isPortableName(name) && isPortableName(`+${name}`)
 
+interface Privacy {
+  /** Only the owner can open what is written. A root that exists keeps its permissions. */
+  readonly isPrivate?: boolean
+  /** Whether the group keeps its permissions in a private store. Asked once, before the first write. */
+  readonly isSharedWithGroup?: (disk: Disk) => Promise<boolean>
+}
+
 export class FolderStore implements ObjectStore {
   readonly location: string
   readonly #createsRoot: boolean
   readonly #isPrivate: boolean
+  readonly #isSharedWithGroup: Privacy['isSharedWithGroup']
+  #keepsGroup: Promise<boolean> | undefined
   readonly #disk: Disk
   /** Whether this process has synced the name of a folder, up to the root. False after an attempt that has failed. */
   readonly #syncedFolders = new Map<string, boolean>()
 
-  /** With `isPrivate` only the owner can open what is written. A root that exists keeps its permissions. */
-  constructor(disk: Disk, { root, createsRoot, isPrivate = false }: FolderSettings & { isPrivate?: boolean }) {
+  constructor(disk: Disk, { root, createsRoot, isPrivate = false, isSharedWithGroup }: FolderSettings & Privacy) {
     this.location = root.replace(/(?<=.)\/+$/, '')
     this.#createsRoot = createsRoot
     this.#isPrivate = isPrivate
+    this.#isSharedWithGroup = isSharedWithGroup
     // The folder is often a network file system, which may hang.
     this.#disk = disk.isolate?.([this.location]) ?? disk
   }
@@ -78,6 +87,9 @@ export class FolderStore implements ObjectStore {
   async #write(key: string, content: ObjectContent, signal: AbortSignal): Promise<number> {
     const onDisk = <T>(operation: Promise<T>): Promise<T> => this.#onDisk(key, operation)
     if (!this.#createsRoot) await this.#checkRoot(key)
+    // A folder that this write creates must not influence the answer.
+    this.#keepsGroup ??= this.#isSharedWithGroup?.(this.#disk)
+    if (this.#keepsGroup !== undefined) await this.#keepsGroup
     const path = await onDisk(this.#findPath(key, { creates: true }))
     await onDisk(this.#makeFolder(posix.dirname(path)))
     signal.throwIfAborted()
@@ -85,7 +97,7 @@ export class FolderStore implements ObjectStore {
     let size = 0
     let syncedSize = 0
     try {
-      if (this.#isPrivate && this.#disk.makePrivate) await onDisk(this.#disk.makePrivate(path))
+      if (this.#isPrivate) await onDisk(this.#makePrivate(path))
       for await (const piece of Buffer.isBuffer(content) ? [content] : content) {
         signal.throwIfAborted()
         await onDisk(file.write(size, [piece]))
@@ -130,11 +142,15 @@ export class FolderStore implements ObjectStore {
     this.#syncedFolders.delete(path)
     await this.#makeFolder(posix.dirname(path))
     await this.#disk.mkdir(path)
-    if (this.#isPrivate) await this.#disk.makePrivate?.(path)
+    if (this.#isPrivate) await this.#makePrivate(path)
     if (this.#syncedFolders.size >= SYNCED_FOLDERS_MAX) this.#syncedFolders.clear()
     this.#syncedFolders.set(path, false)
     await this.#disk.syncDir(posix.dirname(path))
     this.#syncedFolders.set(path, true)
+  }
+
+  async #makePrivate(path: string): Promise<void> {
+    await this.#disk.makePrivate?.(path, { keepsGroup: (await this.#keepsGroup) ?? false })
   }
 
   async #read(key: string, range: ByteRange | undefined, allocate = range?.allocate): Promise<Buffer> {

@@ -106,10 +106,11 @@ const stateless: Omit<Disk, 'open' | 'mkdir' | 'writeFileAtomic'> = {
   removeTree,
   syncDir,
 
-  async makePrivate(path) {
+  async makePrivate(path, options) {
+    const removed = options?.keepsGroup ? 0o007 : 0o077
     try {
       const { mode } = await fsp.stat(path)
-      if ((mode & 0o077) !== 0) await fsp.chmod(path, mode & 0o7700)
+      if ((mode & removed) !== 0) await fsp.chmod(path, mode & 0o7777 & ~removed)
     } catch (error) {
       // The file belongs to another user, or its file system has no permissions.
       if (!['EPERM', 'EACCES', 'ENOTSUP', 'ENOSYS', 'EROFS'].includes(systemErrorCode(error) ?? '')) throw error

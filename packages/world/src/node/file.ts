@@ -157,9 +157,9 @@ export function runInLane<T>(path: string, options: NodeFileOptions, operation: 
 }
 
 export function toFileStat(stats: fs.Stats): FileStat {
-  const { size, mtimeMs, ino: inode, birthtimeMs } = stats
+  const { size, mtimeMs, ino: inode, mode, birthtimeMs } = stats
   const isDirectory = stats.isDirectory()
-  return { size, isDirectory, mtimeMs, inode, birthtimeMs, isSpecial: !isDirectory && !stats.isFile() }
+  return { size, isDirectory, mtimeMs, inode, mode, birthtimeMs, isSpecial: !isDirectory && !stats.isFile() }
 }
 
 /** Adds the path to errors of a descriptor, which do not contain it. */
