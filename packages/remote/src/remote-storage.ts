@@ -18,6 +18,9 @@ export interface ByteRange {
   readonly allocate?: ((length: number) => Buffer) | undefined
 }
 
+/** Finds the ids of the producers with an open transaction at the start of a segment. Undefined if that is unknown. */
+export type FindOpenProducers = () => Promise<ReadonlySet<number> | undefined>
+
 /**
  * A store of segments. Calls reject with REMOTE_NOT_FOUND, REMOTE_UNAVAILABLE or REMOTE_CORRUPT, with the reason of an
  * aborted signal, or with the error of `readLog`. A rejected copy may have left any part of the segment in the store,
@@ -32,8 +35,13 @@ export interface RemoteStorage {
   copySegment(segment: RemoteSegment, data: LogSegmentData, signal: AbortSignal): Promise<Buffer | null>
   /** Exactly the bytes of `range` that lie within `segment.sizeInBytes`. The caller checks the CRCs of the batches. */
   fetchSegment(segment: RemoteSegment, range: ByteRange, signal: AbortSignal): Promise<Buffer>
-  /** The transaction index of a segment that has none is empty. */
-  fetchIndex(segment: RemoteSegment, type: IndexType, signal: AbortSignal): Promise<Buffer>
+  /** The transaction index of a segment that has none is empty. `findOpen` helps to tell that from a lost index. */
+  fetchIndex(
+    segment: RemoteSegment,
+    type: IndexType,
+    signal: AbortSignal,
+    findOpen?: FindOpenProducers
+  ): Promise<Buffer>
   /** Removes all that any copy of the segment has written. Succeeds when nothing is there. */
   deleteSegment(segment: RemoteSegment, signal: AbortSignal): Promise<void>
   /**

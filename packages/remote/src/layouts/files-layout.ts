@@ -6,6 +6,7 @@ import { decodeControlRecords, iterateBatches, RecordDecodeError } from '@odrade
 import {
   type ByteRange,
   clampRange,
+  type FindOpenProducers,
   type IndexType,
   indexTypes,
   isRemoteNotFound,
@@ -59,7 +60,12 @@ export class FilesLayout implements RemoteStorage {
     return this.#store.getRange(fileKey(segment, 'log'), clampRange(segment, range), signal)
   }
 
-  async fetchIndex(segment: RemoteSegment, type: IndexType, signal: AbortSignal): Promise<Buffer> {
+  async fetchIndex(
+    segment: RemoteSegment,
+    type: IndexType,
+    signal: AbortSignal,
+    findOpen?: FindOpenProducers
+  ): Promise<Buffer> {
     try {
       const index = await this.#store.get(fileKey(segment, type), signal)
       if (index.length % (entryBytes[type] ?? 1) !== 0)
@@ -68,18 +74,23 @@ export class FilesLayout implements RemoteStorage {
     } catch (error) {
       if (type !== 'transaction' || !isRemoteNotFound(error)) throw error
       // Kafka before 4.0 calls no index empty, so only the batches show that one is lost.
-      if (!segment.isTxnIndexEmpty && (await this.#mayHaveAbortedRecords(segment, signal))) throw error
+      if (!segment.isTxnIndexEmpty && (await this.#mayHaveAbortedRecords(segment, signal, findOpen))) throw error
       // The log is deleted first, so while it exists the segment has never had this index.
       return this.#store.getRange(fileKey(segment, 'log'), { position: 0, length: 0 }, signal)
     }
   }
 
   /**
-   * True for an abort marker, unless it directly follows another marker of its producer and so needs no entry. The
-   * records of a producer's first marker may be in an earlier segment. Readers report damaged batches.
+   * Only an abort marker that ends a transaction with records has an entry in the index. If a marker is its producer's
+   * first batch, the records may be in an earlier segment. Readers report damaged batches.
    */
-  async #mayHaveAbortedRecords(segment: RemoteSegment, signal: AbortSignal): Promise<boolean> {
-    const withoutRecords = new Set<number>()
+  async #mayHaveAbortedRecords(
+    segment: RemoteSegment,
+    signal: AbortSignal,
+    findOpen: FindOpenProducers | undefined
+  ): Promise<boolean> {
+    const hasOpenRecords = new Map<number, boolean>()
+    const startingWithAbort: number[] = []
     try {
       for (let position = 0, length = SCAN_BYTES; position < segment.sizeInBytes; ) {
         const bytes = await this.fetchSegment(segment, { position, length }, signal)
@@ -90,15 +101,18 @@ export class FilesLayout implements RemoteStorage {
           position += batch.sizeInBytes
           if (!batch.isTransactional || batch.count === 0) continue
           const isAbort = batch.isControl && decodeControlRecords(batch)[0]?.record.type === 'ABORT'
-          if (isAbort && !withoutRecords.has(batch.producerId)) return true
-          if (batch.isControl) withoutRecords.add(batch.producerId)
-          else withoutRecords.delete(batch.producerId)
+          if (isAbort && hasOpenRecords.get(batch.producerId)) return true
+          if (isAbort && !hasOpenRecords.has(batch.producerId)) startingWithAbort.push(batch.producerId)
+          hasOpenRecords.set(batch.producerId, !batch.isControl)
         }
       }
     } catch (error) {
       if (!(error instanceof RecordDecodeError)) throw error
     }
-    return false
+    if (startingWithAbort.length === 0) return false
+
+    const open = await findOpen?.()
+    return open === undefined || startingWithAbort.some((id) => open.has(id))
   }
 
   async deleteSegment(segment: RemoteSegment, signal: AbortSignal): Promise<void> {

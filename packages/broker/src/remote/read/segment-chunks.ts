@@ -16,6 +16,7 @@ import {
   type Extent
 } from './chunk-layout.ts'
 import { ChunkMemory } from './chunk-memory.ts'
+import { fetchRemoteIndex } from './fetch-index.ts'
 import { RemoteCache } from './remote-cache.ts'
 import { indexParsers } from './remote-indexes.ts'
 
@@ -175,8 +176,7 @@ export class SegmentChunks {
   }
 
   fetchIndex(segment: RemoteSegment, type: IndexType): Promise<Buffer> {
-    const { storage, limits, closing } = this.#services
-    return limits.reads.run(() => storage.fetchIndex(segment, type, closing))
+    return this.#services.limits.reads.run(() => fetchRemoteIndex(this.#services, segment, type))
   }
 
   async #load(segment: RemoteSegment, layout: ChunkLayout, extent: Extent): Promise<Chunk> {

@@ -4,6 +4,7 @@ import { atMost, errorText, type OffsetSpan } from '@odradek/base'
 import { type IndexType, isRemoteLoss, isRemoteNotFound, type RemoteSegment } from '@odradek/remote'
 import { type RemoteSpan, subtract } from '../metadata/lineage.ts'
 import { type ChunkLayout, chunkExtent, divide, type Extent, unitAt } from '../read/chunk-layout.ts'
+import { fetchRemoteIndex } from '../read/fetch-index.ts'
 import { indexParsers } from '../read/remote-indexes.ts'
 import type { SegmentChunks } from '../read/segment-chunks.ts'
 import type { RemoteServices } from '../remote-services.ts'
@@ -35,11 +36,12 @@ export function probe({ storage, limits, closing }: RemoteServices, segment: Rem
 }
 
 export async function readBack(
-  { storage, limits, closing }: RemoteServices,
+  services: RemoteServices,
   chunks: SegmentChunks,
   span: RemoteSpan,
   signal: AbortSignal
 ): Promise<ReadBack> {
+  const { storage, limits } = services
   const { segment } = span
   const result: ReadBack = { runs: [], lost: [], spoiled: [] }
   const note = (error: unknown): void => {
@@ -71,7 +73,7 @@ export async function readBack(
 
   try {
     storage.forget(segment)
-    const index = (type: IndexType) => limits.checks.run(() => storage.fetchIndex(segment, type, closing))
+    const index = (type: IndexType) => limits.checks.run(() => fetchRemoteIndex(services, segment, type))
     const layout = divide(segment, await index('offset'), chunks.unitBytes)
     const check = async (type: keyof typeof indexParsers) => indexParsers[type](segment, await index(type))
     if (!segment.isTxnIndexEmpty) await check('transaction')

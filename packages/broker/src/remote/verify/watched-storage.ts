@@ -62,8 +62,8 @@ export class WatchedStorage implements RemoteStorage {
   readonly fetchSegment: RemoteStorage['fetchSegment'] = (segment, range, signal) =>
     this.#call(signal, ({ ending }) => this.#storage.fetchSegment(segment, range, ending.signal))
 
-  readonly fetchIndex: RemoteStorage['fetchIndex'] = (segment, type, signal) =>
-    this.#call(signal, ({ ending }) => this.#storage.fetchIndex(segment, type, ending.signal))
+  readonly fetchIndex: RemoteStorage['fetchIndex'] = (segment, type, signal, findOpen) =>
+    this.#call(signal, ({ ending }) => this.#storage.fetchIndex(segment, type, ending.signal, findOpen))
 
   readonly deleteSegment: RemoteStorage['deleteSegment'] = (segment, signal) =>
     this.#call(signal, ({ ending }) => this.#storage.deleteSegment(segment, ending.signal))
