@@ -9,7 +9,7 @@ export interface StartOptions {
   readonly port: number
   /** The address of the listener for clients, or the name that it advertises. */
   readonly host: string | undefined
-  /** The name that must lead to this machine before it joins. Undefined when the user has set advertised.listeners. */
+  /** The name that should lead to this machine when it joins. Undefined when the user has set advertised.listeners. */
   readonly hostToCheck?: string | undefined
   readonly brokers: number
   readonly isVoter?: boolean

@@ -72,8 +72,11 @@ async function checkController({ world, join }: JoinCommand, { activeController 
   }
 }
 
-/** Listens where the broker will, and refuses unless a connection to the name in --host arrives there. */
-async function checkOwnName({ world, hostToCheck: host }: JoinCommand, config: BrokerConfig): Promise<void> {
+/**
+ * Listens where the broker will, and connects to the name in --host. Refuses if another server accepts the connection.
+ * A failed connection proves nothing, because behind NAT the name may work only from other machines.
+ */
+async function checkOwnName({ world, print, hostToCheck: host }: JoinCommand, config: BrokerConfig): Promise<void> {
   const endpoint = config.brokerListeners.at(0)
   if (host === undefined || endpoint === undefined) return
   const { port, listenerName } = endpoint
@@ -95,11 +98,11 @@ async function checkOwnName({ world, hostToCheck: host }: JoinCommand, config: B
   const socket = await dialled
   socket?.destroy()
   await listener.close()
+  if (hasArrived) return
 
   const address = formatAddress({ host, port })
   const advertised = config.textOf('advertised.listeners') ?? `${listenerName}://${address}`
-  if (!hasArrived)
-    throw refused(
-      `${address} does not lead to this machine: give --host its own name. If only other machines reach it by that name, add --override advertised.listeners=${advertised}`
-    )
+  const advice = `give --host its own name. If only other machines reach it by that name, add --override advertised.listeners=${advertised}`
+  if (socket) throw refused(`${address} does not lead to this machine: ${advice}`)
+  print(`WARNING: This machine cannot reach itself at ${address}: ${advice}`)
 }

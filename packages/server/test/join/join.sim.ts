@@ -16,8 +16,7 @@ scenario('a machine that does not fit is refused, and like a dry run changes not
   const joining = { join: first, settings }
 
   await assert.rejects(second.start({ join: first }), /has an authorizer and tiered storage/)
-  for (const host of ['kafka-1', 'kafka-3'])
-    await assert.rejects(second.start({ ...joining, host }), /does not lead to this machine/)
+  await assert.rejects(second.start({ ...joining, host: 'kafka-1' }), /does not lead to this machine/)
   await assert.rejects(second.start({ join: first, settings: { 'node.id': '1' } }), /add --replace 1/)
   await assert.rejects(second.start({ join: machines[4] }), { code: 'JOIN_REFUSED' })
   const file = {
@@ -34,6 +33,18 @@ scenario('a machine that does not fit is refused, and like a dry run changes not
   assert.equal(await second.node.world.disk.exists('/data'), false)
   assert.equal((await admin.listTopics({ listInternal: true })).size, 0)
 })
+
+scenario(
+  'a machine that cannot connect to its own name joins with a warning',
+  async ({ machines: [first, second] }, sim) => {
+    await first.start()
+    sim.network.refuseConnections('kafka-2')
+    await second.start({ join: first })
+
+    assert.equal(second.config.nodeId, 2)
+    assert.match(second.printed.join(), /WARNING: This machine cannot reach itself at kafka-2:9092/)
+  }
+)
 
 scenario('foreign folders and a controller out of reach are refused', async ({ machines: [first, second, third] }) => {
   await first.start({ settings: { 'advertised.listeners': 'PLAINTEXT://kafka-1:9092,CONTROLLER://kafka-1:1' } })

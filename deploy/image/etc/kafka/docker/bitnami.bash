@@ -276,7 +276,7 @@ copyBitnamiFiles() {
 configureBitnami() {
   local script
   for script in /docker-entrypoint-initdb.d/*.sh; do
-    [ ! -e "$script" ] || stop "This image does not run $script. Call it in the container's command, before /etc/kafka/docker/run."
+    [ ! -e "$script" ] || warn "This image does not run $script, so its settings and users are missing unless you call it in the container's command, before /etc/kafka/docker/run."
   done
   if isSet zookeeper.connect && [ "${KAFKA_ZOOKEEPER_PROTOCOL:-PLAINTEXT}" != PLAINTEXT ]; then
     stop "KAFKA_ZOOKEEPER_PROTOCOL=$KAFKA_ZOOKEEPER_PROTOCOL is not supported. Run the cluster without ZooKeeper, with KAFKA_CFG_PROCESS_ROLES."
