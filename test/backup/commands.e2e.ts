@@ -107,10 +107,10 @@ test(
     assert.match(await shell('odradek doctor -o text || true', broker), /^The last good backup is \d minutes? old/m)
 
     await using kafka = new Kafka({ brokers: broker.bootstrapServers })
-    const ops = [{ name: 'odradek.backup.last.ms', value: String(Date.now() - 100 * 3_600_000) }]
+    const ops = [{ name: 'odradek.backup.last.ms', value: String(Date.now() - 220 * 3_600_000) }]
     await kafka.admin().incrementalAlterConfigs([{ type: 'BROKER', name: '', ops }])
     const report = await shell('odradek backup private --topic orders; odradek doctor -o text || true', broker)
-    assert.match(report, /warning: The last good backup is 4 days old/)
+    assert.match(report, /warning: The last good backup is 9 days old/)
 
     // The metadata lacks the topic and the backup's mark, as after a return to older files.
     await kafka.admin().deleteTopics(['orders'])

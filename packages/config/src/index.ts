@@ -34,6 +34,7 @@ export {
   producerConfigDefinitions,
   shareConsumerConfigDefinitions
 } from './client-definitions.ts'
+export { defaultBackupAgeMsMax } from './cluster/backup-age.ts'
 export {
   inherit,
   isInheritanceCurrent,

@@ -48,6 +48,10 @@ const ofBrokers = {
     ...list('The backups that have records which the cluster has lost, for the doctor. odradek backup sets it.'),
     dynamic: 'cluster-wide' as const
   },
+  'odradek.backup.interval.ms': {
+    ...long({ default: 0, min: 0 }, 'The time between the last two backups; 0: unknown. odradek backup sets it.'),
+    dynamic: 'cluster-wide' as const
+  },
   'odradek.backup.last.ms': {
     ...long({ default: 0, min: 0 }, 'The time of the last good backup, in ms since 1970. odradek backup sets it.'),
     dynamic: 'cluster-wide' as const
@@ -61,7 +65,7 @@ const ofBrokers = {
   'odradek.backup.max.age.ms': {
     ...long(
       { default: 172_800_000, min: -1 },
-      'Age of the last good backup at which the doctor warns; -1: never. When it is set, the doctor also warns of a cluster without any backup.'
+      'Age of the last good backup at which the doctor warns; -1: never. Unless it is set, the limit grows to twice odradek.backup.interval.ms, and is eight days after a first backup. When it is set, the doctor also warns of a cluster without any backup.'
     ),
     dynamic: 'cluster-wide' as const
   },
@@ -131,6 +135,13 @@ const ofBrokers = {
     ...long(
       { default: -1, min: -1 },
       'Time after which the replicas of a missing broker or log directory are rebuilt on other brokers; -1: never.'
+    ),
+    dynamic: 'cluster-wide' as const
+  },
+  'odradek.heal.spread.enable': {
+    ...flag(
+      true,
+      'Lets healing move replicas that share a rack or a machine apart, even if they were assigned manually. Balancing always does so.'
     ),
     dynamic: 'cluster-wide' as const
   },

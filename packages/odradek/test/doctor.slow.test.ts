@@ -18,7 +18,9 @@ import { examineDirectories } from '../src/examine-directory.ts'
 import { type EmbeddedKafka, startKafka } from '../src/index.ts'
 import { main } from '../src/main.ts'
 
-async function doctor(...args: readonly string[]) {
+const doctor = (...args: readonly string[]) => odradek('doctor', ...args)
+
+async function odradek(...args: readonly string[]) {
   const out: string[] = []
   const io = {
     out: (text: string) => out.push(text),
@@ -27,7 +29,7 @@ async function doctor(...args: readonly string[]) {
     env: {},
     isErrorTerminal: false
   }
-  const code = await main(['doctor', ...args], partial<CommandIo>(io))
+  const code = await main([...args], partial<CommandIo>(io))
   return { code, text: out.join('') }
 }
 
@@ -311,4 +313,33 @@ describe('a data directory', () => {
     mkdirSync(join(backup, 'data-2'))
     assert.deepEqual(await unformatted(), [join(backup, 'data-2')])
   })
+})
+
+test('--ignore accepts the named findings, or an incomplete check, and nothing else', async () => {
+  const config = {
+    'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
+    'allow.everyone.if.no.acl.found': 'true',
+    'odradek.backup.max.age.ms': '1000'
+  }
+  await using kafka = await startKafka({ config, topics: ['hidden'] })
+  await using client = new Kafka({ brokers: kafka.bootstrapServers })
+  const ignoring = (...checks: string[]) =>
+    doctor('-b', kafka.bootstrapServers, ...checks.flatMap((check) => ['--ignore', check]))
+
+  assert.deepEqual(await ignoring('backup-overdue'), { code: 0, text: '' })
+  const others = await ignoring('voters-two,incomplete')
+  assert.equal(others.code, 2)
+  assert.match(others.text, /Not ignored: backup-overdue/)
+
+  await client
+    .admin()
+    .createAcls([{ resourceType: 'TOPIC', resourceName: 'hidden', principal: 'User:other', operation: 'ALL' }])
+  assert.equal((await ignoring('backup-overdue')).code, 1)
+  assert.equal((await ignoring('backup-overdue', 'incomplete')).code, 0)
+})
+
+test('node ls --brief ends each row with the state', async () => {
+  await using kafka = await startKafka()
+  const { text } = await odradek('node', 'ls', '--brief', '-o', 'table', '-b', kafka.bootstrapServers)
+  assert.match(text, /^NODE +ADDRESS +ROLES +STATE\n1 .* running\n$/)
 })

@@ -205,6 +205,12 @@ export const CommandSetting = {
    */
   LAST_BACKUP: 'odradek.backup.last.ms',
   /**
+   * The time between the last two backups.
+   * Writer: `odradek backup`. Reader: the doctor, and the metrics of brokers.
+   * Without it: a backup is overdue after eight days.
+   */
+  BACKUP_INTERVAL: 'odradek.backup.interval.ms',
+  /**
    * The time of the newest backup in each location.
    * Writer: `odradek backup`. Reader: the next backup.
    * Without it: that backup has one sign less of whether the cluster has gone back to older files.

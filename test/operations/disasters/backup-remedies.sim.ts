@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { backUp, type Job, openArchive, restore } from '@odradek/backup'
 import { Admin, Cluster } from '@odradek/client/admin'
+import { examineCluster } from '@odradek/operations/checkup'
 import { hostOf, PORT, TOPIC } from '../../cluster/sim-cluster.ts'
 import { follow } from '../follow.ts'
 import { type Site, scenario } from '../site.ts'
@@ -25,6 +26,40 @@ scenario('the remedies for an overdue backup', { brokers: 1, isCombined: true, s
     job.admin.incrementalAlterConfigs([{ type: 'BROKER', name: '', ops: [{ name, value }] }])
   )
 })
+
+scenario(
+  'without a limit, the doctor follows the schedule of the backups',
+  { brokers: 1, isCombined: true },
+  async (site) => {
+    await using job = openJob(site)
+    const ageBy = async (days: number) => {
+      const value = String(job.cluster.world.clock.now() - days * 86_400_000)
+      await job.admin.incrementalAlterConfigs([
+        { type: 'BROKER', name: '', ops: [{ name: 'odradek.backup.last.ms', value }] }
+      ])
+    }
+    const isOverdueAfter = async (days: number) => {
+      await ageBy(days)
+      return (await examineCluster(site.clients)).findings.some(({ check }) => check === 'backup-overdue')
+    }
+
+    await backUp(job)
+    assert.deepEqual([await isOverdueAfter(7.5), await isOverdueAfter(8.5)], [false, true], 'the first backup')
+
+    for (const [interval, limit] of [
+      [7, 14],
+      [0.25, 2]
+    ]) {
+      await ageBy(interval)
+      await backUp(job)
+      assert.deepEqual(
+        [await isOverdueAfter(limit - 0.5), await isOverdueAfter(limit + 0.5)],
+        [false, true],
+        `every ${interval} days`
+      )
+    }
+  }
+)
 
 scenario('the remedy for a restore that was interrupted', { brokers: 1, isCombined: true }, async (site) => {
   await using job = openJob(site)

@@ -63,7 +63,7 @@ export async function backUp(given: Job, options: BackupOptions = {}): Promise<B
   if (lease === undefined) return { ...result, pruned: await previewPruning(job, manifest, { keep, losses }) }
 
   await store({ ...job, lease }, manifest, { previous, marks, losses })
-  if (isGood(manifest)) await reportGoodBackup(job, manifest)
+  if (isGood(manifest)) await reportGoodBackup(job, manifest, previous)
   if (isNew) await reportUse(job, manifest)
   await reportHolds(job, holds)
   return { ...result, pruned: keep === undefined ? [] : await prune({ ...job, lease }, manifest, keep) }

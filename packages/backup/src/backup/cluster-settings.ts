@@ -18,6 +18,7 @@ const OF_BACKUPS: readonly string[] = [
   LAST_BACKUP_SETTING,
   BACKUP_MARKS_SETTING,
   HELD_BACKUPS_SETTING,
+  CommandSetting.BACKUP_INTERVAL,
   CommandSetting.RESTORE_STATE
 ]
 const REQUESTS_OF_DOCTOR: readonly string[] = [CommandSetting.GIVE_UP, CommandSetting.SCRUB]

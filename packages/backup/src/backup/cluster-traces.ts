@@ -13,7 +13,7 @@ import {
 } from '@odradek/operations/last-backup'
 import { CommandSetting } from '@odradek/protocol'
 import type { Manifest } from '../archive/manifest.ts'
-import type { Job } from '../job.ts'
+import type { BackupJob, Job } from '../job.ts'
 import { hasCode } from '../steps.ts'
 
 const BRIEFLY = { timeoutMs: 10_000 }
@@ -47,9 +47,22 @@ export async function removeMarks({ admin }: Job, marks: readonly number[], prev
   await recordBackup(admin, change, BRIEFLY).catch(() => false)
 }
 
-export function reportGoodBackup(job: Job, { timeMs }: Manifest): Promise<void> {
+/** `previous` is the location's backup before this one. */
+export async function reportGoodBackup(
+  job: BackupJob,
+  { timeMs }: Manifest,
+  previous: Manifest | undefined
+): Promise<void> {
+  // The earlier time counts: a schedule may write to two locations in a row, or to a new location each time.
+  const intervalMs = timeMs - Math.min(previous?.timeMs ?? timeMs, job.lastBackupMs ?? timeMs)
+  if (intervalMs > 0) {
+    const interval = { name: CommandSetting.BACKUP_INTERVAL, op: 'SET', value: String(intervalMs) } as const
+    // The next request reports a cluster that refuses settings.
+    await recordBackup(job.admin, interval, BRIEFLY).catch(() => false)
+  }
+
   const change = { name: LAST_BACKUP_SETTING, op: 'SET', value: String(timeMs) } as const
-  return report(job, change, "The doctor and the brokers' metrics do not learn of this backup")
+  await report(job, change, "The doctor and the brokers' metrics do not learn of this backup")
 }
 
 /** Brings this location's part of the cluster's list of held backups up to date. `known` is that list. */

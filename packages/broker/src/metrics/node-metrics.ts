@@ -3,6 +3,7 @@
 // a metrics listener loads this module; its parts keep plain counters, and everything else is computed at a scrape.
 
 import type { HostPort } from '@odradek/config'
+import { defaultBackupAgeMsMax } from '@odradek/config'
 import type { GroupCoordinator } from '@odradek/coordinator'
 import type { MetadataNode } from '@odradek/metadata'
 import { CommandSetting } from '@odradek/protocol'
@@ -166,7 +167,9 @@ export class NodeMetrics {
     yield* broker.scrubber?.metrics() ?? []
     const backupMs = broker.config.get(CommandSetting.LAST_BACKUP)
     if (backupMs > 0) yield gauge('odradek_backup_age_seconds', Math.max(0, broker.world.clock.now() - backupMs) / 1000)
-    const backupAgeMsMax = broker.config.get('odradek.backup.max.age.ms')
+    const backupAgeMsMax = broker.config.isSet('odradek.backup.max.age.ms')
+      ? broker.config.get('odradek.backup.max.age.ms')
+      : defaultBackupAgeMsMax(broker.config.get(CommandSetting.BACKUP_INTERVAL))
     if (backupAgeMsMax >= 0) yield gauge('odradek_backup_max_age_seconds', backupAgeMsMax / 1000)
     yield* broker.remote?.metrics() ?? []
     if (telemetry !== undefined) yield* telemetryFamilies(telemetry)

@@ -236,3 +236,17 @@ test('healing waits for another machine instead of putting two replicas on one',
   cluster.tick(3)
   assert.deepEqual(cluster.replicas, ['1,2,4'])
 })
+
+test('without spreading, a manual assignment stays in its rack and is still healed', () => {
+  const cluster = new ModelCluster(
+    testConfig({ 'odradek.heal.after.ms': '60000', 'odradek.heal.spread.enable': 'false' })
+  )
+  for (const [index, rack] of ['a', 'a', 'b'].entries()) cluster.add(index + 1, { rack })
+  cluster.create([[1, 2]])
+  cluster.tick(10)
+  assert.deepEqual(cluster.replicas, ['1,2'])
+
+  cluster.kill(2)
+  cluster.tick(WAIT + 3)
+  assert.deepEqual(cluster.replicas, ['1,3'])
+})

@@ -19,6 +19,11 @@ export const spec: CommandSpec = {
   options: {
     scrub: { help: 'first has the brokers reread all their logs and repair them, and waits for that' },
     'give-up': { value: 'RANGES', help: 'continues without damaged records that have no copy, as orders-0:100-199' },
+    ignore: {
+      value: 'CHECK',
+      isMany: true,
+      help: 'omits the findings of a check, such as voters-two; "incomplete" accepts parts that were not checked'
+    },
     output: {
       short: 'o',
       value: 'FORM',
@@ -40,7 +45,14 @@ export async function doctor(argv: readonly string[], io: CommandIo): Promise<nu
   const form = chosen === 'json' || chosen === 'yaml' ? chosen : 'text'
   if (args.rest.length > 0 && (args.has('scrub') || args.has('give-up')))
     throw new OdradekError('USAGE', '--scrub and --give-up need a running cluster, and take no DIR')
-  const found = args.rest.length === 0 ? await examineTheCluster(args, io) : await examineFolders(args.rest, io)
+  const all = args.rest.length === 0 ? await examineTheCluster(args, io) : await examineFolders(args.rest, io)
+
+  const ignored = new Set(args.texts('ignore').flatMap((names) => names.split(',')))
+  const found = { ...all, findings: all.findings.filter(({ check }) => !ignored.has(check)) }
+  // A mistyped name leaves its finding in place, and the text form does not show names.
+  if (ignored.size > 0 && found.findings.length > 0)
+    io.err(`Not ignored: ${[...new Set(found.findings.map(({ check }) => check))].join(', ')}\n`)
+
   if (form === 'text') io.out(await formatCheckup(found, io))
   else print({ rows: found.findings.map((one) => ({ ...one })), columns: [] }, form satisfies Form, io)
   if (form !== 'text') {
@@ -48,6 +60,7 @@ export async function doctor(argv: readonly string[], io: CommandIo): Promise<nu
   }
 
   if (found.findings.length > 0) return WRONG
+  if (ignored.has('incomplete')) return 0
   // Of a folder, only the kind of its last stop can be unknown, which is no fault.
   return found.unknown.length > 0 && args.rest.length === 0 ? INCOMPLETE : 0
 }

@@ -27,7 +27,11 @@ function parseId(text: string): number {
 }
 
 const ls: Verb = {
-  spec: { usage: 'node ls', about: 'Brokers and controllers, also those that are down.', options: outputOption },
+  spec: {
+    usage: 'node ls',
+    about: 'Brokers and controllers, also those that are down.',
+    options: { ...outputOption, brief: { help: 'omits the column VERSION from the table' } }
+  },
   run: (args, io) =>
     withClients(args, io, (clients) =>
       show(args, io, async () => {
@@ -39,7 +43,8 @@ const ls: Verb = {
           state: one.isRunning ? 'running' : 'down',
           version: await readNodeVersion(clients, one)
         }))
-        return { rows: await Promise.all(rows), columns: ['node', 'address', 'roles', 'state', 'version'] }
+        const columns = ['node', 'address', 'roles', 'state', ...(args.has('brief') ? [] : ['version'])]
+        return { rows: await Promise.all(rows), columns }
       })
     )
 }

@@ -1,15 +1,14 @@
 // Tells the age of the last good backup, warns when it is too old, and finds held backups and unfinished restores.
 
 import { counted } from '@odradek/base'
-import { isRestoreMark } from '@odradek/protocol'
+import { defaultBackupAgeMsMax } from '@odradek/config'
+import { CommandSetting, isRestoreMark } from '@odradek/protocol'
 import type { Clients } from '../cluster/clients.ts'
 import { HELD_BACKUPS_SETTING, LAST_BACKUP_SETTING } from '../cluster/last-backup.ts'
 import { createFinding, type Finding, listed } from './finding.ts'
 
 const AGE_SETTING = 'odradek.backup.max.age.ms'
 const HOUR_MS = 3_600_000
-/** The setting's default, which a broker does not show. */
-const AGE_MS_MAX = 48 * HOUR_MS
 
 function ageText(ageMs: number): string {
   if (ageMs < 2 * HOUR_MS) return counted(Math.floor(ageMs / 60_000), 'minute')
@@ -19,12 +18,13 @@ function ageText(ageMs: number): string {
 
 /** `brokerName` is an id, or empty for the dynamic settings of all brokers. */
 async function readBackupAge({ admin, world }: Clients, brokerName: string) {
-  const names = [LAST_BACKUP_SETTING, AGE_SETTING]
+  const names = [LAST_BACKUP_SETTING, CommandSetting.BACKUP_INTERVAL, AGE_SETTING]
   const [{ entries }] = (await admin.describeConfigs([{ type: 'BROKER', name: brokerName }], { names })).values()
   const lastMs = Number(entries.get(LAST_BACKUP_SETTING)?.value ?? 0)
   const limit = entries.get(AGE_SETTING)?.value
   return {
     ageMs: lastMs > 0 ? Math.max(0, world.clock.now() - lastMs) : undefined,
+    intervalMs: Number(entries.get(CommandSetting.BACKUP_INTERVAL)?.value ?? 0),
     limitMs: limit ? Number(limit) : undefined
   }
 }
@@ -40,8 +40,8 @@ export async function describeLastBackup(clients: Clients): Promise<string | und
 /** A cluster without any backup has a finding only when its owner has set the limit. */
 export async function backupFindings(clients: Clients, reachable: readonly number[]): Promise<Finding[]> {
   if (reachable.length === 0) return []
-  const { ageMs, limitMs } = await readBackupAge(clients, String(reachable[0]))
-  const isOverdue = ageMs === undefined ? limitMs !== undefined : ageMs > (limitMs ?? AGE_MS_MAX)
+  const { ageMs, intervalMs, limitMs } = await readBackupAge(clients, String(reachable[0]))
+  const isOverdue = ageMs === undefined ? limitMs !== undefined : ageMs > (limitMs ?? defaultBackupAgeMsMax(intervalMs))
   if (!isOverdue || limitMs === -1) return []
 
   const what = ageMs === undefined ? 'The cluster knows of no good backup' : describeAge(ageMs)

@@ -10,7 +10,12 @@ export const BACKUP_MARKS_SETTING = CommandSetting.BACKUP_MARKS
 export const HELD_BACKUPS_SETTING = CommandSetting.HELD_BACKUPS
 
 export interface BackupSettingChange {
-  readonly name: (typeof CommandSetting)['LAST_BACKUP' | 'BACKUP_MARKS' | 'HELD_BACKUPS' | 'RESTORE_STATE']
+  readonly name: (typeof CommandSetting)[
+    | 'LAST_BACKUP'
+    | 'BACKUP_INTERVAL'
+    | 'BACKUP_MARKS'
+    | 'HELD_BACKUPS'
+    | 'RESTORE_STATE']
   readonly op: 'SET' | 'APPEND' | 'SUBTRACT'
   readonly value: string
 }

@@ -16,6 +16,7 @@ export interface Cordon {
 const CORDONED = 'cordoned.log.dirs'
 const BALANCES = 'odradek.balance.enable'
 const HEALS_AFTER = 'odradek.heal.after.ms'
+const SPREADS = 'odradek.heal.spread.enable'
 /** metadata.version 4.3-IV0 */
 const CORDONS_LEVEL = 30
 
@@ -44,13 +45,14 @@ export async function planCordon(
   // A broker that is down may return, unless it is removed. The others tell whether it would be filled again.
   const leaving = brokers.map(({ id }) => id).filter((id) => isLasting && isLeaving(id))
   const asked = running.filter((id) => isLasting || isLeaving(id)).map(brokerResource)
-  const described = admin.describeConfigs(asked, { names: [CORDONED, BALANCES, HEALS_AFTER], ...BRIEFLY })
+  const described = admin.describeConfigs(asked, { names: [CORDONED, BALANCES, HEALS_AFTER, SPREADS], ...BRIEFLY })
 
   const earlier = new Map<number, string>()
   for (const { name, entries } of withoutSilent(await described.outcomes())) {
     const balances = entries.get(BALANCES)?.value === 'true'
     const heals = Number(entries.get(HEALS_AFTER)?.value ?? -1) >= 0
-    if (!balances && !(heals && crowdsReplicas)) continue
+    const spreads = heals && entries.get(SPREADS)?.value !== 'false'
+    if (!balances && !(spreads && crowdsReplicas)) continue
 
     if (isLeaving(Number(name))) earlier.set(Number(name), ownValue(entries.get(CORDONED)))
     for (const id of leaving) earlier.set(id, earlier.get(id) ?? '')

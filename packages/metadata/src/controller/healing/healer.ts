@@ -80,7 +80,8 @@ export class Healer {
     const wantsBalance = isBalancing && isCalm && clusterLoad.missing.size === 0
     const balances = wantsBalance && clusterLoad.unmeasured.length === 0
     // Spreading undoes what healing did while a rack was away, so it does not depend on balancing.
-    const spreads = isCalm && new Spread(clusterLoad.brokers()).hasDomains
+    const maySpread = isBalancing || config.get('odradek.heal.spread.enable')
+    const spreads = maySpread && isCalm && new Spread(clusterLoad.brokers()).hasDomains
     const round = { image, clusterLoad, wantsBalance }
     const hasWork = balances || spreads || clusterLoad.troubled.size > 0
     if (clusterLoad.isOutage || !hasWork) return { ...round, moves: [], blocked: [] }
