@@ -1,3 +1,4 @@
+{{- include "odradek.completeValues" . -}}
 {{- if .Values.console.enabled }}
 {{- $name := include "odradek.name" . -}}
 apiVersion: apps/v1

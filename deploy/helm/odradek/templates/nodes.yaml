@@ -1,3 +1,4 @@
+{{- include "odradek.completeValues" . -}}
 {{- $name := include "odradek.name" . -}}
 {{- $copies := min 3 (int .Values.replicas) -}}
 {{- $inSync := ternary 2 1 (gt $copies 2) -}}

@@ -1,3 +1,4 @@
+{{- include "odradek.completeValues" . -}}
 {{- $name := include "odradek.name" . -}}
 # Clients begin here.
 apiVersion: v1
