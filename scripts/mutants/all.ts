@@ -4,6 +4,7 @@ import { httpMutants } from './http.ts'
 import { icebergMutants } from './iceberg.ts'
 import { quorumMutants } from './quorum.ts'
 import { replicationMutants } from './replication.ts'
+import { ruleMutants } from './rules.ts'
 import { storageMutants } from './storage.ts'
 import { tieredMutants } from './tiered.ts'
 
@@ -15,7 +16,8 @@ export const allMutants = [
   clientMutants,
   applyMutants,
   icebergMutants,
-  httpMutants
+  httpMutants,
+  ruleMutants
 ]
   .flatMap((table) => Object.entries(table))
   .flatMap(([simulation, mutants]) => mutants.map((mutant) => ({ ...mutant, simulation })))

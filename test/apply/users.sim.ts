@@ -134,3 +134,12 @@ scenario("a password changes before the connector that uses it, and goes before 
   assert.deepEqual(await run(ofOther), ['change the connector', 'set the password'])
   assert.deepEqual(await run(user('ann deleted', '')), ['delete the password', 'remove "deny Read'])
 })
+
+scenario('apply removes an ALLOW before the DENY that limits it', async ({ clients, apply }) => {
+  const acl = (type: string, name: string) => ({ resource: { type: 'group', name }, operations: ['Read'], type })
+  await apply(user('ann', { authorization: { acls: [acl('allow', '*'), acl('deny', 'payroll')] } }))
+
+  const declarations = parseDeclarations([{ file: 'f', text: user('ann deleted', '') }], { env: {} })
+  const { done } = await executePlan(await planApply(clients, declarations), { signal, allowsDeletion: true })
+  assert.match(done.join(), /allow.*deny/)
+})

@@ -25,6 +25,16 @@ async function replaceRecords(fixture: BackupFixture, record: string): Promise<v
   await write(fixture, record)
 }
 
+scenario('--keep 2 keeps two backups of all topics when a backup of one topic lies between them', async (fixture) => {
+  await create(fixture)
+  await create(fixture, {}, 'other')
+  await write(fixture, 'ann=1')
+  await fixture.backUp()
+  await fixture.backUp({ topics: ['other'] })
+
+  assert.deepEqual((await fixture.backUp({ keep: { count: 2 } })).pruned, [])
+})
+
 scenario('a count and an age keep their backups and the chunks that they share, and nothing else', async (fixture) => {
   await create(fixture)
   await create(fixture, {}, 'gone')

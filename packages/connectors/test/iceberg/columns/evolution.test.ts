@@ -489,3 +489,12 @@ test('a number that is declared as a double keeps the digits of its JSON, or is 
     { n: 9007199254740993n * 10n ** 18n }
   ])
 })
+
+test('after two retypes, a value of the first type goes into the first column', () => {
+  const table = retyping()
+  table.write(one({ type: 'INT64' }, 1))
+  table.write(one({ type: 'BOOLEAN' }, true))
+  table.write(one({ type: 'BYTES' }, Buffer.of(255)))
+
+  assert.deepEqual(table.write(one({ type: 'INT64' }, 2)), [{ c_v1: 2 }])
+})
