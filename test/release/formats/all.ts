@@ -1,0 +1,14 @@
+import { backups } from './backups.ts'
+import { chartValues } from './chart-values.ts'
+import { fileSource } from './file-source.ts'
+import { http } from './http.ts'
+import { logDirectories } from './log-directories.ts'
+import { names } from './names.ts'
+import { postgresSource } from './postgres-source.ts'
+import { queues } from './queues.ts'
+import { tables } from './tables.ts'
+
+/** These need no program other than Node. */
+export const coreFormats = [names, logDirectories]
+export const featureFormats = [queues, http, backups, tables, fileSource, postgresSource, chartValues]
+export const allFormats = [...coreFormats, ...featureFormats]
