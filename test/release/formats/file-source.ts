@@ -28,10 +28,11 @@ export const fileSource = archived({
     await using node = await startNode({ dataDir: 'data' })
     append('app.log', 'three\n')
     renameSync('app.log', 'app.log.1')
-    append('app.log', 'first line after the rotation\n')
+    // A line of the new file ends at the stored position too, so the position alone cannot identify the file.
+    append('app.log', 'rotated\nlast\n')
     append('web/access.log', ' of a line\nlast\n')
     await withSources(node, SOURCES, async () => {
-      await assertTopic(node, 'single', ['one', 'two', 'three', 'first line after the rotation'])
+      await assertTopic(node, 'single', ['one', 'two', 'three', 'rotated', 'last'])
       await assertTopic(node, 'pattern', ['fünf', 'half of a line', 'last'])
     })
   }
