@@ -3,6 +3,14 @@ import { join } from 'node:path'
 import { publicNames } from '../names.ts'
 import { readJson, type StoredFormat, writeJson } from './format.ts'
 
+/** Names of 0.3 that 0.4 already lacked: the settings of its network threads, and one constant. Add nothing here. */
+const REMOVED_IN_0_4 = [
+  'broker settings: num.network.threads',
+  'broker settings: odradek.network.threads.',
+  '@odradek/cli/node-console: LOOPBACK',
+  'LOOPBACK of @odradek/cli/node-console: '
+]
+
 let currentNames: Record<string, string[]> | undefined
 
 export const names: StoredFormat = {
@@ -20,6 +28,7 @@ export const names: StoredFormat = {
       ([owner, list]) =>
         list.split(', ').flatMap((name) => (currentNames?.[owner]?.includes(name) ? [] : `${owner}: ${name}`))
     )
-    assert.deepEqual(missing, [])
+    const unexpected = missing.filter((name) => !REMOVED_IN_0_4.some((prefix) => name.startsWith(prefix)))
+    assert.deepEqual(unexpected, [])
   }
 }
