@@ -2,7 +2,7 @@
 // whole and is hidden at once. Its entries are removed a few at a time, with later writes and between records.
 
 import { longText } from './bytes.ts'
-import { DiskBytes, type OuterChanges } from './disk/disk-bytes.ts'
+import { type ChangeOrder, DiskBytes, type OuterChanges } from './disk/disk-bytes.ts'
 import { KeyGroups } from './key-groups.ts'
 import { type KeySchema, listSegments, openLayout, SEGMENT_MS_MIN } from './segment-layout.ts'
 import { type Entry, MemoryBytes, type SortedBytes } from './sorted-bytes.ts'
@@ -61,9 +61,9 @@ class Copy {
     }
   }
 
-  /** Passes the changes on in the order of their keys, in which the disk writes the fewest pages. */
-  release(prefix: string, write: (key: string, value: Buffer) => void): void {
-    for (const key of [...this.unwritten.keys()].sort()) write(prefix + key, this.entries.get(key) as Buffer)
+  release(prefix: string, write: (key: string, value: Buffer) => void, order: ChangeOrder): void {
+    const keys = [...this.unwritten.keys()]
+    for (const key of order === 'key' ? keys.sort() : keys) write(prefix + key, this.entries.get(key) as Buffer)
     this.unwritten.clear()
   }
 }
@@ -221,8 +221,8 @@ export class Segments implements OuterChanges {
     return bytes
   }
 
-  release(write: (key: string, value: Buffer) => void): void {
-    for (const [segment, copy] of this.#copies) copy.release(longText(segment), write)
+  release(write: (key: string, value: Buffer) => void, order: ChangeOrder): void {
+    for (const [segment, copy] of this.#copies) copy.release(longText(segment), write, order)
   }
 
   onCleared(): void {
@@ -257,7 +257,7 @@ export class Segments implements OuterChanges {
     for (const each of this.#copies.values()) bytes += each.bytes
     if (bytes <= COPIES_BYTES_MAX) return isNew
     const oldest = Math.min(...this.#copies.keys())
-    this.#copies.get(oldest)?.release(longText(oldest), (...change) => map.set(...change))
+    this.#copies.get(oldest)?.release(longText(oldest), (...change) => map.set(...change), 'key')
     this.#copies.delete(oldest)
     return isNew
   }

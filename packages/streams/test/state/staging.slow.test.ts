@@ -102,6 +102,7 @@ test('ascending keys are written directly, unless they are spread over the exist
     [1000, 9]
   ]) {
     for (let index = 0; index < 100; index++) map.set(`${first + index * step}`, Buffer.alloc(1))
+    assert.ok(map.get(`${first}`), 'a query does not change the decision')
     await storage.commitInBackground(at(staged.length + 1), BULK)
     staged.push(storage.isStaged('s'))
   }

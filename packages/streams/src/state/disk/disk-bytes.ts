@@ -20,10 +20,13 @@ export interface DiskMap {
   clear(): void
 }
 
+/** The disk writes the fewest pages in key order. The order of arrival shows whether a changelog's keys ascend. */
+export type ChangeOrder = 'key' | 'arrival'
+
 /** Changes that the reader of a map keeps itself until the commit. They are newer than the changes in the map. */
 export interface OuterChanges {
   readonly unwrittenBytes: number
-  release(write: (key: string, value: Buffer) => void): void
+  release(write: (key: string, value: Buffer) => void, order: ChangeOrder): void
   onCleared(): void
 }
 
@@ -210,30 +213,41 @@ export class DiskBytes implements SortedBytes {
   /** Call it in a transaction of the embedded store. */
   commit(): void {
     this.#unread.replayInPlace(this.#write)
-    this.#replayReadable((key, value) =>
+    this.#replayReadable('key', (key, value) =>
       value === null ? this.#disk.remove(key) : this.#disk.put(fromLatin1(key), value)
     )
     this.#forget()
   }
 
   /** Passes on the changes that are not in the list of a restoration. */
-  #replayReadable(write: (key: string, value: Buffer | null) => void): void {
+  #replayReadable(order: ChangeOrder, write: (key: string, value: Buffer | null) => void): void {
     this.#removeFront((key) => write(key, null))
     for (const key of this.#deleted) write(key, null)
-    for (const [key, value] of this.#written.entries()) write(key, value)
-    this.outer?.release(write)
+    if (order === 'key') {
+      for (const [key, value] of this.#written.entries()) write(key, value)
+    } else {
+      for (const key of this.#written.keys()) write(key, this.#written.get(key) as Buffer)
+    }
+    this.outer?.release(write, order)
   }
 
-  /** Whether a commit is known to touch few pages: its keys ascend, and few existing keys lie between them. */
-  get hasSequentialChanges(): boolean {
-    if (!this.isChanged) return true
-    const ranges = this.canCommitInBatch ? this.#unread.ascendingRanges(ASCENDING_RANGES_MAX) : undefined
+  /** Moves all changes to the list of a restoration. */
+  #pack(): void {
+    this.#ownBytes = this.unwrittenBytes
+    this.#replayReadable('arrival', (key, value) => this.#unread.add(key, value))
+    this.#forgetReadable()
+  }
+
+  /** Whether a commit would touch few pages: its keys ascend, and few existing keys lie between them. */
+  hasSequentialChanges(): boolean {
+    this.#pack()
+    const ranges = this.#unread.ascendingRanges(ASCENDING_RANGES_MAX)
     return ranges?.every((range) => !this.#disk.hasMoreKeys?.(range, 2 * range.count)) ?? false
   }
 
   /** Removes the pending changes, and returns them in the entry format of `ChangeList`. */
   takeChanges(): Buffer {
-    this.#replayReadable((key, value) => this.#unread.add(key, value))
+    this.#pack()
     const changes = this.#unread.toBuffer()
     this.#forget()
     return changes
@@ -299,9 +313,13 @@ export class DiskBytes implements SortedBytes {
   }
 
   #forget(): void {
-    this.#isRead = false
     this.#unread.rewind()
     this.#ownBytes = 0
+    this.#forgetReadable()
+  }
+
+  #forgetReadable(): void {
+    this.#isRead = false
     this.#deleted.clear()
     this.#front = { to: '', count: 0 }
     this.#deletionCount = 0

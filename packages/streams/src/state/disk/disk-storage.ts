@@ -219,7 +219,7 @@ export class DiskStorage implements TaskStorage {
   async #writeRestored(checkpoints: Checkpoints, bulkLoading: ReadonlySet<string>): Promise<void> {
     const staged = [...this.#maps].filter(
       ([store, maps]) =>
-        this.isStaged(store) || (bulkLoading.has(store) && !maps.every((map) => map.hasSequentialChanges))
+        this.isStaged(store) || (bulkLoading.has(store) && !maps.every((map) => map.hasSequentialChanges()))
     )
     const runWriters = staged.map(([store, maps]) => this.#staging.take(store, maps))
     await this.#commitInBatch(this.#unstaged(checkpoints))
