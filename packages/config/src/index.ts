@@ -35,6 +35,7 @@ export {
   shareConsumerConfigDefinitions
 } from './client-definitions.ts'
 export { defaultBackupAgeMsMax } from './cluster/backup-age.ts'
+export { findWeakenedSettings } from './cluster/durability.ts'
 export {
   inherit,
   isInheritanceCurrent,

@@ -1,31 +1,10 @@
 // The settings of a restored topic. Where the new brokers would keep its records less safely than the old ones did,
 // the value that it inherited becomes its own.
+import { findWeakenedSettings } from '@odradek/config'
 import type { Configs, Manifest, SavedTopic } from '../archive/manifest.ts'
 import { isOfThisCluster } from '../backup/cluster-settings.ts'
 import { inheritFrom, TOPIC_DEFAULTS } from '../inheritance.ts'
-import { type Brokers, MIN_ISR } from './brokers.ts'
-
-type IsSafe = (values: { original: string; offered: string }) => boolean
-
-const amount = (text: string): number => (Number(text) < 0 ? Infinity : Number(text))
-const atLeast: IsSafe = ({ original, offered }) => amount(offered) >= amount(original)
-const atMost: IsSafe = ({ original, offered }) => amount(offered) <= amount(original)
-const same: IsSafe = ({ original, offered }) => offered === original
-
-/** The inherited settings that decide whether a record stays. The others are left to the new cluster. */
-const DURABILITY: Readonly<Record<string, IsSafe>> = {
-  [MIN_ISR]: atLeast,
-  'unclean.leader.election.enable': (values) => values.offered === 'false' || same(values),
-  'flush.messages': atMost,
-  'flush.ms': atMost,
-  'retention.ms': atLeast,
-  'retention.bytes': atLeast,
-  'message.timestamp.type': same,
-  'cleanup.policy': same,
-  'delete.retention.ms': atLeast,
-  'min.compaction.lag.ms': atLeast,
-  'max.compaction.lag.ms': atMost
-}
+import type { Brokers } from './brokers.ts'
 
 const REMOVING_NOTHING: Configs = { 'retention.ms': '-1', 'retention.bytes': '-1', 'cleanup.policy': 'delete' }
 
@@ -51,13 +30,7 @@ function findKnownValues({ inherited }: SavedTopic, manifest: Manifest): Configs
 
 /** The `originals` that the brokers would replace by less safe values. */
 export function findAtRisk(originals: Configs, brokers: Brokers): Configs {
-  const isAtRisk = ([name, original]: [string, string]): boolean => {
-    if (!(name in DURABILITY)) return false
-    return (
-      !brokers.areKnown || brokers.inherited.some((offers) => !DURABILITY[name]({ original, offered: offers[name] }))
-    )
-  }
-  return Object.fromEntries(Object.entries(originals).filter(isAtRisk))
+  return findWeakenedSettings(originals, brokers.areKnown ? brokers.inherited : 'unknown')
 }
 
 /** The inherited values that the topic needs as its own on these brokers. */
@@ -69,10 +42,8 @@ export function findValuesToKeep(topic: SavedTopic, manifest: Manifest, brokers:
 export function isLessSafe(ofCluster: Configs, brokers: Brokers): boolean {
   const changed = brokers.with(ofCluster).inherited
 
-  return brokers.inherited.some((present, broker) =>
-    Object.entries(DURABILITY).some(
-      ([name, isSafe]) => !isSafe({ original: present[name], offered: changed[broker][name] })
-    )
+  return brokers.inherited.some(
+    (present, broker) => Object.keys(findWeakenedSettings(present, [changed[broker]])).length > 0
   )
 }
 
@@ -90,9 +61,8 @@ export function findUnknownLimits(topic: SavedTopic, manifest: Manifest, brokers
 
 /** The topic's own settings that `given` replaces with values by which it would remove more records. */
 export function findShortened({ configs }: SavedTopic, given: Configs = {}): string[] {
-  const removesMore = (name: string): boolean =>
-    name in configs && name in given && !DURABILITY[name]({ original: configs[name], offered: given[name] })
-  return ['retention.ms', 'retention.bytes', 'cleanup.policy'].filter(removesMore)
+  const weakened = findWeakenedSettings(configs, [{ ...configs, ...given }])
+  return ['retention.ms', 'retention.bytes', 'cleanup.policy'].filter((name) => name in weakened)
 }
 
 /** `effective` has the final settings together with the inherited ones. */
