@@ -32,7 +32,7 @@ export const layers: Readonly<Record<string, { layer: number; mayImport: readonl
   connect: { layer: 5, mayImport: ['http', 'client', 'placement'] },
   zookeeper: { layer: 5, mayImport: ['metadata', 'transport'] },
   backup: { layer: 6, mayImport: ['operations', 'remote'] },
-  mirror: { layer: 6, mayImport: ['connect'] },
+  mirror: { layer: 6, mayImport: ['connect', 'operations'] },
   console: { layer: 6, mayImport: ['http', 'operations'] },
   'registry-server': { layer: 6, mayImport: ['http', 'schema-registry', 'placement'] },
   'rest-server': { layer: 6, mayImport: ['http', 'operations', 'schema-registry'] },

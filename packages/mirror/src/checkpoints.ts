@@ -2,7 +2,7 @@
 // configured.
 
 import { topicPartitionKey } from '@odradek/base'
-import type { Admin, CommittedOffset, ConsumerRecord } from '@odradek/client'
+import { type Admin, type ConsumerRecord, KafkaError, type TopicPartition } from '@odradek/client'
 import { type SourceConnector, type SourceContext, type SourceRecord, sleep } from '@odradek/connect'
 import type { World } from '@odradek/world'
 import {
@@ -12,6 +12,8 @@ import {
   parseCheckpoint,
   parseOffsetSync
 } from './formats.ts'
+import { type GroupOffset, type GroupRef, isActive, readGroupOffsets, toGroupRef } from './group-offsets.ts'
+import { LogReader } from './log-reader.ts'
 import { OffsetSyncs } from './offset-syncs.ts'
 import { checkPair, Pair, unmatchedPatterns } from './pair.ts'
 import { Poller } from './poller.ts'
@@ -25,7 +27,8 @@ const END_OFFSETS_MS = 5000
 /** The source counts as lost when a translation has not succeeded for this long. */
 const SOURCE_LOST_MS = 5000
 
-type Checkpoint = PlainCheckpoint & WithTopicId
+type Checkpoint = PlainCheckpoint & WithTopicId & GroupRef
+type SourcePosition = GroupOffset & WithTopicId & GroupRef
 
 export function mirrorCheckpoints(world: World, version: string): SourceConnector {
   return {
@@ -95,6 +98,18 @@ function toRecord(pair: Pair, checkpoint: Checkpoint): SourceRecord {
   }
 }
 
+/** Returns a lookup function, which gives undefined for a partition that could not be read. */
+async function readOffsets(admin: Admin, partitions: readonly TopicPartition[], spec: 'earliest' | 'latest') {
+  const queries = new Map(
+    partitions.map(({ topic, partition }) => [topicPartitionKey({ topic, partition }), { topic, partition, spec }])
+  )
+  const listed =
+    queries.size > 0
+      ? await admin.listOffsets([...queries.values()], { timeoutMs: END_OFFSETS_MS }).outcomes()
+      : undefined
+  return (partition: TopicPartition) => listed?.values.get(topicPartitionKey(partition))?.offset
+}
+
 const checkpointKey = ({ group, topic, partition }: Checkpoint): string => JSON.stringify([group, topic, partition])
 
 export class Groups {
@@ -110,7 +125,8 @@ export class Groups {
   readonly #known = new Map<string, Checkpoint>()
   readonly #unmatched = new Set<string>()
   #poller: Poller | undefined
-  #groups: string[] | undefined
+  #reader: LogReader | undefined
+  #groups: GroupRef[] | undefined
   /** The last translation. Stored checkpoints stand in only before the first, because those of deleted groups stay. */
   #latest: readonly Checkpoint[] | undefined
 
@@ -166,10 +182,10 @@ export class Groups {
 
   async find(): Promise<void> {
     const { settings, source } = this.#pair
-    const names = (await this.#source.listGroups())
-      .filter(({ type }) => type === undefined || type === 'classic' || type === 'consumer')
-      .map(({ groupId }) => groupId)
-    this.#groups = names.filter(this.#pair.groupFilter())
+    const groups = (await this.#source.listGroups()).map(toGroupRef)
+    const names = groups.map(({ group }) => group)
+    const isWanted = this.#pair.groupFilter()
+    this.#groups = groups.filter(({ group }) => isWanted(group))
     for (const pattern of unmatchedPatterns(settings, 'groups', names)) {
       if (!this.#unmatched.has(pattern)) this.#log(`groups: ${pattern} matches no group of ${source} yet`, 'WARN')
       this.#unmatched.add(pattern)
@@ -195,15 +211,23 @@ export class Groups {
     return this.#latest ?? [...this.#known.values()].filter(({ group }) => isWanted(group))
   }
 
-  async #translate(groups: readonly string[]): Promise<Checkpoint[]> {
-    const { values, errors } = await this.#source.listConsumerGroupOffsets(groups).outcomes()
+  async #translate(groups: readonly GroupRef[]): Promise<Checkpoint[]> {
+    const { values, errors } = await readGroupOffsets(this.#source, groups)
     // The ids are read after the offsets, so that an offset in a new topic never meets the id of the deleted one.
     const topics = await this.#source.listTopics()
-    const checkpoints = [...values].flatMap(([group, { offsets }]) =>
-      [...offsets.values()].flatMap((committed) =>
-        committed === null ? [] : this.#toCheckpoint(group, committed, knownId(topics.get(committed.topic)?.topicId))
-      )
-    )
+    const checkpoints: Checkpoint[] = []
+    const unpaired: SourcePosition[] = []
+    for (const group of groups) {
+      for (const committed of values.get(group.group)?.values() ?? []) {
+        if (committed === null || !this.#isCopied(committed.topic)) continue
+        const position = { ...committed, ...group, topicId: knownId(topics.get(committed.topic)?.topicId) }
+        const translated = this.#syncs.translate(position, position.offset)
+        if (translated !== undefined) checkpoints.push(this.#toCheckpoint(position, translated))
+        else if (topics.has(position.topic)) unpaired.push(position)
+      }
+    }
+    checkpoints.push(...(await this.#translateUnpaired(unpaired)))
+
     // The source may have lost only the coordinator of a group.
     const kept = this.#lastCheckpoints().filter(({ group }) => errors.get(group)?.retriable)
     return await this.#withinCopies([...checkpoints, ...kept])
@@ -217,31 +241,55 @@ export class Groups {
     if (checkpoints.length === 0) return []
     const existing = await this.#target.listTopics()
     const copies = checkpoints.filter(({ topic }) => existing.has(topic))
-    const queries = new Map(
-      copies.map(({ topic, partition }) => [
-        topicPartitionKey({ topic, partition }),
-        { topic, partition, spec: 'latest' as const }
-      ])
-    )
-    if (queries.size === 0) return []
-    const { values } = await this.#target.listOffsets([...queries.values()], { timeoutMs: END_OFFSETS_MS }).outcomes()
-    const endOffset = ({ topic, partition }: Checkpoint) => values.get(topicPartitionKey({ topic, partition }))?.offset
+    const endOffset = await readOffsets(this.#target, copies, 'latest')
     for (const [name, known] of this.#known) {
       if (known.downstreamOffset > (endOffset(known) ?? Number.POSITIVE_INFINITY)) this.#known.delete(name)
     }
-    return copies.filter((checkpoint) => checkpoint.downstreamOffset <= (endOffset(checkpoint) ?? -1))
+
+    // An offset below the log start would make the consumer follow auto.offset.reset, and perhaps skip records.
+    const startOffset = await readOffsets(this.#target, copies, 'earliest')
+    return copies
+      .filter((checkpoint) => checkpoint.downstreamOffset <= (endOffset(checkpoint) ?? -1))
+      .map((each) => ({ ...each, downstreamOffset: Math.max(each.downstreamOffset, startOffset(each) ?? 0) }))
   }
 
-  #toCheckpoint(group: string, committed: CommittedOffset, topicId: string | undefined): Checkpoint[] {
-    if (!this.#isCopied(committed.topic)) return []
-    const { policy, source } = this.#pair
-    const { topic, partition, offset, metadata } = committed
-    const downstreamOffset = this.#syncs.translate({ topic, partition, topicId }, offset)
-    if (downstreamOffset === undefined) return []
-    const copy = policy.remoteTopic(source, topic)
-    return [
-      { group, topic: copy, partition, upstreamOffset: offset, downstreamOffset, metadata: metadata ?? '', topicId }
-    ]
+  /**
+   * A group with no record before its offset belongs at the start of the copy, which needs no pair. This covers empty
+   * partitions. The end of the copy would be wrong, because producers may already have moved there.
+   */
+  async #translateUnpaired(positions: readonly SourcePosition[]): Promise<Checkpoint[]> {
+    if (positions.length === 0 || !mirrorSettings.get(this.#pair.settings, 'emit.offset-syncs.enabled')) return []
+    const existing = await this.#target.listTopics()
+    const toCopy = (position: SourcePosition) => ({ ...position, topic: this.#pair.copyName(position.topic) })
+    const copied = positions.filter((position) => existing.has(toCopy(position).topic))
+    const sourceStarts = await readOffsets(this.#source, copied, 'earliest')
+    const sourceEnds = await readOffsets(this.#source, copied, 'latest')
+    const copyStarts = await readOffsets(this.#target, copied.map(toCopy), 'earliest')
+    this.#reader ??= new LogReader(this.#world, this.#pair, this.#pair.sourceKafka)
+
+    const checkpoints: Checkpoint[] = []
+    for (const position of copied) {
+      const [start, end, copyStart] = [sourceStarts(position), sourceEnds(position), copyStarts(toCopy(position))]
+      if (start === undefined || end === undefined || copyStart === undefined) continue
+      try {
+        const consumed = await this.#reader.first({ ...position, start, end: Math.min(end, position.offset) })
+        if (consumed === undefined) checkpoints.push(this.#toCheckpoint(position, copyStart))
+      } catch (error) {
+        if (!(error instanceof KafkaError)) throw error
+        this.#log(
+          `group ${position.group} is not translated in ${topicPartitionKey(position)}: ${error.message}`,
+          'WARN'
+        )
+      }
+    }
+    return checkpoints
+  }
+
+  #toCheckpoint(position: SourcePosition, downstreamOffset: number): Checkpoint {
+    const { group, isShare, partition, offset: upstreamOffset, metadata, topicId } = position
+    const topic = this.#pair.copyName(position.topic)
+    const checkpoint = { group, topic, partition, upstreamOffset, downstreamOffset, metadata: metadata ?? '', topicId }
+    return isShare ? { ...checkpoint, isShare } : checkpoint
   }
 
   /**
@@ -250,6 +298,9 @@ export class Groups {
    */
   changed(checkpoints: readonly Checkpoint[]): Checkpoint[] {
     return checkpoints.filter((checkpoint) => {
+      // The format has no group type, so every reader would create a consumer group under a share group's name.
+      if (checkpoint.isShare) return false
+
       const last = this.#known.get(checkpointKey(checkpoint))
       const isComparable = last !== undefined && !isOtherTopic(last.topicId, checkpoint.topicId)
       if (
@@ -267,18 +318,15 @@ export class Groups {
   async syncGroupOffsets(checkpoints: readonly Checkpoint[]): Promise<void> {
     const byGroup = Map.groupBy(checkpoints, ({ group }) => group)
     if (byGroup.size === 0) return
-    const inUse = new Set(
-      (await this.#target.listGroups()).flatMap(({ groupId, groupState }) =>
-        groupState === 'Empty' || groupState === 'Dead' ? [] : [groupId]
-      )
-    )
-    const { values, errors: unread } = await this.#target.listConsumerGroupOffsets([...byGroup.keys()]).outcomes()
+    const inUse = new Set((await this.#target.listGroups()).filter(isActive).map(({ groupId }) => groupId))
+    const groups = Array.from(byGroup.values(), ([first]) => first)
+    const { values, errors: unread } = await readGroupOffsets(this.#target, groups)
     for (const [group, translated] of byGroup) {
       const failure = unread.get(group)
       if (failure !== undefined)
         this.#log(`the offsets of group ${group} cannot be read at ${this.#pair.target}: ${failure.message}`, 'WARN')
       if (inUse.has(group) || failure !== undefined) continue
-      const committed = values.get(group)?.offsets
+      const committed = values.get(group)
       const ahead = translated.filter(
         ({ topic, partition, downstreamOffset }) =>
           (committed?.get(topicPartitionKey({ topic, partition }))?.offset ?? -1) < downstreamOffset
@@ -290,7 +338,10 @@ export class Groups {
         offset: downstreamOffset,
         metadata
       }))
-      const { errors } = await this.#target.alterConsumerGroupOffsets(group, offsets).outcomes()
+      const altering = ahead[0].isShare
+        ? this.#target.alterShareGroupOffsets(group, offsets)
+        : this.#target.alterConsumerGroupOffsets(group, offsets)
+      const { errors } = await altering.outcomes()
       for (const [topicPartition, error] of errors)
         this.#log(
           `the offsets of group ${group} in ${topicPartition} could not be written at ${this.#pair.target}: ${error.message}`

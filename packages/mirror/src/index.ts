@@ -1,3 +1,4 @@
+export { type CutoverOptions, type CutoverReport, checkCutover } from './cutover/check.ts'
 export {
   type Checkpoint,
   type Heartbeat,

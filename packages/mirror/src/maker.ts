@@ -5,7 +5,7 @@
 // Group, configs and states are not those of the Java version: its workers do not understand tasks of these connectors.
 
 import { createHash } from 'node:crypto'
-import { Kafka } from '@odradek/client'
+import { Kafka, KafkaError } from '@odradek/client'
 import { adminConfigDefinitions } from '@odradek/config'
 import {
   ConfigError,
@@ -21,12 +21,15 @@ import {
 import type { World } from '@odradek/world'
 import { mirrorCheckpoints } from './checkpoints.ts'
 import { mirrorHeartbeats } from './heartbeats.ts'
+import { LogReader } from './log-reader.ts'
 import { checkPair, clientSettings, Pair } from './pair.ts'
+import { adviseOnReversal, findReversedTopics } from './reversal.ts'
 import { isScheduled } from './schedule.ts'
 import { topicSettings } from './settings.ts'
 import { mirrorSource } from './source.ts'
 import { TaskRestarts } from './task-restarts.ts'
 import { findRefusals } from './warnings.ts'
+import { readWorkerState, summarizeTrace } from './worker-state.ts'
 
 const BYTES = 'org.apache.kafka.connect.converters.ByteArrayConverter'
 const WATCH_MS = 1000
@@ -107,6 +110,8 @@ export function workerSettings(source: string, settings: Settings): Settings {
   const given = { ...settings, ...withPrefix(settings, 'target.cluster.') }
   return {
     'offset.flush.interval.ms': '10000',
+    // The copy's max.message.bytes decides which records fit. This value is the producer's default buffer.memory.
+    'producer.max.request.size': '33554432',
     ...given,
     'key.converter': BYTES,
     'value.converter': BYTES,
@@ -180,6 +185,7 @@ export class MirrorMaker {
     const pair = new Pair(this.#world, worker)
     try {
       if (route.isEnabled) await refuseIfNew(kafka, route, worker['config.storage.topic'])
+      if (route.isEnabled) await refuseIfReversed(this.#world, source, settings)
       await Promise.all([
         pair.createInternalTopic(
           kafka,
@@ -288,12 +294,28 @@ async function refuseIfNew(kafka: Kafka, { source, target, settings }: Route, co
     throw new ConfigError(`${source}->${target}: ${refusals.join('; ')}`)
 }
 
-/** The messages of an error and its causes, without their stacks. */
-export function summarizeTrace(trace = ''): string {
-  return trace
-    .split('\n')
-    .filter((line) => /^\S/.test(line))
-    .join(' ')
+/** Stops a new flow before it appends copies to their originals. A flow that has stored a position keeps running. */
+async function refuseIfReversed(world: World, source: string, settings: Settings): Promise<void> {
+  const pair = new Pair(world, { 'admin.timeout.ms': '15000', ...settings })
+  const flow = `${pair.source}->${pair.target}`
+  try {
+    const keepsNames = pair.copyName('topic') === 'topic'
+    if (!keepsNames) return
+
+    const reader = new LogReader(world, pair, pair.targetKafka, 'read_committed')
+    const { offsets } = await readWorkerState(pair, workerSettings(source, settings), reader)
+    const reversed = offsets.length > 0 ? [] : await findReversedTopics(world, pair, offsets)
+    if (reversed.length === 0) return
+
+    const problem = `${flow} would append copies to their originals in ${reversed.join(', ')}`
+    throw new ConfigError(`${problem}. ${adviseOnReversal(source)}`)
+  } catch (error) {
+    // MirrorMaker has to start while its source is unavailable.
+    if (!(error instanceof KafkaError)) throw error
+    world.logger.log('WARN', LOGGER, `Could not check whether ${flow} reverses an earlier flow: ${error.message}`)
+  } finally {
+    await pair.close()
+  }
 }
 
 /** A hash of the settings without secrets, which could otherwise be guessed from it. */

@@ -7,6 +7,11 @@ import { isOtherTopic, type WithTopicId } from './topic-ids.ts'
 
 const SYNCS_MAX = 64
 
+/** Translates an offset with a pair at or before it. */
+export function translateWith(sync: OffsetSync, upstream: number): number {
+  return sync.upstreamOffset === upstream ? sync.downstreamOffset : sync.downstreamOffset + 1
+}
+
 export class OffsetSyncs {
   /** By partition, the newest first. */
   readonly #syncs = new Map<string, (OffsetSync & WithTopicId)[]>()
@@ -31,8 +36,7 @@ export class OffsetSyncs {
     const sync = this.#ofTopic(topicPartitionKey({ topic, partition }), topicId).find(
       ({ upstreamOffset }) => upstreamOffset <= upstream
     )
-    if (sync === undefined) return undefined
-    return sync.upstreamOffset === upstream ? sync.downstreamOffset : sync.downstreamOffset + 1
+    return sync && translateWith(sync, upstream)
   }
 
   /** The pairs of a deleted topic say nothing about the topic that has its name now. */

@@ -76,6 +76,10 @@ export class Pair {
     return taskSettings.get(this.settings, 'odradek.task')
   }
 
+  copyName(topic: string): string {
+    return this.policy.remoteTopic(this.source, topic)
+  }
+
   #clientSettings(kafka: Kafka, kind: keyof typeof CLIENTS): Settings {
     return settingsOfClient(this.settings, kafka === this.sourceKafka ? 'source' : 'target', kind)
   }
@@ -162,7 +166,9 @@ export class Pair {
     const admin = this.admin(kafka)
     try {
       if ((await admin.listTopics()).has(name)) return
-      const replicationFactor = await this.replicationFactor(admin, replicasSetting, REPLICAS)
+      const replicationFactor = await this.replicationFactor(replicasSetting, async () =>
+        Math.min(REPLICAS, countMachines((await admin.describeCluster()).nodes))
+      )
       const configs = { 'cleanup.policy': 'compact' } as const
       const { errors } = await admin
         .createTopics([{ name, numPartitions: partitions, replicationFactor, configs }])
@@ -176,11 +182,11 @@ export class Pair {
     }
   }
 
-  /** The number in the settings, or the default when there are enough brokers. */
-  async replicationFactor(admin: Admin, setting: ReplicasSetting, byDefault: number): Promise<number | undefined> {
+  /** The number in the settings, or the result of `choose` if there is none. Undefined leaves it to the brokers. */
+  async replicationFactor(setting: ReplicasSetting, choose: () => Promise<number>): Promise<number | undefined> {
     const wanted = topicSettings.get(this.settings, setting)
     if (wanted !== 0) return wanted < 0 ? undefined : wanted
-    return Math.min(byDefault, countMachines((await admin.describeCluster()).nodes))
+    return await choose()
   }
 
   async close(): Promise<void> {

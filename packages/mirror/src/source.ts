@@ -227,6 +227,8 @@ class Copier {
     // An operator may alter the offset and leave the other fields as they were.
     const isProbed = stored.timestampAt === stored.offset && log !== undefined && offset >= start && offset < end
     if (isProbed) this.#probes.set(name, { offset, timestamp: Number(stored.timestamp) })
+    // The consumer may have fetched from its default position while the stored one was read. That reset is not a gap.
+    this.#resets.delete(name)
     this.#consumer.seek(topicPartition, isProbed ? offset : position)
     const topicId = this.#topicIds.get(name)
     if (topicId === undefined || topicId === stored.topicId || isProbed || log === undefined || position > end)

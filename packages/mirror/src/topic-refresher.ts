@@ -4,6 +4,7 @@
 import { type SourceContext, sleep } from '@odradek/connect'
 import type { World } from '@odradek/world'
 import { Deliveries } from './deliveries.ts'
+import { NewCopies } from './new-copies.ts'
 import type { Pair } from './pair.ts'
 import { HEARTBEATS } from './policy.ts'
 import { isScheduled, Schedule } from './schedule.ts'
@@ -20,6 +21,7 @@ export class TopicRefresher {
   readonly #pair: Pair
   readonly #log: SourceContext['log']
   readonly #topics: Topics
+  readonly #newCopies: NewCopies
   readonly #schedule: Schedule
   readonly #stopping = new AbortController()
   readonly #unmatched = new Set<string>()
@@ -38,6 +40,7 @@ export class TopicRefresher {
     // Requests fail when their clients are closed.
     this.#log = (message, level) => (this.#stopping.signal.aborted ? undefined : log(message, level))
     this.#topics = new Topics(pair, this.#log)
+    this.#newCopies = new NewCopies(pair, this.#topics)
     this.#schedule = new Schedule(world, { settings: pair.settings, log: this.#log })
   }
 
@@ -98,7 +101,7 @@ export class TopicRefresher {
       const gone = new Set(orphans.map(([topic]) => topic).filter((topic) => !found.has(topic)))
       const ready = await this.#topics.createRemoteTopics(new Map([...orphans, ...found]), gone)
       this.#copied = new Map([...(this.#copied ?? []), ...ready])
-      this.#found = new Map([...ready].filter(([topic]) => found.has(topic)))
+      this.#found = await this.#newCopies.protect(new Map([...ready].filter(([topic]) => found.has(topic))))
       for (const topic of this.#stalled) {
         if (ready.has(topic)) this.#stalled.delete(topic)
         else this.#topics.isIncomplete = true

@@ -3,11 +3,12 @@
 
 import type { Admin, KafkaError, NewTopic } from '@odradek/client'
 import type { SourceContext } from '@odradek/connect'
+import { type Configs, chooseReplicationFactor, findUnsafeSettings, isLeftToTarget } from './copy-safety.ts'
 import { type Pair, selection, unmatchedPatterns } from './pair.ts'
 import { mirrorSettings } from './settings.ts'
+import { readBrokerDefaults, readReplicationDefaults, toConfigs } from './topic-facts.ts'
 import { knownId } from './topic-ids.ts'
 
-const REPLICAS = 2
 /** The errors with which brokers refuse all settings of a topic because of one. */
 const SETTING_ERRORS: ReadonlySet<string> = new Set(['INVALID_CONFIG', 'INVALID_REQUEST', 'POLICY_VIOLATION'])
 /** A broker may set this for new topics, and refuses to remove it. */
@@ -17,6 +18,8 @@ type Config = [name: string, value: string | null]
 
 interface TopicConfigs {
   readonly configs: ReadonlyMap<string, readonly Config[]>
+  /** The effective values in the source. */
+  readonly effective: ReadonlyMap<string, Configs>
   readonly errors: ReadonlyMap<string, KafkaError>
 }
 
@@ -32,6 +35,7 @@ export class Topics {
   isIncomplete = false
   readonly #pair: Pair
   #partitionCounts = new Map<string, number>()
+  readonly #replicationFactors = new Map<string, number>()
   readonly #source: Admin
   readonly #target: Admin
   readonly #isWanted: (topic: string) => boolean
@@ -52,17 +56,20 @@ export class Topics {
     const names = all.filter(this.#isWanted)
     if (names.length === 0) return new Map()
     const { values, errors } = await this.#source.describeTopics(names).outcomes()
-    this.#report('cannot be described', errors)
+    this.report('cannot be described', errors)
     for (const [name, { topicId }] of values) this.ids.set(name, knownId(topicId))
     // A topic keeps being copied through a temporary error.
     const kept = [...this.#partitionCounts].filter(([name]) => errors.get(name)?.retriable)
     this.#partitionCounts = new Map(kept)
-    for (const [name, { partitions }] of values) this.#partitionCounts.set(name, partitions.length)
+    for (const [name, { partitions }] of values) {
+      this.#partitionCounts.set(name, partitions.length)
+      this.#replicationFactors.set(name, Math.min(...partitions.map(({ replicas }) => replicas.length)))
+    }
     return this.#partitionCounts
   }
 
   /** The error of one topic must not hold up the others. */
-  #report(problem: string, errors: ReadonlyMap<string, KafkaError>): void {
+  report(problem: string, errors: ReadonlyMap<string, KafkaError>): void {
     for (const [name, error] of errors) {
       if (error.retriable) this.isIncomplete = true
       this.#log(`${name} ${problem}${error.retriable ? ' for now' : ''}: ${error.message}`, 'WARN')
@@ -104,7 +111,7 @@ export class Topics {
       .outcomes()
     // Another task may have created the same partitions first.
     const failures = new Map([...errors].filter(([, { code }]) => code !== 'INVALID_PARTITIONS'))
-    this.#report('cannot get more partitions', failures)
+    this.report('cannot get more partitions', failures)
     for (const { topic, name } of short) {
       if (failures.has(name)) ready.set(topic, count(name) ?? 0)
     }
@@ -117,7 +124,7 @@ export class Topics {
     gone: ReadonlySet<string>
   ): Promise<Set<string>> {
     if (missing.length === 0) return new Set()
-    const replicationFactor = await this.#pair.replicationFactor(this.#target, 'replication.factor', REPLICAS)
+    const factors = await this.#chooseReplicationFactors(missing)
     // A deleted topic has no settings to wait for.
     const originals = missing.map(({ topic }) => topic).filter((topic) => !gone.has(topic))
     const { configs, errors: unread } = await this.#readConfigs(originals)
@@ -128,7 +135,7 @@ export class Topics {
       .map(({ topic, name, partitions }) => ({
         name,
         numPartitions: partitions,
-        replicationFactor,
+        replicationFactor: factors.get(topic),
         configs: Object.fromEntries(
           (configs.get(topic) ?? []).flatMap(([setting, value]) => (value === null ? [] : [[setting, value]]))
         )
@@ -140,10 +147,26 @@ export class Topics {
       }
     }
     const failures = new Map([...errors].filter(([, { code }]) => code !== 'TOPIC_ALREADY_EXISTS'))
-    this.#report('cannot be created, and is not copied', failures)
+    this.report('cannot be created, and is not copied', failures)
     return new Set(
       missing.filter(({ topic, name }) => isPostponed(topic) || failures.has(name)).map(({ topic }) => topic)
     )
+  }
+
+  async #chooseReplicationFactors(missing: readonly { topic: string; name: string }[]) {
+    const factors = new Map<string, number | undefined>()
+    let defaults: Awaited<ReturnType<typeof readReplicationDefaults>> | undefined
+    for (const { topic } of missing) {
+      const choose = async (): Promise<number> => {
+        defaults ??= await readReplicationDefaults(
+          this.#target,
+          missing.map(({ name }) => name)
+        )
+        return chooseReplicationFactor(this.#replicationFactors.get(topic) ?? 1, defaults)
+      }
+      factors.set(topic, await this.#pair.replicationFactor('replication.factor', choose))
+    }
+    return factors
   }
 
   /** Returns false when the topic cannot be created without its refused settings either. */
@@ -215,18 +238,50 @@ export class Topics {
   }
 
   async syncConfigs(topics: Iterable<string>): Promise<void> {
-    const { policy, source } = this.#pair
     // A topic may have been deleted since the last search.
     const existing = await this.#source.listTopics()
     const names = [...topics].filter((topic) => existing.has(topic))
-    const settings = [...(await this.#readConfigs(names)).configs].filter(([, configs]) => configs.length > 0)
-    const changes = new Map(settings.map(([topic, configs]) => [policy.remoteTopic(source, topic), configs]))
-    if (changes.size === 0) return
+    const changes = await this.#withoutUnsafeResets(await this.#readConfigs(names))
+    this.report('keeps its settings', await this.alterCopies(changes))
+  }
+
+  /**
+   * Returns the changes by copy. The sync resets an override that the source does not have. If the target's default is
+   * less safe than the source's value, the override gets that value instead.
+   */
+  async #withoutUnsafeResets({ configs, effective }: TopicConfigs): Promise<Map<string, Config[]>> {
+    const changes = new Map<string, Config[]>()
+    if (configs.size === 0) return changes
+    const resources = [...configs.keys()].map((topic) => ({ type: 'TOPIC' as const, name: this.#pair.copyName(topic) }))
+    const { values: copies } = await this.#target.describeConfigs(resources).outcomes()
+    let defaults: Configs[] | 'unknown' | undefined
+
+    for (const [topic, wanted] of configs) {
+      const copy = this.#pair.copyName(topic)
+      const durable = findUnsafeSettings(effective.get(topic) ?? {}, 'unknown')
+      const safe: Config[] = []
+      for (const [name, value] of wanted) {
+        const isRiskyReset = value === null && name in durable && !isLeftToTarget(this.#pair.settings, name)
+        if (!isRiskyReset) safe.push([name, value])
+        // No reset is sent for an override that is not visible: the broker may not know of a new one yet.
+        if (!isRiskyReset || copies.get(`TOPIC:${copy}`)?.entries.get(name)?.source !== 'DYNAMIC_TOPIC_CONFIG') continue
+
+        defaults ??= await readBrokerDefaults(this.#target)
+        safe.push([name, findUnsafeSettings(durable, defaults)[name] ?? null])
+      }
+      if (safe.length > 0) changes.set(copy, safe)
+    }
+    return changes
+  }
+
+  /** Applies the changes that the target accepts, and warns of the others. Returns the remaining errors by copy. */
+  async alterCopies(changes: ReadonlyMap<string, readonly Config[]>): Promise<Map<string, KafkaError>> {
+    if (changes.size === 0) return new Map()
     const errors = await this.#alter(changes)
     for (const [copy, { code }] of errors) {
       if (SETTING_ERRORS.has(code) && (await this.#alterAccepted(copy, changes.get(copy) ?? []))) errors.delete(copy)
     }
-    this.#report('keeps its settings', errors)
+    return errors
   }
 
   async #alter(changes: Iterable<[copy: string, readonly Config[]]>): Promise<Map<string, KafkaError>> {
@@ -253,14 +308,14 @@ export class Topics {
    * The settings of each topic, except for those that depend on the cluster. Null stands for the default of the target.
    */
   async #readConfigs(topics: readonly string[]): Promise<TopicConfigs> {
-    if (topics.length === 0) return { configs: new Map(), errors: new Map() }
+    if (topics.length === 0) return { configs: new Map(), effective: new Map(), errors: new Map() }
     const isExcluded = selection(this.#pair.settings, 'config.properties.exclude')
     const withDefaults = mirrorSettings.get(this.#pair.settings, 'use.defaults.from') === 'source'
     const described = await this.#source
       .describeConfigs(topics.map((name) => ({ type: 'TOPIC' as const, name })))
       .outcomes()
     const errors = byTopic(described.errors)
-    this.#report('is copied without its settings', errors)
+    this.report('is copied without its settings', errors)
     const configs = [...described.values.values()].map(({ name: topic, entries }): [string, Config[]] => [
       topic,
       [...entries.values()]
@@ -268,7 +323,10 @@ export class Topics {
         .map(({ name, value, source }): Config => [name, source === 'DEFAULT_CONFIG' && !withDefaults ? null : value])
         .filter(([name, value]) => name !== TIERED || value !== null)
     ])
-    return { configs: new Map(configs), errors }
+    const effective = new Map(
+      described.values.values().map(({ name, entries }) => [name, toConfigs([...entries.values()])])
+    )
+    return { configs: new Map(configs), effective, errors }
   }
 }
 

@@ -3,7 +3,15 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Settings } from '@odradek/connect'
 import { type ClusterOptions, type Machine, SimulatedCluster, withCluster } from '@odradek/testkit/cluster'
-import { type FlowStatus, MirrorMaker, parseRoutes, statusOfFlow } from '../src/index.ts'
+import {
+  type CutoverOptions,
+  type CutoverReport,
+  checkCutover,
+  type FlowStatus,
+  MirrorMaker,
+  parseRoutes,
+  statusOfFlow
+} from '../src/index.ts'
 
 export const OFFSETS = 'mm2-offsets.west.internal'
 export const SYNCS = 'mm2-offset-syncs.east.internal'
@@ -11,6 +19,18 @@ export const CHECKPOINTS = 'west.checkpoints.internal'
 export const EXACTLY_ONCE = {
   'east.exactly.once.source.support': 'enabled',
   'west.consumer.isolation.level': 'read_committed'
+}
+export const MIGRATION = {
+  'replication.policy.class': 'IdentityReplicationPolicy',
+  'west.consumer.isolation.level': 'read_committed',
+  'emit.checkpoints.enabled': 'true',
+  'sync.group.offsets.enabled': 'true',
+  'sync.group.offsets.interval.seconds': '1'
+}
+export const SHARE_GROUPS = {
+  'share.coordinator.state.topic.num.partitions': '1',
+  'share.coordinator.state.topic.replication.factor': '1',
+  'share.coordinator.state.topic.min.isr': '1'
 }
 export const OFTEN = { 'refresh.topics.interval.seconds': '1' }
 export const TIMESTAMP = 1000
@@ -54,6 +74,20 @@ export class Flow {
 
   status(settings: Settings = {}): Promise<FlowStatus> {
     return statusOfFlow(this.machine.world, parseRoutes({ ...PROPERTIES, ...settings })[0].settings)
+  }
+
+  check(settings: Settings = MIGRATION, options?: CutoverOptions): Promise<CutoverReport> {
+    return checkCutover(this.machine.world, parseRoutes({ ...PROPERTIES, ...settings })[0].settings, options)
+  }
+
+  /** Waits until the cut-over check has exactly these findings. */
+  async expectFindings(codes: readonly string[], settings?: Settings): Promise<CutoverReport> {
+    for (let attempt = 1; ; attempt++) {
+      await this.west.sleep(2500)
+      const report = await this.check(settings)
+      if (report.findings.map(({ code }) => code).join() === codes.join()) return report
+      assert.ok(attempt < 5, `expected [${codes}]: ${JSON.stringify(report.findings, null, 1)}`)
+    }
   }
 
   async problems(settings?: Settings): Promise<string> {

@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import { Topics } from '../src/topics.ts'
 import { createPair, failure, outcomes, topics } from './pairs.ts'
 
-const partitions = (length: number) => ({ partitions: Array.from({ length }) })
+const partitions = (length: number) => ({ partitions: Array.from({ length }, () => ({ replicas: [{}] })) })
 const unknown = failure('UNKNOWN_TOPIC_OR_PARTITION', true)
 
 test("internal topics and the target's own records are not copied", () => {

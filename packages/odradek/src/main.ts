@@ -79,7 +79,7 @@ const parts: Readonly<Record<string, Part>> = {
     run: async (args, io) => (await import('./commands/schema.ts')).schema(args, io)
   },
   mirror: {
-    about: 'show the lag and the problems of MirrorMaker',
+    about: 'monitor MirrorMaker, and check a cut-over',
     run: async (args, io) => (await import('./commands/mirror.ts')).mirror(args, io)
   },
   acl: {

@@ -1,8 +1,8 @@
-// odradek mirror status: the lag and the problems of the flows of MirrorMaker.
+// odradek mirror: the health of MirrorMaker's flows, and whether applications can move to the target cluster.
 import { resolve } from 'node:path'
 import { outputOption, runVerb, type Verb } from './support/arguments.ts'
 import type { CommandIo } from './support/io.ts'
-import { show } from './support/output.ts'
+import { outputForm, print, show } from './support/output.ts'
 
 export const mirror = (args: readonly string[], io: CommandIo): Promise<number> => runVerb('mirror', verbs, args, io)
 
@@ -10,7 +10,8 @@ const status: Verb = {
   spec: {
     usage: 'mirror status FILE',
     about:
-      'Shows the lag of each topic that the properties of connect-mirror-maker select. The exit code is 1 when a flow has a problem.',
+      'Shows the lag and the problems of each flow in a connect-mirror-maker properties file. ' +
+      'Exit codes: 0 if every flow is healthy, whatever its lag; 1 for a problem or invalid input.',
     options: outputOption,
     least: 1,
     most: 1
@@ -31,4 +32,45 @@ const status: Verb = {
   }
 }
 
-export const verbs: Readonly<Record<string, Verb>> = { status }
+const check: Verb = {
+  spec: {
+    usage: 'mirror check FILE',
+    about:
+      'Checks records, group offsets, topic settings and schemas before a cut-over. Stop the applications first. ' +
+      'Exit codes: 0 if ready, even with warnings; 1 for a blocker, unreadable evidence or invalid input.',
+    options: {
+      wait: { value: 'SECONDS', help: 'repeat the check until it passes, for at most this long' },
+      accept: {
+        value: 'CODE[:NAME]',
+        isMany: true,
+        help: 'make a finding a warning, or only that of one topic or group'
+      },
+      'schemas-topic': { value: 'TOPIC', help: "the schema registry's topic (default: _schemas)" },
+      output: outputOption.output
+    },
+    least: 1,
+    most: 1
+  },
+  async run(args, io) {
+    const { checkFlows } = await import('@odradek/cli/mirror-status')
+    const form = outputForm(args, io)
+    const reports = await checkFlows(resolve(io.cwd, args.rest[0]), {
+      accepted: args.texts('accept'),
+      schemasTopic: args.text('schemas-topic'),
+      waitMs: (args.number('wait') ?? 0) * 1000,
+      signal: io.signal
+    })
+
+    for (const { flow, isReady, findings } of reports) {
+      if (form === 'json' || form === 'yaml') {
+        print({ rows: [{ flow, isReady, findings }], columns: [] }, form, io)
+        continue
+      }
+      for (const { severity, code, message, fix } of findings) io.out(`${severity} ${code}: ${message}\n  ${fix}\n`)
+      io.out(`${flow}: ${isReady ? 'ready' : 'not ready'} to cut over\n`)
+    }
+    return reports.every(({ isReady }) => isReady) ? 0 : 1
+  }
+}
+
+export const verbs: Readonly<Record<string, Verb>> = { status, check }

@@ -1,0 +1,76 @@
+// The facts that the cut-over check reads from both clusters. They are plain data, so the decision needs no cluster.
+
+import type { TopicPartition } from '@odradek/client'
+import type { Settings } from '@odradek/connect'
+import type { TopicFacts } from '../copy-safety.ts'
+import type { Incident } from '../incidents.ts'
+import type { WorkerState } from '../worker-state.ts'
+
+export interface PartitionEvidence {
+  readonly partition: number
+  /** The source has a record after MirrorMaker's stored position, or grew during the check. */
+  readonly hasPendingRecords: boolean
+  readonly hasOpenTransaction: boolean
+  /** MirrorMaker has passed records that the source still has and the copy does not. */
+  readonly isCopyIncomplete: boolean
+  /** Whether the flow copies aborted records. It is `possible` for a log that is too long to scan. */
+  readonly abortedRecords: 'none' | 'possible' | 'found'
+  readonly incidents: readonly Incident[]
+}
+
+export interface TopicEvidence {
+  readonly topic: string
+  readonly copyName: string
+  readonly source: TopicFacts
+  readonly copy: TopicFacts | undefined
+  readonly partitions: readonly PartitionEvidence[]
+  readonly delayedCount: number
+  readonly parkedCount: number
+}
+
+/** A group's offset in one source partition. All offsets here are offsets of the copy. */
+export interface OffsetEvidence extends TopicPartition {
+  readonly targetOffset: number | undefined
+  /** Where MirrorMaker's next sync puts the group, if a pair translates its offset. */
+  readonly translatedOffset: number | undefined
+  /** The highest offset that is known to skip no unread record. */
+  readonly safeOffset: number
+  /** From `targetOffset`, the group is known to receive no record that it has already processed. */
+  readonly isExact: boolean
+}
+
+export interface GroupEvidence {
+  readonly group: string
+  readonly isActive: boolean
+  /** The source's changelog and repartition topics that belong to this group as a Streams application. */
+  readonly stateTopics: readonly string[]
+  readonly offsets: readonly OffsetEvidence[]
+}
+
+export interface SchemaVersion {
+  readonly subject: string
+  readonly version: number
+  readonly id: number
+  /** A hash of the schema with its type and references. */
+  readonly digest: string
+}
+
+export interface SchemaEvidence {
+  readonly topic: string
+  readonly source: readonly SchemaVersion[]
+  readonly target: readonly SchemaVersion[]
+}
+
+export interface Evidence {
+  readonly settings: Settings
+  /** The name of the source cluster in the properties file. */
+  readonly sourceName: string
+  readonly workers: Omit<WorkerState, 'offsets'>
+  /** Reasons why topics or groups may be missing from the source's lists. */
+  readonly listGaps: readonly string[]
+  readonly unmatchedPatterns: readonly string[]
+  readonly reversedTopics: readonly string[]
+  readonly topics: readonly TopicEvidence[]
+  readonly groups: readonly GroupEvidence[]
+  readonly schemas: SchemaEvidence
+}

@@ -1,0 +1,89 @@
+// Collects the evidence of the cut-over check. Any read that fails throws.
+//
+// The reads are not atomic, so their order matters. MirrorMaker's positions come before the copies' offsets, so a copy
+// includes everything that its position claims. The source's end offsets are read again last, to notice late writes.
+
+import { SCHEMAS_TOPIC, topicPartitionKey } from '@odradek/base'
+import { findGroupGap, findTopicGap } from '@odradek/operations/whole-lists'
+import type { World } from '@odradek/world'
+import { LogReader } from '../log-reader.ts'
+import { workerSettings } from '../maker.ts'
+import { type Pair, unmatchedPatterns } from '../pair.ts'
+import { findReversedTopics } from '../reversal.ts'
+import { mirrorSettings } from '../settings.ts'
+import { findProgress, readWorkerState } from '../worker-state.ts'
+import { type Clusters, viewClusters } from './clusters.ts'
+import type { Evidence, TopicEvidence } from './evidence.ts'
+import { readGroups, readSourceGroups } from './read-groups.ts'
+import { readTopics } from './read-records.ts'
+import { readSchemas } from './read-schemas.ts'
+import { SyncHistory } from './sync-history.ts'
+
+export async function readEvidence(
+  world: World,
+  pair: Pair,
+  options: { readonly source?: string | undefined; readonly schemasTopic?: string | undefined }
+): Promise<Evidence> {
+  const { settings } = pair
+  const { source: sourceName = pair.source, schemasTopic = SCHEMAS_TOPIC } = options
+  const reader = new LogReader(world, pair, pair.targetKafka, 'read_committed')
+  const { offsets, ...workers } = await readWorkerState(pair, workerSettings(sourceName, settings), reader)
+  const clusters = await viewClusters(world, pair)
+  const { source } = clusters
+
+  const listings = await source.admin.listGroups()
+  const groups = await readSourceGroups(clusters, listings)
+  const history = await SyncHistory.read(
+    clusters,
+    groups.flatMap((group) => group.offsets)
+  )
+  const progress = findProgress(pair, offsets, source.topicIds)
+
+  const unmatched = [
+    ...(source.topics.size === 0
+      ? [mirrorSettings.get(settings, 'topics').join()]
+      : unmatchedPatterns(settings, 'topics', [...source.topicIds.keys()])),
+    ...unmatchedPatterns(
+      settings,
+      'groups',
+      listings.map(({ groupId }) => groupId)
+    ),
+    ...(options.schemasTopic === undefined || source.topicIds.has(schemasTopic) ? [] : [schemasTopic])
+  ]
+  return {
+    settings,
+    sourceName,
+    workers,
+    unmatchedPatterns: unmatched,
+    listGaps: await findListGaps(clusters, schemasTopic),
+    reversedTopics: await findReversedTopics(world, pair, offsets),
+    groups: await readGroups(clusters, groups, history),
+    schemas: await readSchemas(clusters, schemasTopic),
+    topics: await addLateWrites(
+      clusters,
+      await readTopics({ ...clusters, ...progress, history, nowMs: world.clock.now() })
+    )
+  }
+}
+
+/** Brokers silently leave out topics and groups that the user may not describe, and groups without a coordinator. */
+async function findListGaps({ pair, source }: Clusters, schemasTopic: string): Promise<string[]> {
+  const topicGap = await findTopicGap(source.admin, source.topicIds.keys())
+  const hidden = topicGap?.hidden ?? []
+  const isRelevant = hidden.length === 0 || hidden.includes(schemasTopic) || hidden.some(pair.topicFilter())
+  return [isRelevant ? topicGap : undefined, await findGroupGap(source.admin)].flatMap((gap) => gap?.why ?? [])
+}
+
+async function addLateWrites({ source }: Clusters, topics: readonly TopicEvidence[]): Promise<TopicEvidence[]> {
+  const before = [...source.logs.values()]
+  const after = await source.uncommitted.ranges(before)
+  const grown = new Set(after.filter(({ end }, at) => end !== before[at].highWatermark).map(topicPartitionKey))
+
+  return topics.map(({ topic, partitions, ...rest }) => ({
+    ...rest,
+    topic,
+    partitions: partitions.map((each) =>
+      grown.has(topicPartitionKey({ topic, partition: each.partition })) ? { ...each, hasPendingRecords: true } : each
+    )
+  }))
+}

@@ -1,0 +1,105 @@
+// Reads the evidence about the selected groups that have an offset in a copied topic.
+
+import { topicPartitionKey } from '@odradek/base'
+import type { GroupListing } from '@odradek/client'
+import { type GroupOffset, type GroupRef, isActive, readGroupOffsets, toGroupRef } from '../group-offsets.ts'
+import { translateWith } from '../offset-syncs.ts'
+import { type Clusters, requireAll } from './clusters.ts'
+import type { GroupEvidence, OffsetEvidence } from './evidence.ts'
+import type { SyncHistory } from './sync-history.ts'
+
+/** Streams names its internal topics APPLICATION_ID-NAME-SUFFIX. A classic group has no other sign of being one. */
+const STREAMS_TOPIC = /-(changelog|repartition|subscription-(registration|response)(-\d+)?-topic)$/i
+
+interface SourceGroup extends GroupRef, Omit<GroupEvidence, 'offsets'> {
+  readonly offsets: readonly GroupOffset[]
+}
+
+export async function readSourceGroups(
+  { pair, source }: Clusters,
+  listings: readonly GroupListing[]
+): Promise<SourceGroup[]> {
+  const isSelected = pair.groupFilter()
+  const selected = listings.filter(({ groupId }) => isSelected(groupId))
+  const committed = requireAll(await readGroupOffsets(source.admin, selected.map(toGroupRef)))
+
+  // The topics of billing-v2 also begin with "billing-", so the longest id is the owner.
+  const ids = listings.map(({ groupId }) => groupId).sort((a, b) => b.length - a.length)
+  const internal = [...source.topicIds.keys()].filter((topic) => STREAMS_TOPIC.test(topic))
+  const stateTopics = Map.groupBy(internal, (topic) => ids.find((id) => topic.startsWith(`${id}-`)))
+
+  const groups = selected.map((listing) => ({
+    ...toGroupRef(listing),
+    isActive: isActive(listing),
+    stateTopics: stateTopics.get(listing.groupId) ?? [],
+    offsets: [...(committed.get(listing.groupId) ?? [])].flatMap(([key, at]) =>
+      at && source.logs.has(key) ? [at] : []
+    )
+  }))
+  return groups.filter(({ offsets }) => offsets.length > 0)
+}
+
+export async function readGroups(
+  clusters: Clusters,
+  groups: readonly SourceGroup[],
+  history: SyncHistory
+): Promise<GroupEvidence[]> {
+  const synced = requireAll(await readGroupOffsets(clusters.target.admin, groups))
+  const evidence: GroupEvidence[] = []
+  for (const group of groups) {
+    const offsets: OffsetEvidence[] = []
+    for (const committed of group.offsets) {
+      offsets.push(await readOffset(clusters, history, { ...group, committed, synced: synced.get(group.group) }))
+    }
+    evidence.push({ ...group, offsets })
+  }
+  return evidence
+}
+
+async function readOffset(
+  { pair, source, target }: Clusters,
+  history: SyncHistory,
+  {
+    group,
+    isShare,
+    committed,
+    synced
+  }: GroupRef & { committed: GroupOffset; synced: ReadonlyMap<string, GroupOffset | null> | undefined }
+): Promise<OffsetEvidence> {
+  const { topic, partition, offset } = committed
+  const copyKey = topicPartitionKey({ topic: pair.copyName(topic), partition })
+  const log = source.logs.get(topicPartitionKey(committed))!
+  const copy = target.logs.get(copyKey)
+  const targetOffset = synced?.get(copyKey)?.offset
+  const known = {
+    topic,
+    partition,
+    targetOffset,
+    translatedOffset: history.syncs.translate({ topic, partition }, offset)
+  }
+
+  // Below the log start, a consumer follows auto.offset.reset as if it had no offset. A share group moves to the start.
+  if (copy === undefined || targetOffset === undefined || (targetOffset < copy.start && !isShare)) {
+    return { ...known, targetOffset: undefined, safeOffset: 0, isExact: false }
+  }
+
+  const hasCaughtUp = (await source.committed.first(log, offset)) === undefined
+  const next = (await target.committed.first(copy, targetOffset))?.offset
+  if (hasCaughtUp) return { ...known, safeOffset: copy.highWatermark, isExact: next === undefined }
+
+  const { closest, checkpoints } = history.get(committed)
+  const sync = closest.get(offset)
+  const checkpoint = checkpoints.get(group)
+  const byCheckpoint = checkpoint !== undefined && checkpoint.upstreamOffset <= offset ? checkpoint.downstreamOffset : 0
+  const safeOffset = Math.max(copy.start, sync === undefined ? byCheckpoint : translateWith(sync, offset))
+
+  // The translation is exact if the group has processed no record after the pair. A share group may also have finished
+  // records after its start offset.
+  const repeated = await source.committed.first({ ...log, end: offset }, (sync?.upstreamOffset ?? -1) + 1)
+  const isProven = sync === undefined || sync.upstreamOffset + 1 >= log.start
+  return {
+    ...known,
+    safeOffset,
+    isExact: !isShare && isProven && repeated === undefined && (next ?? copy.end) >= safeOffset
+  }
+}

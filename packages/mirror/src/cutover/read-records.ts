@@ -1,0 +1,137 @@
+// Reads the evidence about records. It inspects both ends of each partition, and does not compare every record.
+
+import { setAsideTopic, topicPartitionKey } from '@odradek/base'
+import type { ConsumerRecord } from '@odradek/client'
+import type { Incident } from '../incidents.ts'
+import { type LogRange, type LogReader, listPartitions } from '../log-reader.ts'
+import { settingsOfClient } from '../pair.ts'
+import type { Clusters, ClusterView } from './clusters.ts'
+import type { PartitionEvidence, TopicEvidence } from './evidence.ts'
+import type { SyncHistory } from './sync-history.ts'
+
+/** The most offsets of one partition that a search reads. */
+const SCAN_OFFSETS_MAX = 100_000
+
+interface Context extends Clusters {
+  readonly positions: ReadonlyMap<string, number>
+  readonly incidents: readonly [key: string, Incident][]
+  readonly history: SyncHistory
+  readonly nowMs: number
+}
+
+export async function readTopics(context: Context): Promise<TopicEvidence[]> {
+  const { pair, source, target } = context
+  const topics: TopicEvidence[] = []
+  for (const [topic, facts] of source.topics) {
+    const partitions: PartitionEvidence[] = []
+    for (const partition of listPartitions(topic, facts.partitionCount)) {
+      partitions.push(await readPartition(context, topicPartitionKey(partition)))
+    }
+
+    const copyName = pair.copyName(topic)
+    const canDelay = facts.configs['odradek.deliver.at.enable'] === 'true'
+    topics.push({
+      topic,
+      copyName,
+      source: facts,
+      copy: target.topics.get(copyName),
+      partitions,
+      delayedCount: canDelay ? (await source.admin.describeBacklog(topic)).delayed : 0,
+      parkedCount: await countLiveKeys(source, setAsideTopic(topic))
+    })
+  }
+  return topics
+}
+
+async function readPartition(context: Context, key: string): Promise<PartitionEvidence> {
+  const { pair, source, positions, incidents } = context
+  const log = source.logs.get(key)!
+  const position = positions.get(key) ?? 0
+  const skipsAborted =
+    settingsOfClient(pair.settings, 'source', 'consumer')['isolation.level']?.trim() === 'read_committed'
+  // A position beyond the end belongs to another log, and proves nothing about this one.
+  const copiedEnd = position > log.highWatermark ? 0 : Math.min(position, log.end)
+
+  return {
+    partition: log.partition,
+    hasPendingRecords: (await source.committed.first(log, copiedEnd)) !== undefined,
+    hasOpenTransaction: log.end < log.highWatermark,
+    isCopyIncomplete: await isCopyIncomplete(context, { ...log, end: copiedEnd }),
+    abortedRecords: skipsAborted ? 'none' : await findAborted(source, log),
+    incidents: incidents.filter(([name]) => name === key).map(([, incident]) => incident)
+  }
+}
+
+/** `passed` is the part of the source's log that MirrorMaker will not read again. */
+async function isCopyIncomplete({ pair, source, target, history, nowMs }: Context, passed: LogRange): Promise<boolean> {
+  const copy = target.logs.get(topicPartitionKey({ topic: pair.copyName(passed.topic), partition: passed.partition }))
+  // Transforms can change or drop any record.
+  if (copy === undefined || pair.settings.transforms?.trim()) return false
+
+  // The two clusters delete expired records at different times, so only unexpired ones count.
+  const { 'cleanup.policy': policy, 'retention.ms': retentionMs } = source.topics.get(passed.topic)!.configs
+  const isExpiring = policy.includes('delete') && Number(retentionMs) >= 0
+  const from = isExpiring ? await findOffset(source, passed, nowMs - Number(retentionMs)) : passed.start
+  const oldest = await source.committed.first(passed, from)
+  if (oldest === undefined) return false
+
+  const { last, firstCopiedOffset } = history.get(passed)
+  if (copy.start === copy.highWatermark || oldest.offset < firstCopiedOffset) return true
+  if (last !== undefined && last.downstreamOffset >= copy.highWatermark) {
+    // The pair may be newer than the copy's offsets.
+    const [{ end }] = await target.uncommitted.ranges([copy])
+    if (last.downstreamOffset >= end) return true
+  }
+  // Compaction may have removed the oldest record from the copy first, but then it does not move the log start.
+  if (policy.includes('compact') && (copy.start === 0 || passed.start > 0 || isExpiring)) return false
+
+  const start = await findOffset(target, copy, oldest.timestamp)
+  for await (const record of target.uncommitted.read({
+    ...copy,
+    start,
+    end: Math.min(copy.highWatermark, start + SCAN_OFFSETS_MAX)
+  })) {
+    if (isSameRecord(record, oldest)) return false
+  }
+  return true
+}
+
+const isSameBytes = (a: Buffer | null, b: Buffer | null): boolean => (a === null || b === null ? a === b : a.equals(b))
+const isSameRecord = (a: ConsumerRecord, b: ConsumerRecord): boolean =>
+  isSameBytes(a.rawKey, b.rawKey) && isSameBytes(a.rawValue, b.rawValue)
+
+/** Returns the first offset with this timestamp or a later one, or the end of the range. */
+async function findOffset({ admin }: ClusterView, { topic, partition, start, end }: LogRange, timestamp: number) {
+  if (timestamp <= 0 || start >= end) return start
+  const [{ offset }] = (await admin.listOffsets([{ topic, partition, spec: { timestamp } }])).values()
+  return offset < 0 ? end : Math.max(start, offset)
+}
+
+/** Counts the newest records under both isolation levels. */
+async function findAborted(source: ClusterView, log: LogRange): Promise<PartitionEvidence['abortedRecords']> {
+  const scanned = { ...log, start: Math.max(log.start, log.end - SCAN_OFFSETS_MAX) }
+  // Retention and compaction between the two reads can only lower the second count.
+  const committedCount = await countRecords(source.committed, scanned)
+  if (committedCount === scanned.end - scanned.start) return 'none'
+  if ((await countRecords(source.uncommitted, scanned)) > committedCount) return 'found'
+  if (scanned.start === log.start) return 'none'
+
+  const [producers] = (await source.admin.describeProducers([{ topic: log.topic, partition: log.partition }])).values()
+  return producers.some(({ coordinatorEpoch }) => coordinatorEpoch !== undefined) ? 'possible' : 'none'
+}
+
+async function countRecords(reader: LogReader, range: LogRange): Promise<number> {
+  let count = 0
+  for await (const _ of reader.read(range)) count++
+  return count
+}
+
+async function countLiveKeys({ topicIds, committed }: ClusterView, topic: string): Promise<number> {
+  if (!topicIds.has(topic)) return 0
+  const keys = new Set<string>()
+  for await (const { rawKey, rawValue } of committed.readTopic(topic)) {
+    if (rawValue === null) keys.delete(String(rawKey))
+    else keys.add(String(rawKey))
+  }
+  return keys.size
+}

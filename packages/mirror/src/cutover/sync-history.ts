@@ -1,0 +1,85 @@
+// What the offset-syncs and checkpoints topics prove about a flow. A running task keeps only 64 pairs for a partition,
+// so it may have synced a group with a pair that it has dropped since. This reader keeps the closest pair for each
+// offset that it is asked about, which bounds its memory by the number of committed offsets.
+
+import { topicPartitionKey } from '@odradek/base'
+import type { TopicPartition } from '@odradek/client'
+import { type Checkpoint, type KeyAndValue, type OffsetSync, parseCheckpoint, parseOffsetSync } from '../formats.ts'
+import type { GroupOffset } from '../group-offsets.ts'
+import { OffsetSyncs } from '../offset-syncs.ts'
+import { idInHeaders, isOtherTopic, type WithTopicId } from '../topic-ids.ts'
+import type { Clusters, ClusterView } from './clusters.ts'
+
+interface PartitionHistory {
+  last?: OffsetSync
+  /** The current copy has no record from below this source offset. */
+  firstCopiedOffset: number
+  /** By committed offset, the newest pair at or before it. */
+  readonly closest: Map<number, OffsetSync | undefined>
+  /** The last checkpoint of each group. It outlives pairs that compaction removes. */
+  readonly checkpoints: Map<string, Checkpoint>
+}
+
+export class SyncHistory {
+  /** The pairs that a task would keep. */
+  readonly syncs = new OffsetSyncs()
+  readonly #partitions = new Map<string, PartitionHistory>()
+
+  static async read({ pair, source, target }: Clusters, offsets: readonly GroupOffset[]): Promise<SyncHistory> {
+    const history = new SyncHistory()
+    for (const committed of offsets) history.get(committed).closest.set(committed.offset, undefined)
+
+    const syncsCluster = pair.syncs.kafka === pair.sourceKafka ? source : target
+    for await (const sync of readParsed(syncsCluster, pair.syncs.topic, parseOffsetSync)) {
+      if (!isOtherTopic(sync.topicId, source.topicIds.get(sync.topic))) history.#add(sync)
+    }
+
+    const originals = new Map(source.topics.keys().map((topic) => [pair.copyName(topic), topic]))
+    for await (const checkpoint of readParsed(target, pair.policy.checkpointsTopic(pair.source), parseCheckpoint)) {
+      const topic = originals.get(checkpoint.topic)
+      if (topic === undefined || isOtherTopic(checkpoint.topicId, source.topicIds.get(topic))) continue
+      history.get({ topic, partition: checkpoint.partition }).checkpoints.set(checkpoint.group, checkpoint)
+    }
+    return history
+  }
+
+  /** Takes a partition of the source. */
+  get(partition: TopicPartition): PartitionHistory {
+    const key = topicPartitionKey(partition)
+    const history = this.#partitions.get(key) ?? { firstCopiedOffset: 0, closest: new Map(), checkpoints: new Map() }
+    this.#partitions.set(key, history)
+    return history
+  }
+
+  #add(sync: OffsetSync): void {
+    this.syncs.add(sync)
+    const history = this.get(sync)
+    const isFirstOfCopy = sync.downstreamOffset === 0
+    history.firstCopiedOffset = isFirstOfCopy
+      ? sync.upstreamOffset
+      : Math.min(history.firstCopiedOffset, sync.upstreamOffset)
+    history.last = sync
+
+    for (const offset of history.closest.keys()) {
+      if (sync.upstreamOffset <= offset) history.closest.set(offset, sync)
+      else if (isFirstOfCopy) history.closest.set(offset, undefined)
+    }
+  }
+}
+
+/** Skips foreign records, as the checkpoint task does. */
+async function* readParsed<T>(
+  cluster: ClusterView,
+  topic: string,
+  parse: (bytes: KeyAndValue) => T
+): AsyncGenerator<T & WithTopicId> {
+  if (!cluster.topicIds.has(topic)) return
+  for await (const record of cluster.committed.readTopic(topic)) {
+    const { rawKey: key, rawValue: value } = record
+    try {
+      if (key !== null && value !== null) yield { ...parse({ key, value }), topicId: idInHeaders(record) }
+    } catch (error) {
+      if (!(error instanceof RangeError)) throw error
+    }
+  }
+}

@@ -1,0 +1,84 @@
+// Reads offset ranges of one cluster. Offsets alone do not show whether a range has records: transaction markers,
+// aborted, compacted and delayed records take offsets too. A read that cannot finish throws, and is never "empty".
+// A reader serves one read at a time.
+
+import { topicPartitionKey } from '@odradek/base'
+import { type Consumer, type ConsumerRecord, type Kafka, KafkaError, type TopicPartition } from '@odradek/client'
+import type { World } from '@odradek/world'
+import type { Pair } from './pair.ts'
+
+/** A poll that passes only transaction markers returns at its time limit. */
+const POLL_MS = 10
+const STALL_MS = 15_000
+
+export interface LogRange extends TopicPartition {
+  readonly start: number
+  /** Exclusive. */
+  readonly end: number
+}
+
+export function listPartitions(topic: string, count: number): TopicPartition[] {
+  return Array.from({ length: count }, (_, partition) => ({ topic, partition }))
+}
+
+export class LogReader {
+  readonly #clock: World['clock']
+  readonly #consumer: Consumer
+
+  /** The isolation level defaults to the flow's. Closing the pair closes the reader. */
+  constructor({ clock }: World, pair: Pair, kafka: Kafka, isolationLevel?: 'read_committed' | 'read_uncommitted') {
+    this.#clock = clock
+    this.#consumer = pair.consumer(kafka, {
+      'auto.offset.reset': 'earliest',
+      'fetch.max.wait.ms': POLL_MS,
+      ...(isolationLevel !== undefined && { 'isolation.level': isolationLevel })
+    })
+  }
+
+  /** Returns the readable range of each partition, in the same order. */
+  async ranges(partitions: readonly TopicPartition[], timeoutMs = STALL_MS): Promise<LogRange[]> {
+    if (partitions.length === 0) return []
+    const starts = await this.#consumer.beginningOffsets(partitions, { timeoutMs })
+    const ends = await this.#consumer.endOffsets(partitions, { timeoutMs })
+    return partitions.map(({ topic, partition }) => {
+      const key = topicPartitionKey({ topic, partition })
+      return { topic, partition, start: starts.get(key)!, end: ends.get(key)! }
+    })
+  }
+
+  async *read({ topic, partition, start, end }: LogRange): AsyncGenerator<ConsumerRecord> {
+    if (start >= end) return
+    this.#consumer.assign([{ topic, partition }])
+    this.#consumer.seek({ topic, partition }, start)
+
+    try {
+      let progressMs = this.#clock.monotonicMs()
+      for (let position = start; position < end; ) {
+        for (const record of await this.#consumer.poll({ timeoutMs: POLL_MS })) {
+          if (record.offset < end) yield record
+        }
+
+        const next = await this.#consumer.position({ topic, partition })
+        if (next > position) progressMs = this.#clock.monotonicMs()
+        position = next
+        if (this.#clock.monotonicMs() - progressMs > STALL_MS) {
+          const message = `Timed out reading ${topic}-${partition} at offset ${position}`
+          throw new KafkaError(-1, { code: 'REQUEST_TIMED_OUT', message, retriable: true })
+        }
+      }
+    } finally {
+      this.#consumer.assign([])
+    }
+  }
+
+  async *readTopic(topic: string): AsyncGenerator<ConsumerRecord> {
+    const { length } = await this.#consumer.partitionsFor(topic, { timeoutMs: STALL_MS })
+    for (const range of await this.ranges(listPartitions(topic, Math.max(1, length)))) yield* this.read(range)
+  }
+
+  /** Returns the first record of the range at or after the offset `from`. */
+  async first(range: LogRange, from = 0): Promise<ConsumerRecord | undefined> {
+    for await (const record of this.read({ ...range, start: Math.max(range.start, from) })) return record
+    return undefined
+  }
+}

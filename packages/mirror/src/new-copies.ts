@@ -1,0 +1,77 @@
+// Gives a new copy the overrides that make it as safe as its source, before the task writes to it. A copy is new if it
+// has never held a record, or if it has replaced one that this task knew. It does not matter who created it: a waiting
+// consumer often makes the broker do so. Copies that are already in use keep their settings.
+
+import type { Admin } from '@odradek/client'
+import { planOverrides } from './copy-safety.ts'
+import { listPartitions } from './log-reader.ts'
+import type { Pair } from './pair.ts'
+import { readTopicFacts } from './topic-facts.ts'
+import type { Topics } from './topics.ts'
+
+/** A partition without a leader delays the other topics by this much. */
+const END_OFFSETS_MS = 5000
+
+export class NewCopies {
+  readonly #pair: Pair
+  readonly #topics: Topics
+  readonly #source: Admin
+  readonly #target: Admin
+  /** By source topic, the id of the copy that has been handled. */
+  readonly #handledIds = new Map<string, string | undefined>()
+
+  constructor(pair: Pair, topics: Topics) {
+    this.#pair = pair
+    this.#topics = topics
+    this.#source = pair.admin(pair.sourceKafka)
+    this.#target = pair.admin(pair.targetKafka)
+  }
+
+  /** Takes partition counts by source topic, and returns them without the topics that have to wait for a retry. */
+  async protect(topics: ReadonlyMap<string, number>): Promise<Map<string, number>> {
+    const existing = await this.#target.listTopics()
+    const copyId = (topic: string) => existing.get(this.#pair.copyName(topic))?.topicId
+    const unknown = [...topics].filter(([topic]) => !this.#handledIds.has(topic))
+    const replaced = [...this.#handledIds].filter(([topic, id]) => topics.has(topic) && id !== copyId(topic))
+
+    const unfinished = await this.#addOverrides([...(await this.#findEmpty(unknown)), ...new Map(replaced).keys()])
+    for (const topic of topics.keys()) {
+      if (!unfinished.includes(topic)) this.#handledIds.set(topic, copyId(topic))
+    }
+    return new Map([...topics].filter(([topic]) => this.#handledIds.has(topic)))
+  }
+
+  async #findEmpty(topics: readonly [topic: string, partitionCount: number][]): Promise<string[]> {
+    if (topics.length === 0) return []
+    const queries = topics
+      .flatMap(([topic, count]) => listPartitions(this.#pair.copyName(topic), count))
+      .map((partition) => ({ ...partition, spec: 'latest' as const }))
+    const { values } = await this.#target.listOffsets(queries, { timeoutMs: END_OFFSETS_MS }).outcomes()
+    const used = new Set([...values.values()].filter(({ offset }) => offset > 0).map(({ topic }) => topic))
+    return topics.map(([topic]) => topic).filter((topic) => !used.has(this.#pair.copyName(topic)))
+  }
+
+  /** Returns the topics that met a temporary error. */
+  async #addOverrides(topics: readonly string[]): Promise<string[]> {
+    const copyName = (topic: string) => this.#pair.copyName(topic)
+    const sources = await readTopicFacts(this.#source, topics)
+    const copies = await readTopicFacts(this.#target, topics.map(copyName))
+
+    const changes = new Map<string, [string, string][]>()
+    for (const [topic, source] of sources.values) {
+      const copy = copies.values.get(copyName(topic))
+      const overrides = copy === undefined ? [] : planOverrides({ source, copy }, this.#pair.settings)
+      if (overrides.length > 0) changes.set(copyName(topic), overrides)
+    }
+
+    const errors = new Map([...copies.errors, ...(await this.#topics.alterCopies(changes))])
+    for (const [topic, error] of sources.errors) errors.set(copyName(topic), error)
+    const unfinished = topics.filter((topic) => errors.get(copyName(topic))?.retriable)
+    if (unfinished.length > 0) this.#topics.isIncomplete = true
+
+    // It is normal that a broker does not know a new topic yet.
+    const failures = [...errors].filter(([, { code }]) => code !== 'UNKNOWN_TOPIC_OR_PARTITION')
+    this.#topics.report("cannot be given its source's durability settings", new Map(failures))
+    return unfinished
+  }
+}

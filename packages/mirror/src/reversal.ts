@@ -1,0 +1,55 @@
+// Detects a flow that would append copies to their originals. The evidence is what the earlier flow in the opposite
+// direction has stored in this flow's source cluster: positions that carry the id of the original topic. Deleting the
+// original therefore ends the finding, and renaming the clusters does not.
+
+import { topicPartitionKey } from '@odradek/base'
+import type { World } from '@odradek/world'
+import { LogReader } from './log-reader.ts'
+import { type Pair, settingsOfClient } from './pair.ts'
+import { knownId } from './topic-ids.ts'
+import { readSourceOffsets, type SourceOffset } from './worker-state.ts'
+
+const OFFSETS_TOPIC = /^mm2-offsets\..*\.internal$/
+
+export const adviseOnReversal = (source: string): string =>
+  `To migrate back, first delete the originals. To copy only new records, set ${source}.consumer.auto.offset.reset=latest.`
+
+/** Returns the affected topics. `own` are the positions that this flow has stored. */
+export async function findReversedTopics(world: World, pair: Pair, own: readonly SourceOffset[]): Promise<string[]> {
+  if (settingsOfClient(pair.settings, 'source', 'consumer')['auto.offset.reset']?.trim() === 'latest') return []
+
+  await using target = pair.admin(pair.targetKafka)
+  const isSelected = pair.topicFilter()
+  const originals = new Map(
+    [...(await target.listTopics())].filter(([topic]) => isSelected(topic) && pair.copyName(topic) === topic)
+  )
+  if (originals.size === 0) return []
+
+  await using source = pair.admin(pair.sourceKafka)
+  const sourceTopics = await source.listTopics()
+  const reader = new LogReader(world, pair, pair.sourceKafka, 'read_committed')
+  const started = new Set(own.map(({ topic }) => topic))
+
+  const isReversed = async ({ cluster, topic, partition, stored }: SourceOffset): Promise<boolean> => {
+    const wasCopiedWithPrefix = sourceTopics.has(`${cluster}.${topic}`)
+    if (!originals.has(topic) || !sourceTopics.has(topic) || wasCopiedWithPrefix) return false
+    if (knownId(stored.topicId) !== undefined) return stored.topicId === originals.get(topic)?.topicId
+
+    // Java's positions have no topic id. Until this flow writes to it, a log that reaches the position is the original.
+    if (cluster !== pair.target || started.has(topic)) return false
+    const ends = await target.listOffsets([{ topic, partition, spec: 'latest' }])
+    return ends.get(topicPartitionKey({ topic, partition }))!.offset > stored.offset
+  }
+
+  const reversed = new Set<string>()
+  const customTopic = (
+    pair.settings['source.cluster.offset.storage.topic'] ?? pair.settings['offset.storage.topic']
+  )?.trim()
+  for (const name of sourceTopics.keys()) {
+    if (!OFFSETS_TOPIC.test(name) && name !== customTopic) continue
+    for (const position of await readSourceOffsets(reader, name)) {
+      if (!reversed.has(position.topic) && (await isReversed(position))) reversed.add(position.topic)
+    }
+  }
+  return [...reversed].sort()
+}
