@@ -11,6 +11,7 @@ const NAMES = [
   [/^mm2-.+\.internal$|\.checkpoints\.internal$/, 'the progress of MirrorMaker'],
   [/(^|[-_.])connect[-_.](.+[-_.])?(configs?|offsets?|status(es)?)$/, CONNECT],
   [/.\.set-aside$/, 'the unfinished jobs of workers'],
+  [/.-odradek-topology$/, 'the topology description of a Streams application'],
   [/.-changelog$/, 'a state store of a Streams application'],
   [
     /.-(repartition|subscription-(registration|response)(-\d+)?-topic)$/i,
