@@ -9,6 +9,8 @@ const QUICK_END_TO_END = ['test/house/readme.e2e.ts', 'packages/odradek/test/nod
 export const GATE_END_TO_END: readonly string[] = [
   'test/interop/publish.e2e.ts',
   'test/interop/mixed-quorum.e2e.ts',
+  'test/release/previous-tests.e2e.ts',
+  'test/release/stored-formats.e2e.ts',
   'test/interop/disk-swap.e2e.ts',
   'test/queue/apache.e2e.ts',
   'test/interop/java-client.e2e.ts',

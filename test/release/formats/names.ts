@@ -3,13 +3,8 @@ import { join } from 'node:path'
 import { publicNames } from '../names.ts'
 import { readJson, type StoredFormat, writeJson } from './format.ts'
 
-/** Names of 0.3 that 0.4 already lacked: the settings of its network threads, and one constant. Add nothing here. */
-const REMOVED_IN_0_4 = [
-  'broker settings: num.network.threads',
-  'broker settings: odradek.network.threads.',
-  '@odradek/cli/node-console: LOOPBACK',
-  'LOOPBACK of @odradek/cli/node-console: '
-]
+/** The settings of the network threads of 0.3, which have had no effect since 0.4. Add nothing here. */
+const REMOVED_IN_0_4 = ['broker settings: num.network.threads', 'broker settings: odradek.network.threads.']
 
 let currentNames: Record<string, string[]> | undefined
 

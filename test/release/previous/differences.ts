@@ -19,6 +19,16 @@ export interface Rewording {
   readonly to: string
 }
 
-export const DIFFERENCES: readonly Difference[] = []
+export const DIFFERENCES: readonly Difference[] = [
+  {
+    file: 'test/client/surprises.sim.ts',
+    title: 'a transaction takes the records of its function and its tx, and no others',
+    reason: 'A refused send may belong to the transaction, which then committed only some of its records.',
+    proof: {
+      file: 'test/release/programs/client.sim.ts',
+      title: `a refused \${name} in a callback aborts the transaction, and tx works there`
+    }
+  }
+]
 
 export const REWORDINGS: readonly Rewording[] = []

@@ -14,7 +14,7 @@ export const TIERS = {
     'packages/{client,kafkajs}/test/**/*.test.ts',
     'packages/odradek/test/{http/*,job-commands.slow}.test.ts',
     'packages/rest-server/test/following.sim.ts',
-    'test/client/{*.test,closing.sim,consumer/share-worker.sim}.ts',
+    'test/client/{*.test,closing.sim,surprises.sim,consumer/share-worker.sim}.ts',
     'test/queue/*.sim.ts',
     'test/rest/*.test.ts'
   ]
