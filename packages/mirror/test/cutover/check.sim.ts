@@ -145,3 +145,15 @@ scenario('a schema id that both registries have assigned is a conflict, even und
   const { findings } = await flow.expectFindings(['SCHEMA_CONFLICT', 'SCHEMA_CONFLICT'])
   assert.deepEqual(findings[0].fields.target, { subject: 'local-value', version: 1, id: 2 })
 })
+
+scenario('a group that was reset in the source is ahead in the target until it is deleted there', async (flow) => {
+  await flow.createTopic('a', 'abc')
+  await commit(flow, 3)
+  await flow.start(MIGRATION)
+  await flow.expectFindings([])
+
+  await commit(flow, 1)
+  await flow.expectFindings(['GROUP_AHEAD'])
+  await flow.east.admin.deleteConsumerGroups(['g'])
+  await flow.expectFindings([])
+})
