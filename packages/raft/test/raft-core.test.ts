@@ -365,8 +365,19 @@ test('the high watermark is the offset that a majority has on disk, and a waitin
 test('an observer does not count towards the majority', () => {
   const { core, step } = leader()
   step({ type: 'logSynced', offset: 1 })
-  step(fetchFrom(9, 1))
+  for (const observer of [8, 9]) step(fetchFrom(observer, 1))
   assert.equal(core.highWatermark, -1)
+})
+
+test('a leader that is no longer a voter does not count towards the majority', () => {
+  const { core, step } = leader()
+  step({ type: 'append', recordCount: 1 })
+  step({ type: 'membershipChanged', entry: { offset: 1, membership: { kraftVersion: 1, voters: [2, 3].map(voter) } } })
+  step({ type: 'logSynced', offset: 2 })
+  step(fetchFrom(2, 2))
+  assert.equal(core.highWatermark, -1)
+  step(fetchFrom(3, 2))
+  assert.equal(core.highWatermark, 2)
 })
 
 test('a leader from which no majority fetches resigns, and first notifies the voter with the longest log', () => {
@@ -497,4 +508,40 @@ test('a request that names a second leader of the epoch is refused, and the memb
   ] as const)
     assert.equal(of(leading.step(event), 'respond')[0].errorCode, ErrorCode.INVALID_REQUEST)
   assert.equal(leading.core.role, 'leader')
+})
+
+test('a late response to a pre-vote or to an earlier election does not count as a vote', () => {
+  const { core, step, persist } = member({ voters: [1, 2, 3] })
+  const voteRequests = (effects: readonly RaftEffect[]) =>
+    of(effects, 'send').filter(({ request }) => request.type === 'vote')
+  const grant = ({ id }: { id: number }, epoch: number) => {
+    const leader = { epoch, leaderId: -1, endpoints: [] }
+    step({ type: 'responded', id, response: { errorCode: 0, leader, isGranted: true } })
+  }
+  step({ type: 'start' }, 0)
+  const preVotes = voteRequests(step({ type: 'tick' }, 1000))
+  grant(preVotes[0], 0)
+  const firstElection = voteRequests(persist())
+
+  grant(preVotes[1], 1)
+  assert.deepEqual([core.role, core.epoch], ['candidate', 1])
+
+  // The election times out, and the next pre-vote follows after a backoff.
+  step({ type: 'tick' }, 5000)
+  grant(voteRequests(step({ type: 'tick' }, 10_000))[0], 1)
+  const secondElection = voteRequests(persist())
+  grant(firstElection[0], 1)
+  assert.deepEqual([core.role, core.epoch], ['candidate', 2])
+
+  grant(secondElection[0], 2)
+  assert.equal(core.role, 'leader')
+})
+
+test("a follower's high watermark stops at the end of its own log", () => {
+  const quorumState = { epoch: 4, leaderId: 2, votedId: -1, votedDirectoryId: ZERO_UUID }
+  const { core, step } = member({ voters: [1, 2, 3], quorumState })
+  const [{ id }] = of(step({ type: 'start' }), 'send')
+  const fetched = { type: 'records', endOffset: 3, lastEpoch: 4, highWatermark: 10 } as const
+  step({ type: 'responded', id, response: { errorCode: 0, leader: { epoch: 4, leaderId: 2, endpoints: [] }, fetched } })
+  assert.equal(core.highWatermark, 3)
 })

@@ -90,6 +90,31 @@ scenario(
 )
 
 scenario(
+  'the cursor after a truncation gets the new records from an instance that still caches the lost ones',
+  async (cluster) => {
+    const stale = new Instance(cluster).client()
+    await stale.sendBatch('news', values('lost', 'lost too'))
+    assert.deepEqual(await take(stale.follow('news', { from: 'earliest' }), 2), ['lost', 'lost too'])
+    const { cursor } = await stale.read('news')
+
+    // Delay the request from which the first instance would learn of the truncation.
+    const isHeld = Promise.withResolvers<void>()
+    void cluster.before('OffsetForLeaderEpoch', () => {
+      isHeld.resolve()
+      return cluster.sleep(10_000)
+    })
+    await cluster.losePower()
+    await isHeld.promise
+    await cluster.kafka.producer().sendBatch('news', values('a', 'b', 'c'))
+
+    const gap = await new Instance(cluster, {}, 'other').client().read('news', { cursor, limit: 1 })
+    assert.deepEqual(gap.events.map(summarize), ['truncated 2 0'])
+    assert.deepEqual(await take(stale.follow('news', { cursor: gap.cursor }), 3), ['a', 'b', 'c'])
+  },
+  { settings: { 'broker.session.timeout.ms': '3000', 'broker.heartbeat.interval.ms': '1000' } }
+)
+
+scenario(
   'a log that loses its end while the first stream begins there is a gap',
   async (cluster) => {
     const client = new Instance(cluster).client()

@@ -6,10 +6,11 @@ import {
   DIRECTORY_LOST,
   DIRECTORY_MIGRATING,
   DIRECTORY_UNASSIGNED,
+  MetadataDelta,
   MetadataImage,
   type MetadataRecord
 } from '@odradek/metadata'
-import { ErrorCode } from '@odradek/protocol'
+import { ErrorCode, ExtensionValue } from '@odradek/protocol'
 import { RECREATED_LOG_FILE } from '@odradek/storage'
 import { partial } from '@odradek/testkit/partial'
 import { DIRECTORY_DAMAGED } from '../../src/lifecycle/lost-replicas.ts'
@@ -337,6 +338,22 @@ test('a log of no replica is deleted only when its topic is known to be deleted,
     'events-3',
     'unknown-0 stray'
   ])
+})
+
+test('an unassigned log is kept as a stray if it predates a quorum recovery, and is deleted otherwise', async () => {
+  for (const { offset, folder } of [
+    { offset: ExtensionValue.IDS_PER_GENERATION, folder: 'events-0 stray' },
+    { offset: 100, folder: 'events-0 delete' }
+  ]) {
+    const { node, logs, apply, folders } = await openApplier()
+    const log = await node.createLog()
+    log.append(batchAt(0), { origin: 'replication', now: 1, leaderEpoch: 3 })
+    node.image = new MetadataDelta(node.image).apply({ offset, epoch: 0, timestampMs: 0 })
+
+    await apply(partitionRecord({ leader: 2, replicas: [2] }))
+    await logs.setStraysAside(node.image)
+    assert.deepEqual(await folders(), [folder])
+  }
 })
 
 test('metadata that has never had a topic sets no log aside', async () => {

@@ -27,6 +27,19 @@ test('a record that an in-sync replica lacks is written but not committed', asyn
   assert.equal(partition.endFor('logEnd'), 1)
 })
 
+test('a written record is neither acknowledged nor visible to consumers until it is committed', async () => {
+  await using partitions = await openPartitions()
+  const partition = await partitions.open(TOGETHER)
+  await written(partition, appendTo(partition, 'a'))
+  const responses: number[] = []
+  partition.whenCommitted(1, (errorCode) => responses.push(errorCode))
+  assert.deepEqual([responses, partition.endFor('highWatermark')], [[], 0])
+
+  partitions.host.ineligible.add(2)
+  partition.setState({ ...TOGETHER, isr: [1], partitionEpoch: 6 })
+  assert.deepEqual([responses, partition.endFor('highWatermark')], [[ErrorCode.NONE], 1])
+})
+
 test('a new leader epoch commits no record that another in-sync replica may lack', async () => {
   await using partitions = await openPartitions()
   const partition = await partitions.open(TOGETHER)

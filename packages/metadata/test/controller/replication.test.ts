@@ -121,6 +121,23 @@ test('replicas that leave an ISR below the minimum stay eligible, and lead when 
   controller.checkLaw()
 })
 
+test('a replica stops being eligible when the ISR reaches the minimum without it', () => {
+  const controller = new TestController({ brokers: [1, 2, 3] })
+  controller.createTopic('t', { assignments: [[1, 2, 3]], configs: { 'min.insync.replicas': '2' } })
+  alterPartition(controller, 't', { isr: [1] })
+  assert.deepEqual(controller.partition('t').elr, [2, 3])
+  alterPartition(controller, 't', { isr: [1, 2] })
+  assert.deepEqual(controller.partition('t').elr, [])
+})
+
+test('each new leader gets a new leader epoch', () => {
+  const controller = threeReplicas()
+  controller.beat(1, { fence: true })
+  assert.partialDeepStrictEqual(controller.partition('t'), { leader: 2, leaderEpoch: 1 })
+  controller.beat(2, { fence: true })
+  assert.partialDeepStrictEqual(controller.partition('t'), { leader: 3, leaderEpoch: 2 })
+})
+
 test('elections on request: preferred, unclean, not needed, not possible', () => {
   const controller = threeReplicas()
   const elect = (electionType: number, topic = 't', partitions = [0]): [string, string | null] =>

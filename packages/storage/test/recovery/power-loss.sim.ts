@@ -103,6 +103,23 @@ sweepSeeds('records flushed to a new log survive a power loss, and so does its f
   await sim.complete(again.shutdown({ clean: true }))
 })
 
+sweepSeeds('records flushed to a new segment survive a power loss', { seeds: 12 }, async (sim) => {
+  const node = sim.node('a')
+  const log = await sim.complete(openManager(node.world).then((manager) => createLog(manager)))
+  append(log, batchOf(['first']))
+  log.roll(NOW)
+  await sim.complete(log.flush())
+
+  // This write creates the segment's file, so no earlier sync of the directory covers its name.
+  append(log, batchOf(['second']))
+  await sim.complete(log.flush())
+  node.crash('power-loss')
+
+  const reopened = await sim.complete(openManager(node.restart()))
+  assert.equal(reopened.get(TP)?.logEndOffset, 2)
+  await sim.complete(reopened.shutdown({ clean: true }))
+})
+
 test('recovery truncates on the disk, not only in the page cache', async () => {
   await simulate({ seed: 'cut' }, async (sim) => {
     const node = sim.node('a')

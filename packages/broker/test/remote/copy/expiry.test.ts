@@ -85,6 +85,15 @@ replicaTest(
   }
 )
 
+replicaTest('a remote segment is kept until the log start offset passes its last record', 'ab|c', async (replica) => {
+  await replica.tier()
+  const isObsoleteAt = (startOffset: number): boolean => {
+    replica.log.advanceLogStartOffset(startOffset)
+    return isObsolete(replica.copies[0], replica.log, { nodeId: 1, leaderEpoch: 1, now: 2000, copyGraceMs: 10 })
+  }
+  assert.deepEqual([0, 1, 2].map(isObsoleteAt), [false, false, true])
+})
+
 replicaTest('no local segment expires behind remote offsets that the metadata lacks', 'a|b|c', async (replica) => {
   await replica.dropLocal(1)
   replica.configure({ retentionMs: 0 })

@@ -37,6 +37,16 @@ test('a partition delivers nothing while it is paused, held, leaving or gone', (
   }
 })
 
+test('the offset to commit stops at the first unfinished record', () => {
+  const state = new PartitionState('a', 0)
+  state.seek(5)
+  for (const offset of [3, 4]) state.unfinished.add(offset)
+  state.unfinished.finish(4)
+  assert.equal(state.finishedOffset, 3)
+  state.unfinished.finish(3)
+  assert.equal(state.finishedOffset, 5)
+})
+
 test('offsets that are finished or added a second time change nothing', () => {
   const offsets = new UnfinishedOffsets()
   for (const offset of [0, 1, 2, 3]) offsets.add(offset)
