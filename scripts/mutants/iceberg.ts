@@ -1,35 +1,106 @@
-import type { Mutant, MutantsBySimulation } from './mutant.ts'
-
-const bug = (name: string, breaks: string, file: string, ...edits: Mutant['edits']): Mutant => ({
-  name: `iceberg: ${name}`,
-  breaks,
-  file: `packages/connectors/src/iceberg/${file}.ts`,
-  edits
-})
+import type { MutantsBySimulation } from './mutant.ts'
 
 export const icebergMutants: MutantsBySimulation = {
   'test/iceberg/exactly-once.sim.ts': [
-    bug('a late task is not fenced', 'I1', 'offsets', [
-      '(topic.offsets[source.partition] ?? 0) !== range.stored',
-      'false'
-    ]),
-    bug('offsets ignore the id of their topic', 'I1', 'offsets', [' && id === topicId', '']),
-    bug('a commit is not conditional on its branch', 'I1', 'table/rest-catalog', [
-      "found.push(ref(update['ref-name']))",
-      'continue'
-    ]),
-    bug('a merged file escapes later deletes', 'I1', 'table/snapshots', ['replaces?.sequence ?? sequence', 'sequence']),
-    bug('two tasks merge the same files', 'I1', 'upkeep/merge', ['!hasAll || ', '']),
-    bug('new position deletes replace the earlier ones', 'I1', 'upkeep/merge', [
-      'await rows.readPositions(file)',
-      'await rows.readPositions({ ...file, file_path: "" })'
-    ]),
-    bug('dropped rows are not read again', 'I1', 'sink', ['this.environment.context.rewind?.()', '']),
-    bug("the group's offsets pass uncommitted rows", 'I1', 'sink', ['position.heldFrom ??= offset', '']),
-    bug('files of a commit with an unknown result are discarded', 'I2', 'table/snapshots', [
-      'attempts.every(isLost)',
-      'true'
-    ]),
-    bug('expiry removes files that are in use', 'I2', 'upkeep/expiry', ['files.size > 0', 'false'])
+    {
+      name: 'iceberg: a late task is not fenced',
+      breaks: 'I1',
+      file: 'packages/connectors/src/iceberg/offsets.ts',
+      edits: [['(topic.offsets[source.partition] ?? 0) !== range.stored', 'false']],
+      killedBy: {
+        file: 'test/iceberg/catalogs.test.ts',
+        title: "a commit reads its offsets again, since the catalog's requirements do not cover properties"
+      }
+    },
+    {
+      name: 'iceberg: offsets ignore the id of their topic',
+      breaks: 'I1',
+      file: 'packages/connectors/src/iceberg/offsets.ts',
+      edits: [[' && id === topicId', '']],
+      killedBy: {
+        file: 'test/iceberg/task.sim.ts',
+        title: 'each partition, topic and topic id of one delivery has its own offsets'
+      }
+    },
+    {
+      name: 'iceberg: a commit is not conditional on its branch',
+      breaks: 'I1',
+      file: 'packages/connectors/src/iceberg/table/rest-catalog.ts',
+      edits: [["found.push(ref(update['ref-name']))", 'continue']],
+      killedBy: {
+        file: 'test/iceberg/catalogs.test.ts',
+        title: 'each change requires the table and the part of it that the change was made for'
+      }
+    },
+    {
+      name: 'iceberg: a merged file escapes later deletes',
+      breaks: 'I1',
+      file: 'packages/connectors/src/iceberg/table/snapshots.ts',
+      edits: [['replaces?.sequence ?? sequence', 'sequence']],
+      killedBy: {
+        file: 'test/iceberg/upkeep.sim.ts',
+        title: 'an update that is committed during a merge still replaces its row'
+      }
+    },
+    {
+      name: 'iceberg: two tasks merge the same files',
+      breaks: 'I1',
+      file: 'packages/connectors/src/iceberg/upkeep/merge.ts',
+      edits: [['!hasAll || ', '']],
+      killedBy: {
+        file: 'test/iceberg/upkeep.sim.ts',
+        title: 'a merge that another has overtaken doubles no row, leaves no file, and begins again'
+      }
+    },
+    {
+      name: 'iceberg: new position deletes replace the earlier ones',
+      breaks: 'I1',
+      file: 'packages/connectors/src/iceberg/upkeep/merge.ts',
+      edits: [['await rows.readPositions(file)', 'await rows.readPositions({ ...file, file_path: "" })']],
+      killedBy: {
+        file: 'test/iceberg/upkeep.sim.ts',
+        title: 'a file gets one file of position deletes, and is written again only when 30 percent of it are deleted'
+      }
+    },
+    {
+      name: 'iceberg: dropped rows are not read again',
+      breaks: 'I1',
+      file: 'packages/connectors/src/iceberg/sink.ts',
+      edits: [['this.environment.context.rewind?.()', '']],
+      killedBy: {
+        file: 'test/iceberg/task.sim.ts',
+        title: 'a lost partition with held records drops all uncommitted ones, also in the middle of a write'
+      }
+    },
+    {
+      name: "iceberg: the group's offsets pass uncommitted rows",
+      breaks: 'I1',
+      file: 'packages/connectors/src/iceberg/sink.ts',
+      edits: [['position.heldFrom ??= offset', '']],
+      killedBy: {
+        file: 'test/iceberg/task.sim.ts',
+        title: 'offsets are held from the first record until its commit, whose interval later records do not prolong'
+      }
+    },
+    {
+      name: 'iceberg: files of a commit with an unknown result are discarded',
+      breaks: 'I2',
+      file: 'packages/connectors/src/iceberg/table/snapshots.ts',
+      edits: [['attempts.every(isLost)', 'true']],
+      killedBy: {
+        file: 'test/iceberg/catalogs.test.ts',
+        title: 'a commit that the catalog applies after the task has given up still has its files'
+      }
+    },
+    {
+      name: 'iceberg: expiry removes files that are in use',
+      breaks: 'I2',
+      file: 'packages/connectors/src/iceberg/upkeep/expiry.ts',
+      edits: [['files.size > 0', 'false']],
+      killedBy: {
+        file: 'test/iceberg/upkeep.sim.ts',
+        title: "expiry keeps a file that has moved to another manifest, and another writer's file that no snapshot uses"
+      }
+    }
   ]
 }

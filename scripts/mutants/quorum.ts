@@ -6,37 +6,61 @@ export const quorumMutants: MutantsBySimulation = {
       name: 'recovered partitions keep their leader epochs',
       breaks: 'L1',
       file: 'packages/metadata/src/recovery/recovered-image.ts',
-      edits: [['NO_LEADER, leaderEpoch,', 'NO_LEADER,']]
+      edits: [['NO_LEADER, leaderEpoch,', 'NO_LEADER,']],
+      killedBy: {
+        file: 'packages/metadata/test/recovered-image.test.ts',
+        title: 'a recovered partition gets a leader epoch of the new generation'
+      }
     },
     {
       name: 'a recovery trusts the old in-sync replicas',
       breaks: 'L2',
       file: 'packages/metadata/src/recovery/recovered-image.ts',
-      edits: [['replicas.length > 1', 'replicas.length > 9']]
+      edits: [['replicas.length > 1', 'replicas.length > 9']],
+      killedBy: {
+        file: 'packages/metadata/test/recovered-image.test.ts',
+        title: 'a recovery leaves no replica in sync or eligible, unless it is the only replica'
+      }
     },
     {
       name: 'old voters follow a recovered quorum',
       breaks: 'K1',
       file: 'packages/metadata/src/recovery/generation-guard.ts',
-      edits: [['if (this.#options.mayFollow())', 'if (generation > 0)']]
+      edits: [['if (this.#options.mayFollow())', 'if (generation > 0)']],
+      killedBy: {
+        file: 'test/quorum/scenarios.sim.ts',
+        title: 'a recovered node that another recovery has ended can be recovered above it'
+      }
     },
     {
       name: 'a transactional id keeps its producer id after a recovery',
       breaks: 'T2',
       file: 'packages/coordinator/src/transaction/transaction-metadata.ts',
-      edits: [['producerId < producerIdMin', 'producerIdMin < 0']]
+      edits: [['producerId < producerIdMin', 'producerIdMin < 0']],
+      killedBy: {
+        file: 'packages/coordinator/test/transaction/last-epoch.test.ts',
+        title: 'a producer id from before a recovery of the quorum gets no further epoch'
+      }
     },
     {
       name: 'a replica that the recovered metadata lacks is deleted',
       breaks: 'D4',
       file: 'packages/broker/src/lifecycle/metadata-applier.ts',
-      edits: [['!logs.mayBeForgotten(change)', 'index >= 0']]
+      edits: [['!logs.mayBeForgotten(change)', 'index >= 0']],
+      killedBy: {
+        file: 'packages/broker/test/lifecycle/metadata-applier.test.ts',
+        title: 'an unassigned log is kept as a stray if it predates a quorum recovery, and is deleted otherwise'
+      }
     },
     {
       name: 'remote segments of a forgotten topic are deleted',
       breaks: 'S1',
       file: 'packages/broker/src/remote/copy/orphaned-segments.ts',
-      edits: [['all.length > 0 && all.every', 'all.length < 0 && all.every']]
+      edits: [['all.length > 0 && all.every', 'all.length < 0 && all.every']],
+      killedBy: {
+        file: 'packages/broker/test/remote/copy/orphaned-segments.test.ts',
+        title: 'remote segments of an unknown topic are kept if they predate a quorum recovery'
+      }
     }
   ],
   'packages/raft/test/quorum.sim.ts': [
@@ -49,7 +73,11 @@ export const quorumMutants: MutantsBySimulation = {
           'if (this.#isStatePersisted) this.#effects.push(effect)',
           'if (this.#lastRequestId >= 0) this.#effects.push(effect)'
         ]
-      ]
+      ],
+      killedBy: {
+        file: 'packages/raft/test/raft-core.test.ts',
+        title: 'a voter votes once in an epoch, and again for the same candidate'
+      }
     },
     {
       name: 'the quorum state is not synced',
@@ -60,13 +88,21 @@ export const quorumMutants: MutantsBySimulation = {
           'encodeQuorumState(state, kraftVersion, voterIds))',
           'encodeQuorumState(state, kraftVersion, voterIds), { sync: false })'
         ]
-      ]
+      ],
+      killedBy: {
+        file: 'packages/raft/test/raft-node.sim.ts',
+        title: 'the first vote, and its folder, survive a power loss from the first append on'
+      }
     },
     {
       name: 'a voter votes twice in an epoch',
       breaks: 'K1',
       file: 'packages/raft/src/raft-core.ts',
-      edits: [['hasDecided = votedId !== NO_NODE || leaderId', 'hasDecided = leaderId']]
+      edits: [['hasDecided = votedId !== NO_NODE || leaderId', 'hasDecided = leaderId']],
+      killedBy: {
+        file: 'packages/raft/test/raft-core.test.ts',
+        title: 'a voter votes once in an epoch, and again for the same candidate'
+      }
     },
     {
       name: 'a vote for an old epoch is granted',
@@ -77,7 +113,11 @@ export const quorumMutants: MutantsBySimulation = {
           'if (epoch < this.#state.epoch) return ErrorCode.FENCED_LEADER_EPOCH\n    if (epoch > this.#state.epoch) this.#unattach',
           'if (epoch > this.#state.epoch) this.#unattach'
         ]
-      ]
+      ],
+      killedBy: {
+        file: 'packages/raft/test/raft-core.test.ts',
+        title: 'a voter votes once in an epoch, and again for the same candidate'
+      }
     },
     {
       name: 'a candidate uses an epoch again',
@@ -85,7 +125,11 @@ export const quorumMutants: MutantsBySimulation = {
       file: 'packages/raft/src/raft-core.ts',
       edits: [
         ['epoch: this.#state.epoch + 1, leaderId: NO_NODE', 'epoch: Math.max(this.#state.epoch, 1), leaderId: NO_NODE']
-      ]
+      ],
+      killedBy: {
+        file: 'packages/raft/test/raft-core.test.ts',
+        title: "a restart uses the epoch after the one on file, or after the log's when the file is older"
+      }
     },
     {
       name: 'a minority elects a leader',
@@ -96,19 +140,31 @@ export const quorumMutants: MutantsBySimulation = {
           "this.#countVotes(voters, 'granted') >= majority(voters)",
           "this.#countVotes(voters, 'granted') >= majority(voters) - 1"
         ]
-      ]
+      ],
+      killedBy: {
+        file: 'packages/raft/test/raft-core.test.ts',
+        title: 'one of three voters asks whether it would win before it raises the epoch, and needs two votes'
+      }
     },
     {
       name: 'late answers count in the next election',
       breaks: 'K1',
       file: 'packages/raft/src/raft-core.ts',
-      edits: [['sent === undefined || sent.role !== this.#role || !isOfThisEpoch', 'sent === undefined']]
+      edits: [['sent === undefined || sent.role !== this.#role || !isOfThisEpoch', 'sent === undefined']],
+      killedBy: {
+        file: 'packages/raft/test/raft-core.test.ts',
+        title: 'a late response to a pre-vote or to an earlier election does not count as a vote'
+      }
     },
     {
       name: 'the shorter log is elected',
       breaks: 'L2',
       file: 'packages/raft/src/election.ts',
-      edits: [['candidate.lastOffset >= own.lastOffset', 'candidate.lastOffset >= 0']]
+      edits: [['candidate.lastOffset >= own.lastOffset', 'candidate.lastOffset >= 0']],
+      killedBy: {
+        file: 'packages/raft/test/raft-core.test.ts',
+        title: 'a voter votes only for a candidate whose log is not behind its own'
+      }
     },
     {
       name: 'the longer log of an older epoch is elected',
@@ -119,7 +175,11 @@ export const quorumMutants: MutantsBySimulation = {
           'candidate.lastEpoch > own.lastEpoch ||\n    (candidate.lastEpoch === own.lastEpoch && candidate.lastOffset >= own.lastOffset)',
           'candidate.lastOffset >= own.lastOffset'
         ]
-      ]
+      ],
+      killedBy: {
+        file: 'packages/raft/test/raft-core.test.ts',
+        title: 'a voter votes only for a candidate whose log is not behind its own'
+      }
     },
     {
       name: 'a leader commits by records of earlier epochs',
@@ -130,13 +190,22 @@ export const quorumMutants: MutantsBySimulation = {
           'if (offset <= role.leadership.epochStartOffset || offset <= this.#highWatermark)',
           'if (offset <= this.#highWatermark)'
         ]
-      ]
+      ],
+      killedBy: {
+        file: 'packages/raft/test/raft-core.test.ts',
+        title:
+          "nothing is committed before a record of the leader's own epoch is on disk, and then all earlier records are too"
+      }
     },
     {
       name: 'a minority commits records',
       breaks: 'K1',
       file: 'packages/raft/src/leadership.ts',
-      edits: [['descending[majority(voters) - 1]', 'descending[Math.max(majority(voters) - 2, 0)]']]
+      edits: [['descending[majority(voters) - 1]', 'descending[Math.max(majority(voters) - 2, 0)]']],
+      killedBy: {
+        file: 'packages/raft/test/raft-core.test.ts',
+        title: 'the high watermark is the offset that a majority has on disk, and a waiting follower learns it at once'
+      }
     },
     {
       name: 'observers count in the majority that commits',
@@ -147,43 +216,71 @@ export const quorumMutants: MutantsBySimulation = {
           'role.leadership.majorityOffset(this.#voters, this.#syncedOffset)',
           'role.leadership.majorityOffset([...this.#voters, ...role.leadership.observers(this.#voters, this.#now).map(({ key }) => ({ ...this.#voters[0], ...key }))].slice(-this.#voters.length), this.#syncedOffset)'
         ]
-      ]
+      ],
+      killedBy: {
+        file: 'packages/raft/test/raft-core.test.ts',
+        title: 'an observer does not count towards the majority'
+      }
     },
     {
       name: 'a leader counts unsynced records',
       breaks: 'K1',
       file: 'packages/raft/src/raft-core.ts',
-      edits: [['majorityOffset(this.#voters, this.#syncedOffset)', 'majorityOffset(this.#voters, this.#logEndOffset)']]
+      edits: [['majorityOffset(this.#voters, this.#syncedOffset)', 'majorityOffset(this.#voters, this.#logEndOffset)']],
+      killedBy: {
+        file: 'packages/raft/test/raft-core.test.ts',
+        title: 'the high watermark follows the disk, not the append, and never decreases'
+      }
     },
     {
       name: 'a follower fetches again before it has synced',
       breaks: 'K1',
       file: 'packages/raft/src/raft-core.ts',
-      edits: [['if (this.#syncedOffset < this.#logEndOffset || !this', 'if (!this']]
+      edits: [['if (this.#syncedOffset < this.#logEndOffset || !this', 'if (!this']],
+      killedBy: {
+        file: 'packages/raft/test/raft-core.test.ts',
+        title: 'a follower fetches again when the fetched records are on disk'
+      }
     },
     {
       name: "a follower whose log parts from the leader's counts",
       breaks: 'L2',
       file: 'packages/raft/src/raft-core.ts',
-      edits: [["const offset = position.type === 'valid' ? fetchOffset : undefined", 'const offset = fetchOffset']]
+      edits: [["const offset = position.type === 'valid' ? fetchOffset : undefined", 'const offset = fetchOffset']],
+      killedBy: {
+        file: 'packages/raft/test/epochs-and-offsets.test.ts',
+        title: 'a leader names the end of a diverging epoch and its newest snapshot, and counts neither fetch'
+      }
     },
     {
       name: 'a follower commits records that it does not have',
       breaks: 'L4',
       file: 'packages/raft/src/raft-core.ts',
-      edits: [['Math.min(fetched.highWatermark, this.#logEndOffset)', 'fetched.highWatermark']]
+      edits: [['Math.min(fetched.highWatermark, this.#logEndOffset)', 'fetched.highWatermark']],
+      killedBy: {
+        file: 'packages/raft/test/raft-core.test.ts',
+        title: "a follower's high watermark stops at the end of its own log"
+      }
     },
     {
       name: 'the logs of leader and follower are not compared',
       breaks: 'L1',
       file: 'packages/raft/src/log-position.ts',
-      edits: [['return epoch === lastFetchedEpoch && fetchOffset <= endOffset\n    ?', 'return fetchOffset >= 0 ?']]
+      edits: [['return epoch === lastFetchedEpoch && fetchOffset <= endOffset\n    ?', 'return fetchOffset >= 0 ?']],
+      killedBy: {
+        file: 'packages/raft/test/log-position.test.ts',
+        title: 'a follower continues when both logs agree, and otherwise learns where they diverge'
+      }
     },
     {
       name: 'only the epochs of leader and follower are compared',
       breaks: 'L1',
       file: 'packages/raft/src/log-position.ts',
-      edits: [['epoch === lastFetchedEpoch && fetchOffset <= endOffset\n    ?', 'epoch === lastFetchedEpoch ?']]
+      edits: [['epoch === lastFetchedEpoch && fetchOffset <= endOffset\n    ?', 'epoch === lastFetchedEpoch ?']],
+      killedBy: {
+        file: 'packages/raft/test/log-position.test.ts',
+        title: 'a follower continues when both logs agree, and otherwise learns where they diverge'
+      }
     },
     {
       name: 'a leader judges by epochs that it does not know',
@@ -194,25 +291,41 @@ export const quorumMutants: MutantsBySimulation = {
           'isBeforeLog(log, snapshots, fetchOffset, lastFetchedEpoch))\n      return',
           'fetchOffset < log.firstEpoch.startOffset) return'
         ]
-      ]
+      ],
+      killedBy: {
+        file: 'packages/raft/test/log-position.test.ts',
+        title: 'a follower whose log diverges before the start of the log fetches the newest snapshot'
+      }
     },
     {
       name: 'a follower cuts too little',
       breaks: 'L1',
       file: 'packages/raft/src/log-position.ts',
-      edits: [['Math.min(own.endOffset, diverging.endOffset) : own.endOffset', 'own.endOffset : own.endOffset']]
+      edits: [['Math.min(own.endOffset, diverging.endOffset) : own.endOffset', 'own.endOffset : own.endOffset']],
+      killedBy: {
+        file: 'packages/raft/test/log-position.test.ts',
+        title: 'a follower truncates to the end of the last common epoch'
+      }
     },
     {
       name: 'damaged batches are taken',
       breaks: 'L1',
       file: 'packages/raft/src/raft-node.ts',
-      edits: [[' && batch.isValid()', '']]
+      edits: [[' && batch.isValid()', '']],
+      killedBy: {
+        file: 'packages/raft/test/raft-node.test.ts',
+        title: 'are dropped, and fetched again after the back-off'
+      }
     },
     {
       name: 'batches are taken wherever they begin',
       breaks: 'L1',
       file: 'packages/raft/src/raft-node.ts',
-      edits: [['batch.baseOffset === endOffset && batch', 'batch']]
+      edits: [['batch.baseOffset === endOffset && batch', 'batch']],
+      killedBy: {
+        file: 'packages/raft/test/raft-node.test.ts',
+        title: 'are dropped, and fetched again after the back-off'
+      }
     },
     {
       name: 'a change of voters does not wait for the one before',
@@ -223,13 +336,21 @@ export const quorumMutants: MutantsBySimulation = {
           'highWatermark <= Math.max(leadership.epochStartOffset, membership.offset)',
           'highWatermark <= leadership.epochStartOffset'
         ]
-      ]
+      ],
+      killedBy: {
+        file: 'packages/raft/test/voter-requests.test.ts',
+        title: 'a voter is refused unless it is valid and the leader has nothing uncommitted'
+      }
     },
     {
       name: 'a new leader changes voters before it has committed anything',
       breaks: 'K3',
       file: 'packages/raft/src/voter-changes.ts',
-      edits: [['highWatermark <= Math.max(leadership.epochStartOffset, membership.offset)', 'highWatermark < 0']]
+      edits: [['highWatermark <= Math.max(leadership.epochStartOffset, membership.offset)', 'highWatermark < 0']],
+      killedBy: {
+        file: 'packages/raft/test/voter-requests.test.ts',
+        title: 'a voter is refused unless it is valid and the leader has nothing uncommitted'
+      }
     },
     {
       name: 'followers do not learn the voters',
@@ -240,13 +361,21 @@ export const quorumMutants: MutantsBySimulation = {
           "if (hasChanged) this.#step({ type: 'membershipChanged', entry: this.#memberships.latest })",
           'if (hasChanged) this.#arm()'
         ]
-      ]
+      ],
+      killedBy: {
+        file: 'packages/raft/test/raft-node.test.ts',
+        title: 'takes one step after the other, and drops the uncommitted voters of the log'
+      }
     },
     {
       name: 'voters of a record that is cut go on counting',
       breaks: 'K3',
       file: 'packages/raft/src/raft-node.ts',
-      edits: [['if (this.#memberships.truncate(offset)) this', 'if (offset < 0) this']]
+      edits: [['if (this.#memberships.truncate(offset)) this', 'if (offset < 0) this']],
+      killedBy: {
+        file: 'packages/raft/test/raft-node.test.ts',
+        title: 'takes one step after the other, and drops the uncommitted voters of the log'
+      }
     },
     {
       name: 'a removed leader counts itself',
@@ -257,13 +386,21 @@ export const quorumMutants: MutantsBySimulation = {
           'role.leadership.majorityOffset(this.#voters, this.#syncedOffset)',
           'role.leadership.majorityOffset(this.isVoter ? this.#voters : [...this.#voters, { ...this.#voters[0], ...this.#node }], this.#syncedOffset)'
         ]
-      ]
+      ],
+      killedBy: {
+        file: 'packages/raft/test/raft-core.test.ts',
+        title: 'a leader that is no longer a voter does not count towards the majority'
+      }
     },
     {
       name: 'a snapshot of the wrong place is installed',
       breaks: 'L1',
       file: 'packages/raft/src/raft-node.ts',
-      edits: [['await this.#log.restartAt(id.offset)', 'await this.#log.restartAt(id.offset + 1)']]
+      edits: [['await this.#log.restartAt(id.offset)', 'await this.#log.restartAt(id.offset + 1)']],
+      killedBy: {
+        file: 'packages/raft/test/raft-node.test.ts',
+        title: 'a slow snapshot keeps the leader alive, and its epoch stays that of a log that is truncated to it'
+      }
     }
   ]
 }

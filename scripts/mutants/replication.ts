@@ -6,13 +6,22 @@ export const replicationMutants: MutantsBySimulation = {
       name: 'the high watermark does not wait for followers',
       breaks: 'D1',
       file: 'packages/broker/src/replica/partition.ts',
-      edits: [['const isAlone = this.#state.replicas.length === 1', 'const isAlone = true']]
+      edits: [['const isAlone = this.#state.replicas.length === 1', 'const isAlone = true']],
+      killedBy: {
+        file: 'packages/broker/test/replica/partition.test.ts',
+        title: 'a record that an in-sync replica lacks is written but not committed'
+      }
     },
     {
       name: 'a replica that is about to join the in-sync replicas does not count',
       breaks: 'L3',
       file: 'packages/broker/src/replica/leader-state.ts',
-      edits: [['|| this.#proposedIsr?.includes(replicaId) === true', '']]
+      edits: [['|| this.#proposedIsr?.includes(replicaId) === true', '']],
+      killedBy: {
+        file: 'packages/broker/test/replica/leading.test.ts',
+        title:
+          'the high watermark is the end of the slowest required replica, also of a fenced one or one that is only proposed'
+      }
     },
     {
       name: 'a replica leaves the in-sync replicas before the controller agrees',
@@ -20,7 +29,11 @@ export const replicationMutants: MutantsBySimulation = {
       file: 'packages/broker/src/replica/leader-state.ts',
       edits: [
         ['return this.#isr.includes(replicaId) ||', 'return (this.#proposedIsr ?? this.#isr).includes(replicaId) ||']
-      ]
+      ],
+      killedBy: {
+        file: 'packages/broker/test/replica/partition.test.ts',
+        title: 'a replica that lags too long leaves the in-sync replicas, and counts until the controller has agreed'
+      }
     },
     {
       name: 'a replica without records of earlier leaders joins the in-sync replicas',
@@ -28,7 +41,11 @@ export const replicationMutants: MutantsBySimulation = {
       file: 'packages/broker/src/replica/leader-state.ts',
       edits: [
         ['return endOffset >= highWatermark && endOffset >= this.epochStartOffset', 'return endOffset >= highWatermark']
-      ]
+      ],
+      killedBy: {
+        file: 'packages/broker/test/replica/partition.test.ts',
+        title: 'a replica does not join before it has the records of earlier leaders, committed or not'
+      }
     },
     {
       name: 'a replica without committed records joins the in-sync replicas',
@@ -39,7 +56,12 @@ export const replicationMutants: MutantsBySimulation = {
           'return endOffset >= highWatermark && endOffset >= this.epochStartOffset',
           'return endOffset >= this.epochStartOffset'
         ]
-      ]
+      ],
+      killedBy: {
+        file: 'packages/broker/test/replica/partition.test.ts',
+        title:
+          'a replica joins when it has all committed records and all of earlier epochs, and counts from the moment of the request'
+      }
     },
     {
       name: 'records are committed below min.insync.replicas',
@@ -47,7 +69,11 @@ export const replicationMutants: MutantsBySimulation = {
       file: 'packages/broker/src/replica/partition.ts',
       edits: [
         ['if (this.#leader === undefined || this.isUnderMinIsr) return', 'if (this.#leader === undefined) return']
-      ]
+      ],
+      killedBy: {
+        file: 'packages/broker/test/replica/partition.test.ts',
+        title: 'the high watermark does not move while there are fewer in-sync replicas than min.insync.replicas'
+      }
     },
     {
       name: 'a producer is answered before the commit',
@@ -58,7 +84,11 @@ export const replicationMutants: MutantsBySimulation = {
           'else if (this.log.highWatermark >= offset) waiter(ErrorCode.NONE)',
           'else if (this.log.ackOffset >= offset) waiter(ErrorCode.NONE)'
         ]
-      ]
+      ],
+      killedBy: {
+        file: 'packages/broker/test/replica/partition.test.ts',
+        title: 'a written record is neither acknowledged nor visible to consumers until it is committed'
+      }
     },
     {
       name: 'a follower cuts its log at its high watermark',
@@ -69,7 +99,11 @@ export const replicationMutants: MutantsBySimulation = {
           'if (leaderEnd.endOffset < 0) return this.truncateTo(log.highWatermark)',
           'if (leaderEnd.endOffset > -2) return this.truncateTo(log.highWatermark)'
         ]
-      ]
+      ],
+      killedBy: {
+        file: 'packages/broker/test/replica/partition.test.ts',
+        title: 'a follower truncates its log to the end of the last common epoch'
+      }
     },
     {
       name: 'a follower counts unwritten records as committed',
@@ -80,7 +114,11 @@ export const replicationMutants: MutantsBySimulation = {
           'this.#moveHighWatermark(Math.min(this.#leaderHighWatermark, log.ackOffset))',
           'this.#moveHighWatermark(Math.min(this.#leaderHighWatermark, log.logEndOffset))'
         ]
-      ]
+      ],
+      killedBy: {
+        file: 'packages/broker/test/replica/partition.test.ts',
+        title: 'a follower treats only records that it has written as committed'
+      }
     },
     {
       name: 'a follower reports records that are not written yet',
@@ -91,25 +129,43 @@ export const replicationMutants: MutantsBySimulation = {
           'if (isBusy || retryAtMs > nowMs || log.ackOffset < log.logEndOffset) continue',
           'if (isBusy || retryAtMs > nowMs) continue'
         ]
-      ]
+      ],
+      killedBy: {
+        file: 'packages/broker/test/replica/replica-fetcher.test.ts',
+        title: 'a follower fetches from a new leader as soon as the records of the previous one are written'
+      }
     },
     {
       name: 'a follower does not send the epoch of its last record',
       breaks: 'L4',
       file: 'packages/broker/src/replica/replica-fetcher.ts',
-      edits: [['lastFetchedEpoch: log.latestEpoch', 'lastFetchedEpoch: -1']]
+      edits: [['lastFetchedEpoch: log.latestEpoch', 'lastFetchedEpoch: -1']],
+      killedBy: {
+        file: 'packages/broker/test/replica/following.test.ts',
+        title: 'a follower aligns its log with each kind of response, and fetches from its new end'
+      }
     },
     {
       name: 'a leader does not notice that logs diverge',
       breaks: 'L4',
       file: 'packages/broker/src/fetch/read-partitions.ts',
-      edits: [['if (hasDiverged) return', 'if (hasDiverged && fetchOffset < 0) return']]
+      edits: [['if (hasDiverged) return', 'if (hasDiverged && fetchOffset < 0) return']],
+      killedBy: {
+        file: 'packages/broker/test/fetch/fetch-failures.test.ts',
+        title:
+          'a fetch commits nothing when its follower has diverged, restarted, is no replica or uses another listener'
+      }
     },
     {
       name: 'a leader counts a follower with a diverging log',
       breaks: 'L4',
       file: 'packages/broker/src/fetch/read-partitions.ts',
-      edits: [['  const hasDiverged =', '  noteFollower(partition, entry, options.limits)\n  const hasDiverged =']]
+      edits: [['  const hasDiverged =', '  noteFollower(partition, entry, options.limits)\n  const hasDiverged =']],
+      killedBy: {
+        file: 'packages/broker/test/fetch/fetch-failures.test.ts',
+        title:
+          'a fetch commits nothing when its follower has diverged, restarted, is no replica or uses another listener'
+      }
     },
     {
       name: 'the log is read above the high watermark',
@@ -120,7 +176,11 @@ export const replicationMutants: MutantsBySimulation = {
           "if (end === 'highWatermark') return this.log.highWatermark",
           "if (end === 'highWatermark') return this.log.ackOffset"
         ]
-      ]
+      ],
+      killedBy: {
+        file: 'packages/broker/test/replica/partition.test.ts',
+        title: 'a written record is neither acknowledged nor visible to consumers until it is committed'
+      }
     },
     {
       name: 'any live replica is elected',
@@ -131,19 +191,31 @@ export const replicationMutants: MutantsBySimulation = {
           '(targets.isr.includes(replica) || (targets.isr.length === 0 && targets.elr.includes(replica))) &&\n    change',
           'change'
         ]
-      ]
+      ],
+      killedBy: {
+        file: 'packages/metadata/test/controller/replication.test.ts',
+        title: 'elections on request: preferred, unclean, not needed, not possible'
+      }
     },
     {
       name: 'elections are unclean without the setting',
       breaks: 'L2',
       file: 'packages/metadata/src/controller/partition-change.ts',
-      edits: [["if (election === 'unclean') return [", 'if (targets.replicas.length > 0) return [']]
+      edits: [["if (election === 'unclean') return [", 'if (targets.replicas.length > 0) return [']],
+      killedBy: {
+        file: 'packages/metadata/test/controller/replication.test.ts',
+        title: 'an unclean election picks any live replica, which is then in recovery'
+      }
     },
     {
       name: 'a replica that leaves enough in-sync replicas behind stays eligible',
       breaks: 'L2',
       file: 'packages/metadata/src/controller/partition-change.ts',
-      edits: [['if (targets.isr.length >= change.minIsr) {', 'if (targets.isr.length >= targets.replicas.length) {']]
+      edits: [['if (targets.isr.length >= change.minIsr) {', 'if (targets.isr.length >= targets.replicas.length) {']],
+      killedBy: {
+        file: 'packages/metadata/test/controller/replication.test.ts',
+        title: 'replicas that leave an ISR below the minimum stay eligible, and lead when no other replica can'
+      }
     },
     {
       name: 'replicas stay eligible after the in-sync replicas have recovered',
@@ -154,13 +226,21 @@ export const replicationMutants: MutantsBySimulation = {
           '    targets.elr = []\n    return\n',
           '    targets.elr = targets.elr.filter((replica) => !targets.isr.includes(replica))\n    return\n'
         ]
-      ]
+      ],
+      killedBy: {
+        file: 'packages/metadata/test/controller/replication.test.ts',
+        title: 'a replica stops being eligible when the ISR reaches the minimum without it'
+      }
     },
     {
       name: 'every replica is eligible when too few are in sync',
       breaks: 'L2',
       file: 'packages/metadata/src/controller/partition-change.ts',
-      edits: [['[...targets.elr, ...change.partition.isr]', '[...targets.elr, ...change.partition.replicas]']]
+      edits: [['[...targets.elr, ...change.partition.isr]', '[...targets.elr, ...change.partition.replicas]']],
+      killedBy: {
+        file: 'packages/metadata/test/controller/replication.test.ts',
+        title: 'replicas that leave an ISR below the minimum stay eligible, and lead when no other replica can'
+      }
     },
     {
       name: 'a reassignment counts its new replicas as in sync',
@@ -168,7 +248,11 @@ export const replicationMutants: MutantsBySimulation = {
       file: 'packages/metadata/src/controller/partition-change.ts',
       edits: [
         ['const isr = targets.isr.filter(', 'const isr = [...new Set([...targets.isr, ...targets.adding])].filter(']
-      ]
+      ],
+      killedBy: {
+        file: 'packages/metadata/test/controller/replication.test.ts',
+        title: 'a reassignment adds replicas, and ends when the new ones are in sync'
+      }
     },
     {
       name: 'a broker that has lost its power counts as stopped cleanly',
@@ -176,13 +260,22 @@ export const replicationMutants: MutantsBySimulation = {
       file: 'packages/metadata/src/controller/cluster-control.ts',
       edits: [
         ['existing !== undefined && existing.epoch === request.previousBrokerEpoch\n    records', 'true\n    records']
-      ]
+      ],
+      killedBy: {
+        file: 'packages/metadata/test/controller/failed-brokers.test.ts',
+        title:
+          'a broker that returns after a crash leaves the ISR and the ELR, and one with a new disk is not the last leader'
+      }
     },
     {
       name: 'a new leader continues the epoch of the old one',
       breaks: 'L1',
       file: 'packages/metadata/src/image/partition-registration.ts',
-      edits: [['isLeaderChanged ? partition.leaderEpoch + 1 : partition.leaderEpoch', 'partition.leaderEpoch']]
+      edits: [['isLeaderChanged ? partition.leaderEpoch + 1 : partition.leaderEpoch', 'partition.leaderEpoch']],
+      killedBy: {
+        file: 'packages/metadata/test/controller/replication.test.ts',
+        title: 'each new leader gets a new leader epoch'
+      }
     }
   ]
 }

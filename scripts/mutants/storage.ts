@@ -11,19 +11,31 @@ export const storageMutants: MutantsBySimulation = {
           '    this.writer.enqueue(segment, position, bytes, state.logEndOffset, isLent ? loan : undefined)\n',
           '    this.writer.enqueue(segment, position, bytes, state.logEndOffset, isLent ? loan : undefined)\n    if (!this.acksAfterSync) this.#announce(this.logEndOffset)\n'
         ]
-      ]
+      ],
+      killedBy: {
+        file: 'packages/storage/test/recovery/crash.sim.ts',
+        title: 'after any crash a log opens with a valid prefix that has every acknowledged record'
+      }
     },
     {
       name: 'recovery checks no CRC',
       breaks: 'L1',
       file: 'packages/storage/src/segment/segment-recovery.ts',
-      edits: [['checkCrc: true }', 'checkCrc: false }']]
+      edits: [['checkCrc: true }', 'checkCrc: false }']],
+      killedBy: {
+        file: 'packages/storage/test/recovery/crash.sim.ts',
+        title: 'after any crash a log opens with a valid prefix that has every acknowledged record'
+      }
     },
     {
       name: 'segments after a damaged one stay',
       breaks: 'O2',
       file: 'packages/storage/src/segment/segment-recovery.ts',
-      edits: [['  await dropSegments(home, index + 1, isKept)\n', '']]
+      edits: [['  await dropSegments(home, index + 1, isKept)\n', '']],
+      killedBy: {
+        file: 'packages/storage/test/recovery/crash.sim.ts',
+        title: 'after any crash a log opens with a valid prefix that has every acknowledged record'
+      }
     },
     {
       name: 'recovery begins one segment late',
@@ -34,19 +46,31 @@ export const storageMutants: MutantsBySimulation = {
           'Math.max(this.#segmentIndexFor(options.recoveryPoint), 0)',
           'Math.min(this.#segmentIndexFor(options.recoveryPoint) + 1, segments.length - 1)'
         ]
-      ]
+      ],
+      killedBy: {
+        file: 'packages/storage/test/recovery/crash.sim.ts',
+        title: 'after any crash a log opens with a valid prefix that has every acknowledged record'
+      }
     },
     {
       name: 'the recovery point passes unsynced records',
       breaks: 'D2',
       file: 'packages/storage/src/log/log-flush.ts',
-      edits: [['  await synced(log, segment.file.sync())\n', '']]
+      edits: [['  await synced(log, segment.file.sync())\n', '']],
+      killedBy: {
+        file: 'packages/storage/test/recovery/crash.sim.ts',
+        title: 'after any crash a log opens with a valid prefix that has every acknowledged record'
+      }
     },
     {
       name: 'names of new segments are not synced',
       breaks: 'D2',
       file: 'packages/storage/src/log/log-flush.ts',
-      edits: [['if (isFolderNew || segments.some((segment) => !segment.isNameSynced)) {', 'if (isFolderNew) {']]
+      edits: [['if (isFolderNew || segments.some((segment) => !segment.isNameSynced)) {', 'if (isFolderNew) {']],
+      killedBy: {
+        file: 'packages/storage/test/recovery/power-loss.sim.ts',
+        title: 'records flushed to a new segment survive a power loss'
+      }
     }
   ]
 }

@@ -6,109 +6,181 @@ export const tieredMutants: MutantsBySimulation = {
       name: 'tiered: an empty log leads at once, and reuses the offsets of remote segments',
       breaks: 'S1',
       file: 'packages/broker/src/remote/remote-log-manager.ts',
-      edits: [['log.config.tier === undefined || log.logStartOffset < log.logEndOffset', 'true']]
+      edits: [['log.config.tier === undefined || log.logStartOffset < log.logEndOffset', 'true']],
+      killedBy: {
+        file: 'packages/broker/test/remote/remote-log-manager.sim.ts',
+        title: 'an empty replica waits for the search of its copies in each leader epoch but the first'
+      }
     },
     {
       name: 'tiered: local segments go before their copy is read back',
       breaks: 'S1',
       file: 'packages/storage/src/log/retention.ts',
-      edits: [['withoutUnproven(log, dueCount(), evidence)', 'dueCount()']]
+      edits: [['withoutUnproven(log, dueCount(), evidence)', 'dueCount()']],
+      killedBy: {
+        file: 'packages/storage/test/log/tiered-log.sim.ts',
+        title: 'a listed copy frees no segment without fresh evidence'
+      }
     },
     {
       name: 'tiered: local retention moves the start offset',
       breaks: 'S1',
       file: 'packages/storage/src/log/retention.ts',
-      edits: [['const isMovingStart = !keepsStart(log)', 'const isMovingStart = true']]
+      edits: [['const isMovingStart = !keepsStart(log)', 'const isMovingStart = true']],
+      killedBy: {
+        file: 'packages/storage/test/log/tiered-log.sim.ts',
+        title: 'the history of deleted local segments survives a power loss'
+      }
     },
     {
       name: 'tiered: a restart moves the start offset to the local one',
       breaks: 'S1',
       file: 'packages/storage/src/manager/log-loader.ts',
-      edits: [['options.config.tier === undefined', 'true']]
+      edits: [['options.config.tier === undefined', 'true']],
+      killedBy: {
+        file: 'packages/storage/test/log/tiered-log.sim.ts',
+        title: 'the history of deleted local segments survives a power loss'
+      }
     },
     {
       name: 'tiered: a new replica forgets the leader epochs',
       breaks: 'S2',
       file: 'packages/storage/src/log/log-truncate.ts',
-      edits: [['state.epochs.reset(epochs)', 'state.epochs.reset(epochs.slice(-1))']]
+      edits: [['state.epochs.reset(epochs)', 'state.epochs.reset(epochs.slice(-1))']],
+      killedBy: {
+        file: 'packages/storage/test/log/tiered-log.sim.ts',
+        title: 'a log continues after remote records only with their whole history'
+      }
     },
     {
       name: 'tiered: the active segment never leaves the disk',
       breaks: 'X2',
       file: 'packages/storage/src/log/retention.ts',
-      edits: [['log.config.tier?.isCopying && log.isWritable', 'false']]
+      edits: [['log.config.tier?.isCopying && log.isWritable', 'false']],
+      killedBy: {
+        file: 'test/cluster/tiered/tiered-incidents.sim.ts',
+        title: 'an empty cleanup policy frees the disk and keeps all records'
+      }
     },
     {
       name: 'tiered: a copy claims to have no aborted transactions',
       breaks: 'R1',
       file: 'packages/broker/src/remote/copy/segment-copier.ts',
-      edits: [['indexes.transaction.length === 0', 'true']]
+      edits: [['indexes.transaction.length === 0', 'true']],
+      killedBy: {
+        file: 'packages/broker/test/remote/read/remote-reader.test.ts',
+        title: 'every read names the aborted transactions that overlap it'
+      }
     },
     {
       name: 'tiered: the custom metadata of a copy is dropped',
       breaks: 'X2',
       file: 'packages/broker/src/remote/copy/segment-copier.ts',
-      edits: [['segment = { ...segment, customMetadata }', '']]
+      edits: [['segment = { ...segment, customMetadata }', '']],
+      killedBy: {
+        file: 'packages/broker/test/remote/copy/segment-copies.test.ts',
+        title: 'local segments go as far as they are wanted, copied and replayed'
+      }
     },
     {
       name: 'tiered: expiry ignores the age of a segment',
       breaks: 'S1',
       file: 'packages/broker/src/remote/copy/expiry.ts',
-      edits: [['now - maxTimestampMs > config.retentionMs', 'true']]
+      edits: [['now - maxTimestampMs > config.retentionMs', 'true']],
+      killedBy: {
+        file: 'packages/broker/test/remote/copy/expiry.test.ts',
+        title: 'the total retention counts each record once, and stops at records that must stay'
+      }
     },
     {
       name: 'tiered: the segment that holds the start offset is deleted',
       breaks: 'S1',
       file: 'packages/broker/src/remote/copy/expiry.ts',
-      edits: [['segment.endOffset < log.logStartOffset', 'segment.startOffset < log.logStartOffset']]
+      edits: [['segment.endOffset < log.logStartOffset', 'segment.startOffset < log.logStartOffset']],
+      killedBy: {
+        file: 'packages/broker/test/remote/copy/expiry.test.ts',
+        title: 'a remote segment is kept until the log start offset passes its last record'
+      }
     },
     {
       name: 'tiered: an interrupted deletion is never completed',
       breaks: 'S4',
       file: 'packages/broker/src/remote/copy/expiry.ts',
-      edits: [["'DELETE_SEGMENT_STARTED') return true", "'DELETE_SEGMENT_STARTED') return false"]]
+      edits: [["'DELETE_SEGMENT_STARTED') return true", "'DELETE_SEGMENT_STARTED') return false"]],
+      killedBy: {
+        file: 'packages/broker/test/remote/copy/expiry.test.ts',
+        title: 'a copy is obsolete below the start, after another history has expired, or when it is given up'
+      }
     },
     {
       name: 'tiered: half-written copies of a crashed leader stay',
       breaks: 'S4',
       file: 'packages/broker/src/remote/copy/expiry.ts',
-      edits: [['return isNeedless &&', 'return false &&']]
+      edits: [['return isNeedless &&', 'return false &&']],
+      killedBy: {
+        file: 'packages/broker/test/remote/copy/expiry.test.ts',
+        title: 'a copy is obsolete below the start, after another history has expired, or when it is given up'
+      }
     },
     {
       name: 'tiered: a deletion that failed counts as finished',
       breaks: 'S4',
       file: 'packages/broker/src/remote/copy/delete-segments.ts',
-      edits: [["outcomes[index].status === 'fulfilled' && ", '']]
+      edits: [["outcomes[index].status === 'fulfilled' && ", '']],
+      killedBy: {
+        file: 'packages/broker/test/remote/copy/delete-segments.test.ts',
+        title: 'a segment whose objects were not deleted stays listed, and the others go'
+      }
     },
     {
       name: 'tiered: switching off leaves the remote segments',
       breaks: 'S4',
       file: 'packages/broker/src/remote/copy/orphaned-segments.ts',
-      edits: [[' || !hasRemoteStorageEnabled(image, topic.name)', '']]
+      edits: [[' || !hasRemoteStorageEnabled(image, topic.name)', '']],
+      killedBy: {
+        file: 'test/cluster/tiered/tiered-incidents.sim.ts',
+        title: 'tiered storage is switched off with its records, and on again'
+      }
     },
     {
       name: 'tiered: remote batches are served without their CRC',
       breaks: 'S3',
       file: 'packages/broker/src/remote/read/chunk-layout.ts',
-      edits: [['batch?.isValid() ? batch : undefined', 'batch']]
+      edits: [['batch?.isValid() ? batch : undefined', 'batch']],
+      killedBy: {
+        file: 'packages/broker/test/remote/read/remote-reader.test.ts',
+        title: 'a repair gets the intact batches of a damaged copy, and an error from a store that is away'
+      }
     },
     {
       name: 'tiered: markers in later segments are not looked for',
       breaks: 'R1',
       file: 'packages/broker/src/remote/read/remote-reader.ts',
-      edits: [['(await this.#watch(span, this.#chunks.firstOpenOffset(segment))) >= to', 'true']]
+      edits: [['(await this.#watch(span, this.#chunks.firstOpenOffset(segment))) >= to', 'true']],
+      killedBy: {
+        file: 'packages/broker/test/remote/read/remote-reader.test.ts',
+        title: 'every read names the aborted transactions that overlap it'
+      }
     },
     {
       name: 'tiered: markers in the local log are not looked for',
       breaks: 'R1',
       file: 'packages/broker/src/remote/read/remote-reader.ts',
-      edits: [['return [...found, ...local]', 'return found']]
+      edits: [['return [...found, ...local]', 'return found']],
+      killedBy: {
+        file: 'packages/broker/test/remote/read/remote-reader.test.ts',
+        title: 'every read names the aborted transactions that overlap it'
+      }
     },
     {
       name: 'tiered: a search by time skips the remote records',
       breaks: 'R2',
       file: 'packages/broker/src/handlers/02-list-offsets.ts',
-      edits: [['log.remote ?? log', 'log']]
+      edits: [['log.remote ?? log', 'log']],
+      killedBy: {
+        file: 'test/cluster/tiered/tiered-incidents.sim.ts',
+        title: 'every kind of ListOffsets knows the remote records'
+      }
     }
   ]
 }
