@@ -2,13 +2,14 @@ import { applyMutants } from './apply.ts'
 import { clientMutants } from './client.ts'
 import { httpMutants } from './http.ts'
 import { icebergMutants } from './iceberg.ts'
+import type { Mutant } from './mutant.ts'
 import { quorumMutants } from './quorum.ts'
 import { replicationMutants } from './replication.ts'
 import { ruleMutants } from './rules.ts'
 import { storageMutants } from './storage.ts'
 import { tieredMutants } from './tiered.ts'
 
-export const allMutants = [
+const simulationMutants = [
   quorumMutants,
   replicationMutants,
   tieredMutants,
@@ -16,8 +17,9 @@ export const allMutants = [
   clientMutants,
   applyMutants,
   icebergMutants,
-  httpMutants,
-  ruleMutants
+  httpMutants
 ]
   .flatMap((table) => Object.entries(table))
   .flatMap(([simulation, mutants]) => mutants.map((mutant) => ({ ...mutant, simulation })))
+
+export const allMutants: readonly (Mutant & { readonly simulation?: string })[] = [...simulationMutants, ...ruleMutants]

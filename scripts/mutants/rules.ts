@@ -1,50 +1,57 @@
-// Bugs in single rules that the model-based tests rarely reach. Each has a test of its own.
-import type { MutantsBySimulation } from './mutant.ts'
+// Bugs in single rules that the model-based tests rarely reach, so `--explore` skips them.
+import type { Mutant } from './mutant.ts'
 
-export const ruleMutants: MutantsBySimulation = {
-  'test/backup/writing/pruning.sim.ts': [
-    {
-      name: 'rules: one later backup is enough to prune a backup',
-      breaks: '--keep',
-      file: 'packages/backup/src/backup/prune.ts',
-      edits: [
-        [
-          'kept.filter((later) => replaces(later, manifest)).length >= count',
-          'kept.some((later) => replaces(later, manifest))'
-        ]
+export const ruleMutants: readonly Mutant[] = [
+  {
+    name: 'rules: one later backup is enough to prune a backup',
+    breaks: '--keep',
+    file: 'packages/backup/src/backup/prune.ts',
+    edits: [
+      [
+        'kept.filter((later) => replaces(later, manifest)).length >= count',
+        'kept.some((later) => replaces(later, manifest))'
       ]
+    ],
+    killedBy: {
+      file: 'test/backup/writing/pruning.sim.ts',
+      title: '--keep 2 keeps two backups of all topics when a backup of one topic lies between them'
     }
-  ],
-  'test/backup/resume.sim.ts': [
-    {
-      name: 'rules: a restore resumes with a different time',
-      breaks: '--as-of',
-      file: 'packages/backup/src/restore/marks.ts',
-      edits: [['manifest.timeMs, asOfMs, ', 'manifest.timeMs, ']]
+  },
+  {
+    name: 'rules: a restore resumes with a different time',
+    breaks: '--as-of',
+    file: 'packages/backup/src/restore/marks.ts',
+    edits: [['manifest.timeMs, asOfMs, ', 'manifest.timeMs, ']],
+    killedBy: {
+      file: 'test/backup/resume.sim.ts',
+      title: 'an interrupted restore does not resume with a different --as-of'
     }
-  ],
-  'test/queue/reused-offsets.sim.ts': [
-    {
-      name: 'rules: a worker identifies a job by its offset alone',
-      breaks: 'at-least-once delivery',
-      file: 'packages/client/src/share/worker/worker.ts',
-      edits: [['known?.record.timestamp === record.timestamp', 'known !== undefined']]
+  },
+  {
+    name: 'rules: a worker identifies a job by its offset alone',
+    breaks: 'at-least-once delivery',
+    file: 'packages/client/src/share/worker/worker.ts',
+    edits: [['known?.record.timestamp === record.timestamp', 'known !== undefined']],
+    killedBy: {
+      file: 'test/queue/reused-offsets.sim.ts',
+      title: 'a new job at a reused offset runs while the lost job is still running'
     }
-  ],
-  'test/apply/users.sim.ts': [
-    {
-      name: 'rules: apply removes a DENY before the ALLOW that it limits',
-      breaks: 'the order of ACL changes',
-      file: 'packages/operations/src/apply/plan/acls.ts',
-      edits: [["of ['ALLOW', 'DENY']", "of ['DENY', 'ALLOW']"]]
+  },
+  {
+    name: 'rules: apply removes a DENY before the ALLOW that it limits',
+    breaks: 'the order of ACL changes',
+    file: 'packages/operations/src/apply/plan/acls.ts',
+    edits: [["of ['ALLOW', 'DENY']", "of ['DENY', 'ALLOW']"]],
+    killedBy: { file: 'test/apply/users.sim.ts', title: 'apply removes an ALLOW before the DENY that limits it' }
+  },
+  {
+    name: 'rules: a second retype forgets the first column',
+    breaks: '--retype',
+    file: 'packages/connectors/src/iceberg/columns/evolution.ts',
+    edits: [['[old.id, ...earlierIds]', '[old.id]']],
+    killedBy: {
+      file: 'packages/connectors/test/iceberg/columns/evolution.test.ts',
+      title: 'after two retypes, a value of the first type goes into the first column'
     }
-  ],
-  'packages/connectors/test/iceberg/columns/evolution.test.ts': [
-    {
-      name: 'rules: a second retype forgets the first column',
-      breaks: '--retype',
-      file: 'packages/connectors/src/iceberg/columns/evolution.ts',
-      edits: [['[old.id, ...earlierIds]', '[old.id]']]
-    }
-  ]
-}
+  }
+]
