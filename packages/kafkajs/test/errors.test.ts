@@ -9,6 +9,7 @@ test('native errors get the names and codes that applications of kafkajs look fo
   const ofItem = (code: Code) => new PartialFailureError(new Map([['a', failure(code)]]), new Map())
   const own = (code: string, retriable = false) => new KafkaError(-1, { code, retriable })
   const cause = failure('NOT_COORDINATOR')
+  const closed = new Error('closed', { cause: Object.assign(new Error('read'), { code: 'ECONNRESET' }) })
   for (const [error, expected] of [
     ['text', 'Error true'],
     [cause, 'ProtocolError true NOT_COORDINATOR_FOR_GROUP 16'],
@@ -21,7 +22,7 @@ test('native errors get the names and codes that applications of kafkajs look fo
     [ofItem('REQUEST_TIMED_OUT'), 'RequestTimeoutError true'],
     [new KafkaError(ErrorCode.REQUEST_TIMED_OUT, { cause }), 'NumberOfRetriesExceeded false'],
     [failure('BROKER_NOT_AVAILABLE'), 'ConnectionError true'],
-    [new KafkaError(ErrorCode.NETWORK_EXCEPTION, { message: 'read ECONNRESET' }), 'ConnectionError true ECONNRESET'],
+    [new KafkaError(ErrorCode.NETWORK_EXCEPTION, { cause: closed }), 'ConnectionError true ECONNRESET'],
     [failure('UNSUPPORTED_SASL_MECHANISM'), 'SASLAuthenticationError false'],
     [own('SASL_LOGIN_FAILED'), 'SASLAuthenticationError false'],
     [own('CLIENT_CLOSED'), 'NonRetriableError false'],
