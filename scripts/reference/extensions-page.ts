@@ -40,36 +40,36 @@ const EVIDENCE = [
   [
     'the state of a remote store',
     `It asks for the metric ${code(ClusterMetric.STORE)}.`,
-    'A response without the entry has no say. A running broker that does not respond is asked again.'
+    'A response without the entry is ignored. A running broker that does not respond is asked again.'
   ],
   [
     "the cluster's settings, for a joined node",
-    'It asks with DescribeConfigs, which every broker knows.',
-    'Retention and compaction by inherited values wait for a response without an error.'
+    'It sends DescribeConfigs, which every broker supports.',
+    'Retention and compaction that depend on inherited values wait for a successful response.'
   ],
   [
-    'the ends of logs, for an election',
+    'log end offsets, for an election',
     `The heartbeat has the tag ${code(String(ExtensionTag.LOG_ENDS))}.`,
-    'A current heartbeat without that log makes it unknown, unless the broker has lost its directory.'
+    'If a current heartbeat omits a log, its end offset is unknown, unless the broker has lost the directory.'
   ],
   [
     'the load, for healing and balancing',
     `The heartbeat has the tag ${code(String(ExtensionTag.LOAD_REPORT))}.`,
-    'Balancing waits while a partition has no broker that reports.'
+    'Balancing waits while a partition has no broker that reports its load.'
   ],
   [
-    'the end of a process',
-    `The broker names its address in ApiVersions, with the tag ${code(String(ExtensionTag.BROKER_PROCESS))}.`,
-    "The controller waits for the end of the broker's session."
+    'whether a process has exited',
+    `The broker sends its address in ApiVersions, with the tag ${code(String(ExtensionTag.BROKER_PROCESS))}.`,
+    "The controller waits for the broker's session to expire."
   ],
   [
     'the generation of a quorum',
     `Requests and responses have the tag ${code(String(ExtensionTag.QUORUM_GENERATION))}.`,
-    'A request is judged by its offset or epoch.'
+    'The generation is derived from the offset or epoch in the request.'
   ],
   [
     'batches for a repair',
-    'It asks with Fetch, which every broker knows.',
+    'It sends Fetch, which every broker supports.',
     'Only the batches in a response count. Apache Kafka returns none above its high watermark.'
   ]
 ]
@@ -78,28 +78,28 @@ const paragraphs = (...texts: string[]): string => texts.join('\n\n')
 
 export function extensionsPage(): string {
   const introduction =
-    'No client needs any of these. They matter to you if you write a proxy, copy log directories, or run Odradek and Apache Kafka in one cluster. Odradek adds no request of its own.'
+    'Clients do not need any of these extensions. They matter to you if you write a proxy, copy log directories, or run Odradek and Apache Kafka in one cluster. Odradek adds no new request types.'
 
-  return page("Additions to Kafka's protocol and files", introduction, {
+  return page("Extensions to Kafka's protocol and files", introduction, {
     'Tagged fields': paragraphs(
       'Apache Kafka skips a tag that it does not know, and never sends one.',
       listTable('ExtensionTag', ExtensionTag)
     ),
-    'Values with a meaning of their own': listTable('ExtensionValue', ExtensionValue, [...LABELS, 'Apache Kafka']),
-    'Settings that are commands': paragraphs(
-      'Tools set these dynamic settings of brokers. Apache Kafka stores them, hides their values, and does nothing. The other settings that Odradek adds are in the [list of settings](settings.md).',
+    'Special values': listTable('ExtensionValue', ExtensionValue, [...LABELS, 'Apache Kafka']),
+    'Settings used as commands': paragraphs(
+      'Tools set these dynamic broker settings. Apache Kafka stores them, hides their values, and otherwise ignores them. The other settings that Odradek adds are in the [list of settings](settings.md).',
       listTable('CommandSetting', CommandSetting)
     ),
     'Metrics in DescribeConfigs': paragraphs(
-      `A broker describes these read-only entries only when they are asked for by name, such as ${code(METRIC_ENTRY_PREFIX + ClusterMetric.EXTENSIONS)}. Their values are JSON, and they need DescribeConfigs on the cluster. Apache Kafka leaves them out of its response.`,
+      `A broker returns these read-only entries only when they are requested by name, such as ${code(METRIC_ENTRY_PREFIX + ClusterMetric.EXTENSIONS)}. Their values are JSON, and reading them requires the DescribeConfigs permission on the cluster. Apache Kafka leaves them out of its response.`,
       listTable('ClusterMetric', ClusterMetric)
     ),
-    'What nodes know of each other': paragraphs(
-      `A node goes by what each request or response contains, and keeps no list of what its peers are. So a peer can change its version with any restart. A timeout never counts as a missing addition. Tools ask for the metric ${code(ClusterMetric.EXTENSIONS)}.`,
-      table(['a node needs', 'how it learns that', 'without the evidence'], EVIDENCE)
+    'Feature detection between nodes': paragraphs(
+      `A node detects extensions from each request or response, and does not cache the capabilities of its peers. A peer can therefore change its version at any restart. A timeout is never taken to mean that an extension is unsupported. Tools ask for the metric ${code(ClusterMetric.EXTENSIONS)}.`,
+      table(['a node needs', 'how it learns that', 'fallback'], EVIDENCE)
     ),
     'Files in a log directory': filesTable('directory'),
-    'Files in the folder of a partition': filesTable('partition'),
-    'Files in the folder of the metadata log': filesTable('metadata')
+    'Files in a partition directory': filesTable('partition'),
+    'Files in the metadata log directory': filesTable('metadata')
   })
 }

@@ -65,7 +65,7 @@ const ofBrokers = {
   'odradek.backup.max.age.ms': {
     ...long(
       { default: 172_800_000, min: -1 },
-      'Age of the last good backup at which the doctor warns; -1: never. Unless it is set, the limit grows to twice odradek.backup.interval.ms, and is eight days after a first backup. When it is set, the doctor also warns of a cluster without any backup.'
+      'Backup age at which the doctor warns; -1: never. If unset, it grows to twice the backup interval, or eight days after a first backup. If set, having no backup is a warning too.'
     ),
     dynamic: 'cluster-wide' as const
   },
