@@ -1,5 +1,7 @@
 // JSON as UTF-8, optionally with a schema that validates sent and received values.
+import { ErrorCode } from '@odradek/protocol'
 import { warnOfNames } from '@odradek/world'
+import { KafkaError } from '../errors.ts'
 import { isLost, isPlainJson, isSameValue } from './json-values.ts'
 import { readParsed, validate } from './schema-reader.ts'
 import { type JsonOptions, SchemaWriter } from './schema-writer.ts'
@@ -31,12 +33,21 @@ let isWritingValue = false
 export function json<T = unknown>(): Serde<T>
 export function json<S extends StandardSchema>(schema: S, options?: JsonOptions): Serde<SchemaOutput<S>, SchemaInput<S>>
 export function json(schema?: StandardSchema, options: JsonOptions = {}): Serde<unknown> {
-  warnOfNames('json()', options, ['strip', 'defaults'])
+  checkOptions(options)
   const serde = schema === undefined ? { serialize: printed, deserialize: parsed } : withSchema(schema, options)
   const details: JsonDetails = { schema }
 
   // The details are not enumerable, so that a program's `{ ...json(), serialize }` is a serde of its own.
   return Object.defineProperty(serde, DETAILS, { value: details })
+}
+
+function checkOptions(options: JsonOptions): void {
+  const names = ['strip', 'defaults'] as const
+  warnOfNames('json()', options, names)
+
+  const invalid = names.find((name) => options[name] !== undefined && typeof options[name] !== 'boolean')
+  if (invalid !== undefined)
+    throw new KafkaError(ErrorCode.INVALID_CONFIG, { message: `The option ${invalid} of json() must be true or false` })
 }
 
 /** undefined for other serdes. */

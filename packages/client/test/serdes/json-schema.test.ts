@@ -75,3 +75,9 @@ test('fields that a transformation computes or renames are sent as they were giv
     '{"net":1}'
   )
 })
+
+test('an option that is not a boolean is rejected, because the string "false" would silently count as true', () => {
+  for (const name of ['strip', 'defaults']) {
+    assert.throws(() => json(z.object({}), { [name]: 'false' }), { code: 'INVALID_CONFIG' })
+  }
+})
