@@ -1,6 +1,6 @@
 // The settings of a client: every setting of the Java client by its own name ('session.timeout.ms') or in camelCase
 // (sessionTimeoutMs), with Java's defaults and checks. An unknown name is an error with a suggestion.
-import { editDistance, OdradekError } from '@odradek/base'
+import { copyReason, editDistance, OdradekError, type ReasonOptions } from '@odradek/base'
 import {
   type ConfigDefinition,
   type ConfigValue,
@@ -113,22 +113,26 @@ function optionNames({ name }: ConfigDefinition): string[] {
 }
 
 function parsedValue(definition: ConfigDefinition, value: unknown): unknown {
-  if (Array.isArray(value) && value.some((item) => item === undefined || item === null))
-    throw invalidConfig(
-      `${definition.name}: entry ${value.findIndex((item) => item === undefined || item === null)} is not set`
-    )
+  const setting = definition.name
+  const unsetIndex = Array.isArray(value) ? value.findIndex((item) => item === undefined || item === null) : -1
+  if (unsetIndex >= 0) {
+    const problem = `entry ${unsetIndex} is not set`
+    throw invalidConfig(`${setting}: ${problem}`, { reason: 'SETTING_INVALID', details: { setting, problem } })
+  }
+
   const isOpaque =
     typeof value === 'function' ||
     (Array.isArray(value) ? value.some((item) => typeof item !== 'string') : typeof value === 'object')
   if (isOpaque) {
     if (definition.type === 'CLASS' || definition.type === 'LIST') return value
-    throw invalidConfig(`${definition.name} must be a ${definition.type}`)
+    const problem = `must be a ${definition.type}`
+    throw invalidConfig(`${setting} ${problem}`, { reason: 'SETTING_INVALID', details: { setting, problem } })
   }
   try {
     return parseValue(definition, Array.isArray(value) ? value.join(',') : String(value)) satisfies ConfigValue
   } catch (error) {
     if (error instanceof OdradekError)
-      throw new KafkaError(ErrorCode.INVALID_CONFIG, { message: error.message, cause: error })
+      throw new KafkaError(ErrorCode.INVALID_CONFIG, { ...copyReason(error), message: error.message, cause: error })
     throw error
   }
 }
@@ -188,6 +192,6 @@ export function quoted(value: unknown): string {
   return typeof value === 'string' ? JSON.stringify(value) : String(value)
 }
 
-export function invalidConfig(message: string): KafkaError {
-  return new KafkaError(ErrorCode.INVALID_CONFIG, { message })
+export function invalidConfig(message: string, reason: ReasonOptions = {}): KafkaError {
+  return new KafkaError(ErrorCode.INVALID_CONFIG, { ...reason, message })
 }

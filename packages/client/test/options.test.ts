@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
+import { hasReason } from '@odradek/base'
 import {
   adminConfigDefinitions,
   type ConsumerSettings,
@@ -205,4 +206,22 @@ describe('the Kafka object', () => {
     await assert.rejects(admin.listTopics(), { code: 'CLIENT_CLOSED' })
     await admin.close()
   })
+})
+
+test('an invalid setting is identified by the reason and details of its error', () => {
+  const brokers = '127.0.0.1:1'
+  const jaas = { securityProtocol: 'SASL_PLAINTEXT', saslMechanism: 'PLAIN', saslJaasConfig: 'Module' } as const
+  const cases: [setting: string, call: () => unknown][] = [
+    ['linger.ms', () => producer({ lingerMs: 'soon' })],
+    ['batch.size', () => producer({ batchSize: {} })],
+    ['bootstrap.servers', () => producer({ bootstrapServers: [brokers, undefined] })],
+    ['sasl.jaas.config', () => new Kafka({ brokers, ...jaas }).admin()]
+  ]
+  for (const [setting, call] of cases) {
+    assert.throws(
+      call,
+      (error) =>
+        hasReason(error, 'SETTING_INVALID') && error.code === 'INVALID_CONFIG' && error.details.setting === setting
+    )
+  }
 })

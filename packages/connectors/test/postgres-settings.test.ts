@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { hasReason } from '@odradek/base'
 import { withDefaults } from '@odradek/connect'
 import { createNodeWorld } from '@odradek/world/node'
 import { postgresSink } from '../src/postgres/sink/sink.ts'
@@ -140,4 +141,17 @@ test('the defaults that a worker fills in hide no other name of a setting', () =
   const filled = withDefaults(postgresSource(world, '1').settings, { ...source, 'truncate.handling.mode': 'include' })
   checkSourceSettings(filled)
   assert.deepEqual([...readSourceSettings(filled).skipped], ['none'])
+})
+
+test('an invalid key mode or URL is reported under the name of its setting', () => {
+  const cases: [setting: string, given: Record<string, string>][] = [
+    ['primary.key.mode', { 'insert.mode': 'upsert', 'primary.key.mode': 'none' }],
+    ['connection.url', { 'connection.url': 'mysql://127.0.0.1/shop' }]
+  ]
+  for (const [setting, given] of cases) {
+    assert.throws(
+      () => readSinkSettings({ ...sink, ...given }),
+      (error) => hasReason(error, 'SETTING_INVALID') && error.details.setting === setting
+    )
+  }
 })

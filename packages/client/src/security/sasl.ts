@@ -1,5 +1,5 @@
 // Selects the SASL mechanism of a client, from `sasl`, or from sasl.mechanism with sasl.jaas.config.
-import { errorText, OdradekError } from '@odradek/base'
+import { copyReason, errorText, OdradekError } from '@odradek/base'
 import {
   type AdminSettings,
   expandJaasFile,
@@ -112,7 +112,7 @@ function kerberosMechanism(
   try {
     return gssapiMechanism(world, settings, ...options)
   } catch (error) {
-    throw invalidConfig((error as Error).message)
+    throw invalidConfig((error as Error).message, copyReason(error))
   }
 }
 
@@ -166,7 +166,7 @@ export function checkedTokenFetcher(
   try {
     return tokenFetcher(world, settings, options)
   } catch (error) {
-    throw invalidConfig((error as Error).message)
+    throw invalidConfig((error as Error).message, copyReason(error))
   }
 }
 
@@ -238,7 +238,7 @@ function jaasEntries(settings: SaslSettings, mechanism: Mechanism): JaasEntry[] 
     const entry = parseJaasConfig(text)
     if (entry.module === modules[mechanism]) return [entry]
   } catch (error) {
-    throw invalidConfig(toKafkaError(error).message)
+    throw invalidConfig(toKafkaError(error).message, copyReason(error))
   }
   throw invalidConfig(`The login module of sasl.jaas.config does not support ${mechanism}`)
 }

@@ -175,8 +175,8 @@ export function readSinkSettings(given: Settings, { isStored = false }: Settings
   const keyMode = read.get('pk.mode')
   const keyFields = read.get('pk.fields')
   const canDelete = read.get('delete.enabled')
-  const invalid = (why: string): Error =>
-    new ConfigError(`Invalid value ${keyMode} for configuration ${read.givenName('pk.mode')}: ${why}`)
+  const invalid = (problem: string): Error =>
+    ConfigError.forSetting({ setting: read.givenName('pk.mode'), value: keyMode, problem })
   if (mode !== 'insert' && keyMode === 'none') throw invalid(`insert.mode=${mode} needs a key`)
   if (canDelete && keyMode !== 'record_key' && !(dialect === 'debezium' && keyMode === 'record_value'))
     throw invalid('delete.enabled=true needs record_key')
@@ -238,8 +238,8 @@ function fieldFilter(read: GivenSettings<typeof sinkSettings.defaults>): (topic:
   return (topic, field) => (included.size === 0 || has(included, topic, field)) && !has(excluded, topic, field)
 }
 
-const invalidUrl = (why: string): Error =>
-  new ConfigError(`Invalid value [hidden] for configuration connection.url: ${why}`)
+const invalidUrl = (problem: string): Error =>
+  ConfigError.forSetting({ setting: 'connection.url', value: '[hidden]', problem })
 
 /** One URL for each host. */
 export function parseUrls(text: string): URL[] {
