@@ -37,7 +37,6 @@ const EXCEPTIONS: Readonly<Record<string, readonly [count: number, why: string]>
   'server/src/rest/node-rest.ts': [1, 'adds a prefix to setting names'],
   'server/src/run-server.ts': [1, 'parses /proc'],
   'streams/src/assignment/group-member.ts': [1, "matches a broker's message"],
-  'streams/src/thread/skipped-records.ts': [1, 'still depends on wording'],
   'zookeeper/src/brokers/meet.ts': [1, 'removes a final period']
 }
 

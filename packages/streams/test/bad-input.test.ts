@@ -54,7 +54,8 @@ test('the first skipped record is logged at once, later ones at intervals', () =
   const skipped = new SkippedRecords({ ...world, clock, logger } as typeof world, 'thread')
   const record = { topic: 'in', partition: 0, offset: 7, timestamp: 0, headers: [] }
   const late = 'its window from 0 to 10 is closed'
-  for (now = 0; now <= 30_000; now += 10_000) skipped.add('COUNT', late, record, Date.UTC(2031, 0))
+  for (now = 0; now <= 30_000; now += 10_000)
+    skipped.add('COUNT', { kind: 'late', text: late }, record, Date.UTC(2031, 0))
   assert.deepEqual(told, [
     `thread: COUNT skips in-0 at offset 7: ${late}: the latest record had the time 2031-01-01T00:00:00.000Z`,
     `thread: COUNT skips in-0 at offset 7, as 2 others before it: ${late}: the latest record had the time 2031-01-01T00:00:00.000Z`
@@ -70,7 +71,7 @@ test('a time beyond the range of dates is logged as a number', () => {
   const record = { topic: 'in', partition: 0, offset: 7, timestamp: 0, headers: [] }
   new SkippedRecords({ ...world, logger } as typeof world, 'thread').add(
     'COUNT',
-    'its window is closed',
+    { kind: 'late', text: 'its window has ended' },
     record,
     1.7e18
   )

@@ -264,7 +264,7 @@ export function responseJoin(
             // join get none without a partner. It cannot simply be applied: a newer one from another partition may have
             // overtaken it.
             if (!isLeft && value.foreignValue === null) askAgain(record, found, to, hash)
-            return context.dropped('the value that it answers has changed since')
+            return context.dropped('the value that it answers has changed since', 'superseded')
           }
         }
         const hasResult = value.foreignValue !== null || (isLeft && found !== undefined)

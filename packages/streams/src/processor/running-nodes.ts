@@ -26,7 +26,7 @@ import type { Origin, OutgoingRecord, PartitionChoice, RecordBytes, RecordContex
 import type { TaskId } from './task-id.ts'
 import type { TaskOptions } from './task-options.ts'
 import type { TaskStores } from './task-stores.ts'
-import type { RunningNode } from './types.ts'
+import type { DropReason, RunningNode } from './types.ts'
 import {
   type AppConfigs,
   type Cancellable,
@@ -363,8 +363,8 @@ export class RunningProcessor implements RunningNode, TaskContext {
     return [...this.#task.caches()].some(([name]) => name === store)
   }
 
-  dropped(reason: string): void {
-    this.#task.options.onDropped?.(this.name, reason, this.record)
+  dropped(text: string, kind: DropReason['kind'] = 'unusable'): void {
+    this.#task.options.onDropped?.(this.name, { kind, text }, this.record)
   }
 
   #child(name: string): RunningNode {

@@ -127,7 +127,7 @@ class SessionProcessor<K, V, VOut> implements TimedProcessor {
       start = Math.min(start, window.start)
       end = Math.max(end, window.end)
     }
-    if (end < this.#closeTime) return this.#context.dropped(`its session from ${start} to ${end} is closed`)
+    if (end < this.#closeTime) return this.#context.dropped(`its session from ${start} to ${end} is closed`, 'late')
     // A record whose aggregator or serializer fails may be skipped, and must not have removed any session by then.
     aggregate = add(key, value, aggregate)
     const session = new Windowed(key, { start, end })

@@ -10,7 +10,7 @@ import type { StreamsMetrics } from './own-metrics.ts'
 import type { OutgoingRecord, RawRecord, RecordContext } from './record.ts'
 import type { QueuedRecord } from './record-queues.ts'
 import type { TaskId } from './task-id.ts'
-import type { AppConfigs, Processor, ProcessorWrapper, TimestampExtractor } from './types.ts'
+import type { AppConfigs, DropReason, Processor, ProcessorWrapper, TimestampExtractor } from './types.ts'
 
 /**
  * Opens the storage of a store. `part` names one of several maps; `isRestorable`: a topic has the content of the store.
@@ -56,7 +56,7 @@ export interface TaskOptions {
   /** Called when `runDueSteps` has new work. */
   readonly onReady: () => void
   /** Called for each record that was skipped. */
-  readonly onDropped?: (node: string, reason: string, record: RecordContext) => void
+  readonly onDropped?: (node: string, reason: DropReason, record: RecordContext) => void
   /**
    * Throws, unless the record is to be skipped, and may return a dead letter. `record` is undefined when a punctuation
    * failed, and `node` when the record could not be read.

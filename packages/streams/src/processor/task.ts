@@ -88,7 +88,8 @@ export class StreamTask implements NodeHost {
         const message = `${describeRecord(record)} cannot be read: ${messageOf(error)}`
         this.#fail(processingFailed(message, error), record, undefined)
       },
-      withoutTime: (record) => options.onDropped?.(`Task ${id}`, 'it has no valid timestamp', record)
+      withoutTime: (record) =>
+        options.onDropped?.(`Task ${id}`, { kind: 'unusable', text: 'it has no valid timestamp' }, record)
     })
   }
 

@@ -171,7 +171,13 @@ export interface TaskContext<KOut = unknown, VOut = unknown> extends ProcessorCo
   /** Whether a store of the task delays its changes. */
   isCached(store: string): boolean
   /** Counts and skips a record that cannot be used. */
-  dropped(reason: string): void
+  dropped(text: string, kind?: DropReason['kind']): void
+}
+
+export interface DropReason {
+  /** `late`: stream time has closed its window. `superseded`: an internal record that a newer one replaces. */
+  readonly kind: 'unusable' | 'late' | 'superseded'
+  readonly text: string
 }
 
 /** `function`: a stateless function of a stream. `processor`: a processor of the user. `operator`: any other node. */

@@ -123,7 +123,7 @@ abstract class WindowProcessor<K, V, VOut> implements TimedProcessor {
     // Another stream of a cogroup may have expired the window, which must not start anew.
     if (this.options.isCogrouped && this.store.isExpired(window.start)) {
       if (this.store.isRemoved(window.start)) {
-        this.context.dropped(`its window from ${window.start} to ${window.end} is closed`)
+        this.context.dropped(`its window from ${window.start} to ${window.end} is closed`, 'late')
         return
       }
       old = this.store.fetchRetained(record.key, window.start) ?? found
@@ -194,7 +194,7 @@ class FixedWindowProcessor<K, V, VOut> extends WindowProcessor<K, V, VOut> {
     this.emitClosed(record.headers, () => {
       for (const window of this.#windows.windowsFor(record.timestamp)) {
         if (window.end > closeTime) this.update(record, window, this.store.fetch(record.key, window.start))
-        else this.context.dropped(`its window from ${window.start} to ${window.end} is closed`)
+        else this.context.dropped(`its window from ${window.start} to ${window.end} is closed`, 'late')
       }
     })
   }
@@ -246,7 +246,7 @@ class SlidingWindowProcessor<K, V, VOut> extends WindowProcessor<K, V, VOut> {
     this.streamTime.advance(timestamp)
     const { timeDifferenceMs: difference } = this.#windows
     const { closeTime } = this
-    if (timestamp + difference < closeTime) return this.context.dropped('all its windows are closed')
+    if (timestamp + difference < closeTime) return this.context.dropped('all its windows are closed', 'late')
     if (timestamp < difference) {
       this.#processEarly(record, closeTime)
       return
@@ -343,7 +343,7 @@ class SlidingWindowProcessor<K, V, VOut> extends WindowProcessor<K, V, VOut> {
   ): void {
     const window = { start, end: start + this.#windows.timeDifferenceMs }
     if (window.end >= closeTime) this.update(record, window, found)
-    else this.context.dropped(`its window from ${window.start} to ${window.end} is closed`)
+    else this.context.dropped(`its window from ${window.start} to ${window.end} is closed`, 'late')
   }
 
   /** The window that starts right after the record takes over the later records of the window around it. */

@@ -2,6 +2,7 @@
 import type { World } from '@odradek/world'
 import { describeRecord } from '../dsl/repartition.ts'
 import type { RecordContext } from '../processor/record.ts'
+import type { DropReason } from '../processor/types.ts'
 
 const PAUSE_MS = 30_000
 
@@ -17,15 +18,16 @@ export class SkippedRecords {
   }
 
   /** `streamTime`: the latest timestamp of the task. A record far ahead of its time makes windows close early. */
-  add(node: string, reason: string, record: RecordContext, streamTime: number): void {
+  add(node: string, { kind, text }: DropReason, record: RecordContext, streamTime: number): void {
+    if (kind === 'superseded') return
     this.#count++
     const now = this.#world.clock.monotonicMs()
     if (now < this.#nextMs) return
     const others = this.#count > 1 ? `, as ${this.#count - 1} others before it` : ''
     // A time in µs or ns can be beyond the range of dates.
     const date = new Date(streamTime).toJSON() ?? `${streamTime} ms`
-    const time = reason.includes('closed') && streamTime >= 0 ? `: the latest record had the time ${date}` : ''
-    const message = `${this.#thread}: ${node} skips ${record.topic === null ? 'a record' : describeRecord(record)}${others}: ${reason}${time}`
+    const time = kind === 'late' && streamTime >= 0 ? `: the latest record had the time ${date}` : ''
+    const message = `${this.#thread}: ${node} skips ${record.topic === null ? 'a record' : describeRecord(record)}${others}: ${text}${time}`
     this.#world.logger.log('WARN', 'odradek.streams', message)
     this.#count = 0
     this.#nextMs = now + PAUSE_MS
