@@ -22,6 +22,7 @@ import {
 import type { SerdeSource } from '../serdes/serde-source.ts'
 import { timestampedKeyValueStore } from '../state/create-store.ts'
 import type { StoreBuilder } from '../state/state-store.ts'
+import { setStoreTraits } from '../topology/store-traits.ts'
 import { GraphNode, type LogicalGraph } from './graph.ts'
 import { type MaterializedOptions, materialize, type TableJoinedOptions } from './options.ts'
 import { processorNode, type TablePart } from './part.ts'
@@ -73,6 +74,7 @@ export function joinByForeignKey(
     key: buffer(),
     value: subscriptions
   }).ofDsl()
+  setStoreTraits(store, { kind: 'foreign-key subscriptions' })
   const views = { primary: primary.operator.view(), foreign: foreign.operator.view() }
 
   const send = add(graph, primary.node, names.send, subscribe(join))

@@ -74,7 +74,7 @@ export function compare(upgrade: Upgrade, facts: ClusterFacts): Comparison {
   const kept = keep.map(({ topic }) => topic)
   const unused = previous ? kept.filter((topic) => !isDormant(previous, topic)) : unexplainedChangelogs(facts)
   return {
-    problems: open.map(toProblem),
+    problems: open.map((conflict) => toProblem(conflict, open)),
     adjustments: [
       ...deleted.map((topic): Adjustment => ({ kind: 'delete-topic', topic })),
       ...retentionAdjustments(upgrade, facts).filter(({ topic }) => !dropped.has(topic))

@@ -5,6 +5,9 @@ import { type Conflict, changelogStore, type FormatChange } from './problems.ts'
 /** A name without the operator number that a generated name contains. */
 const nameFamily = (name: string): string => name.replace(/((?:KSTREAM|KTABLE|STATE-STORE)[A-Z-]*-)\d{10}/, '$1#')
 const isGenerated = ({ name }: StoreDescription): boolean => nameFamily(name) !== name
+/** The store's changelog changes with its generated name. */
+const isNumbered = (store: StoreDescription): boolean =>
+  isGenerated(store) && store.name === changelogStore(store.changelog)
 
 type Match = (before: StoreDescription, after: StoreDescription) => boolean
 
@@ -18,9 +21,10 @@ const hasSameFlow: Match = (a, b) => hasSameInput(a, b) && String(a.sinks) === S
  * only selects the advice: state is never moved automatically.
  */
 function pairStores({ stores, dormant = [] }: StoredDescription, next: StateDescription) {
+  const shifted = pairShifted({ before: stores, after: next.stores })
   const rules: Match[] = [
-    (a, b) =>
-      hasSameChangelog(a, b) && (!isGenerated(b) || b.name !== changelogStore(b.changelog) || hasSameFlow(a, b)),
+    (a, b) => shifted.get(a) === b,
+    (a, b) => hasSameChangelog(a, b) && (!isNumbered(b) || hasSameFlow(a, b)),
     (a, b) => isGenerated(a) && isGenerated(b) && hasSameFlow(a, b) && a.sinks.length > 0,
     (a, b) => hasSameChangelog(a, b) && hasSameInput(a, b),
     (a, b) => isGenerated(a) && isGenerated(b) && hasSameFlow(a, b),
@@ -36,6 +40,17 @@ function pairStores({ stores, dormant = [] }: StoredDescription, next: StateDesc
       pairs.set(before, after)
       if (after !== undefined) unpaired.delete(after)
     }
+  }
+  return pairs
+}
+
+/** Renumbering preserves the order of stores with the same flow, even if one takes the number of another. */
+function pairShifted({ before, after }: Record<'before' | 'after', readonly StoreDescription[]>) {
+  const pairs = new Map<StoreDescription, StoreDescription>()
+  for (const store of before.filter(isNumbered)) {
+    const [from, to] = [before, after].map((all) => all.filter((each) => isNumbered(each) && hasSameFlow(each, store)))
+    const hasLostName = from.some((a) => !after.some((b) => hasSameChangelog(a, b)))
+    if (hasLostName && from.length === to.length) pairs.set(store, to[from.indexOf(store)])
   }
   return pairs
 }

@@ -30,7 +30,7 @@ export function describeTopologyState(topology: TopologyBuilder, serdes: Default
       throw topologyInvalid(`The stores ${first.name} and ${second.name} would share ${changelog}: rename one of them`)
   }
 
-  for (const list of [stores, repartitions]) list.sort((a, b) => compareText(a.name, b.name))
+  repartitions.sort((a, b) => compareText(a.name, b.name))
   // The round trip removes undefined properties, so that the result equals a saved copy.
   return JSON.parse(JSON.stringify({ version: DESCRIPTION_VERSION, stores, repartitions }))
 }

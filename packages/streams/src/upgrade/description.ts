@@ -35,6 +35,7 @@ export interface RepartitionDescription extends SerdeFormats {
 /** The state of one topology. */
 export interface StateDescription {
   readonly version: number
+  /** In the order of their operators, which distinguishes stores that are otherwise alike. */
   readonly stores: readonly StoreDescription[]
   readonly repartitions: readonly RepartitionDescription[]
 }

@@ -31,8 +31,9 @@ export function conflictId(conflict: Conflict): string {
   return `${conflict.topic}:${fingerprint(conflict)}`
 }
 
-export function toProblem(conflict: Conflict): UpgradeProblem {
-  const message = explainConflict(conflict)
+/** `all` are the conflicts that are reported together, whose fixes must not invalidate each other. */
+export function toProblem(conflict: Conflict, all: readonly Conflict[] = [conflict]): UpgradeProblem {
+  const message = explainConflict(conflict, all)
   if (conflict.kind === 'instances-running') return { ...conflict, message }
   const id = conflictId(conflict)
   return { ...conflict, id, message: `${message} To delete this data instead, add '${id}' to acceptStateLoss.` }
@@ -60,19 +61,19 @@ const LABELS = {
   partitionedBy: 'partitioning serde'
 }
 
-function explainConflict(conflict: Conflict): string {
+function explainConflict(conflict: Conflict, all: readonly Conflict[]): string {
   const { topic } = conflict
   switch (conflict.kind) {
     case 'store-renamed':
-      return `The store ${conflict.previousStore} appears to be named ${conflict.store} now, and would lose its state. ${renameFix(conflict)}`
+      return `The store ${conflict.previousStore} appears to be named ${conflict.store} now, and would lose its state. ${renameFix(conflict, all)}`
     case 'store-removed':
-      return `No store uses the changelog of ${conflict.store} any more. Restore that store, or pass its state to another one with topology.reuseChangelog({ store, previousStore: '${changelogStore(topic)}' }).`
+      return `No store uses the changelog of ${conflict.store} any more. Restore that store with logging enabled, or pass its state to another one with topology.reuseChangelog({ store, previousStore: '${changelogStore(topic)}' }).`
     case 'store-changed':
       return `The store ${conflict.store} would misread its state: ${listChanges(conflict.changes)}. To keep the state, ${listFixes(conflict.changes)}.`
     case 'changelog-replaced':
       return `The store ${conflict.store} was restored from ${conflict.restoredFrom}, and a changelog of its own would lack those records. Build the topology with the optimization reuse.ktable.source.topics, as before.`
     case 'partitions-changed':
-      return `The internal topic ${topic} has ${conflict.from} partitions and needs ${conflict.to}. To keep the state, pass each input of the stateful operator through repartition({ name, partitions: ${conflict.from} }).`
+      return `The internal topic ${topic} has ${conflict.from} partitions and needs ${conflict.to}. To keep the state, pass each input of the stateful operator through repartition({ name, partitions: ${conflict.from} }). For a table, use stream(…).repartition(…).toTable({ store }).`
     case 'repartition-removed':
       return `The internal topic ${topic} is no longer read, but may have unprocessed records. ${repartitionFix(topic)}`
     case 'repartition-changed':
@@ -86,9 +87,17 @@ export function changelogStore(changelog: string): string {
   return changelog.replace(/-changelog$/, '')
 }
 
-/** The `store` option sets the exact name for tables and aggregations. Joins and `suppress` append a suffix. */
-function renameFix({ store, previousStore }: { store: string; previousStore: string }): string {
-  const hasStoreOption = /(?<!SUPPRESS-|SUBSCRIPTION-)STATE-STORE-\d{10}$/.test(store)
+/**
+ * The `store` option sets the exact name for tables and aggregations, while joins and `suppress` append a suffix. It
+ * can also renumber later operators, so it is never suggested together with a `reuseChangelog` call.
+ */
+function renameFix(
+  { store, previousStore }: { store: string; previousStore: string },
+  all: readonly Conflict[]
+): string {
+  const hasStoreOption = all.every(
+    (each) => each.kind !== 'store-renamed' || /(?<!SUPPRESS-|SUBSCRIPTION-)STATE-STORE-\d{10}$/.test(each.store)
+  )
   return hasStoreOption
     ? `Give its operator the option { store: '${previousStore}' }.`
     : `Call topology.reuseChangelog({ store: '${store}', previousStore: '${previousStore}' }) on the built topology.`

@@ -113,6 +113,49 @@ test('the advice for renumbered stores and topics works as printed', () => {
   }
 })
 
+const renames = (previous: Topology, next: Topology) =>
+  checkUpgrade(previous, next).filter((problem) => problem.kind === 'store-renamed')
+
+test('similar stores are paired in the order of their operators', () => {
+  const twins = (filters: number, options = [{}, {}]) =>
+    build((b) => {
+      const grouped = input(b, filters).groupByKey()
+      for (const each of options) grouped.count(each)
+    })
+  const pairs = (next: Topology) =>
+    renames(twins(0), next).map(({ previousStore, store }) => `${previousStore.at(-1)}>${store.at(-1)}`)
+  const pinned = [3, 1].map((at) => ({ store: `KSTREAM-AGGREGATE-STATE-STORE-000000000${at}` }))
+
+  assert.deepEqual([twins(0, [{ store: 'z' }, { store: 'a' }]), twins(2), twins(0, pinned)].map(pairs), [
+    ['1>z', '3>a'],
+    ['1>3', '3>5'],
+    []
+  ])
+})
+
+test("a foreign-key join's subscriptions cannot take the changelog of a table", () => {
+  const joined = () =>
+    build((b) => b.table('a', { ...text, ...named }).join(b.table('b', text), (_, id) => id, String, { name: 'j' }))
+  const swapped = joined()
+    .reuseChangelog({ store: 's', previousStore: 'j-subscription-store' })
+    .reuseChangelog({ store: 'j-subscription-store', previousStore: 's' })
+  assert.deepEqual(
+    checkUpgrade(joined(), swapped).map(({ kind }) => kind),
+    ['store-changed', 'store-changed']
+  )
+})
+
+test('all fixes of one refusal can be applied together', () => {
+  const version = (filters: number, store?: string) =>
+    build((b) => input(b, filters).groupByKey().count({ store }).suppress({ untilTimeLimitMs: 1 }))
+  const advice = String(renames(version(0), version(1)).map(({ message }) => message))
+
+  const next = version(1, /\{ store: '([^']+)' \}/.exec(advice)?.[1])
+  for (const [, store, previousStore] of advice.matchAll(/store: '([^']+)', previousStore: '([^']+)'/g))
+    next.reuseChangelog({ store, previousStore })
+  assert.deepEqual(checkUpgrade(version(0), next), [])
+})
+
 test('an accepted id does not accept the next change of the same store', () => {
   const acceptStateLoss = checkUpgrade(windowed(10), windowed(20)).flatMap(({ id }) => id ?? [])
   for (const next of [windowed(30), windowed(10), stateless])
