@@ -74,6 +74,7 @@ export async function seekToStores(
       topic,
       details,
       isTransactional,
+      isRenamed: changelog.isRenamed,
       topicId: { stored: details.topicId, current: topicIds.get(topic) },
       partitions: [{ offset, startOffset, endOffset: Math.min(endOffset, changelog.upTo) }],
       clear: () => changelog.clear()

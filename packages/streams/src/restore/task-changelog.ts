@@ -19,6 +19,7 @@ interface ChangelogOptions extends TopicPartition {
   readonly store: StateStore
   readonly isSource: boolean
   readonly isTransactional: boolean
+  readonly isRenamed: boolean
   readonly upTo: number
   readonly onRecords: (count: number) => void
 }
@@ -37,6 +38,8 @@ export class TaskChangelog implements TopicPartition {
   readonly isSource: boolean
   /** The application writes the changelog in transactions. */
   readonly isTransactional: boolean
+  /** The changelog has the store's previous name. */
+  readonly isRenamed: boolean
   readonly details: CheckpointDetails
   /** The offset to stop at. */
   upTo: number
@@ -49,6 +52,7 @@ export class TaskChangelog implements TopicPartition {
     this.store = options.store
     this.isSource = options.isSource
     this.isTransactional = options.isTransactional
+    this.isRenamed = options.isRenamed
     this.details = task.storage.details(options.store.name)
     this.upTo = options.upTo
     this.#onRecords = options.onRecords

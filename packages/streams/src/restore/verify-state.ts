@@ -9,7 +9,7 @@ interface VerifyHost {
   readonly world: World
 }
 
-interface LocalStore extends Pick<ReuseEvidence, 'topicId' | 'partitions' | 'isTransactional'> {
+interface LocalStore extends Pick<ReuseEvidence, 'topicId' | 'partitions' | 'isTransactional' | 'isRenamed'> {
   readonly name: string
   readonly topic: string
   readonly details: CheckpointDetails
@@ -33,10 +33,10 @@ const explanations: Record<RebuildReason, string> = {
 
 /** Returns false if the store was emptied. */
 export async function verifyState(host: VerifyHost, store: LocalStore, signal: AbortSignal): Promise<boolean> {
-  const { name, topic, details, topicId, partitions = [], isTransactional } = store
+  const { name, topic, details, topicId, partitions = [], isTransactional, isRenamed } = store
   const nowMs = host.world.clock.now()
   const ageMs = details.isFollowed || details.upToDateMs === undefined ? undefined : nowMs - details.upToDateMs
-  const evidence = { hasChangelog: true, topicId, partitions, isTransactional, ageMs }
+  const evidence = { hasChangelog: true, topicId, partitions, isTransactional, isRenamed, ageMs }
 
   // The retention is requested only if the decision depends on it.
   let decision = decideReuse({ ...evidence, tombstoneRetentionMs: 0 })

@@ -36,6 +36,7 @@ import type { ReadOnlySessionStore } from '../state/session-store.ts'
 import type { ReadOnlyWindowStore } from '../state/window-store.ts'
 import type { OffsetToCommit } from '../thread/record-collector.ts'
 import { StreamThread, type ThreadHost } from '../thread/stream-thread.ts'
+import { locateUnloggedStores } from '../thread/unlogged-stores.ts'
 import { requireExplicitNames } from '../topology/explicit-names.ts'
 import type { Topology } from '../topology/topology.ts'
 import { UpgradeCheck } from '../upgrade/startup.ts'
@@ -208,6 +209,10 @@ export class KafkaStreams implements AsyncDisposable {
       this.#processId = await opening
 
       await this.#prepareTopics()
+      if (this.#closing === undefined) {
+        this.#opening = this.#folder.moveStores(locateUnloggedStores(this.#topology.builder, this.#options.dslStores))
+        await this.#opening
+      }
       await this.#global.start(this.#options.stateRestoreListener)
       this.#isGlobalLoaded = true
 

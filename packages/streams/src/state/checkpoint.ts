@@ -15,12 +15,14 @@ export interface PartitionEvidence {
   readonly endOffset: number
 }
 
-/** A fact that is unknown, for example because an earlier release did not record it, never causes a rebuild. */
+/** An unknown fact, such as one that an earlier release did not record, causes no rebuild unless `isRenamed`. */
 export interface ReuseEvidence {
   readonly hasChangelog: boolean
   readonly isUnreadable?: boolean
   readonly layout?: { readonly stored: string | undefined; readonly current: string | undefined }
   readonly topicId?: { readonly stored: string | undefined; readonly current: string | undefined }
+  /** The store uses the changelog of another name, so local state under its own name may be another store's. */
+  readonly isRenamed?: boolean
   readonly partitions?: readonly PartitionEvidence[]
   /** The changelog is written in transactions, so its last offset is a transaction marker. */
   readonly isTransactional?: boolean
@@ -41,6 +43,7 @@ export function decideReuse(evidence: ReuseEvidence): 'reuse' | RebuildReason {
 
   // A store that has read nothing cannot have missed a deletion.
   if (partitions.every(({ offset }) => offset === 0)) return 'reuse'
+  if (evidence.isRenamed && evidence.topicId?.stored !== evidence.topicId?.current) return 'topic-changed'
   if (partitions.some(({ offset, startOffset, endOffset }) => offset < startOffset || offset > endOffset))
     return 'out-of-range'
 

@@ -28,6 +28,7 @@ import { decideOnFailure, handlesFailures } from './failed-records.ts'
 import { type CommittedOffsets, committedTime } from './offset-metadata.ts'
 import { SkippedRecords } from './skipped-records.ts'
 import type { TimeSlices } from './time-slices.ts'
+import { unloggedDiskStores } from './unlogged-stores.ts'
 
 export interface Slot extends RestoredTask {
   readonly task: StreamTask
@@ -159,14 +160,9 @@ export class ThreadTasks {
     const { topology, options, folder } = this.#host
     if (folder.isInUse(id)) return undefined
 
-    const stores = [...connectedStores(topology, nodes)].map((store) => store.under(options.dslStores))
-    const unlogged = stores
-      .filter(
-        ({ name, isPersistent, storeSupplier }) =>
-          isPersistent && storeSupplier === undefined && !hasChangelog(topology, name)
-      )
-      .map(({ name }) => name)
-    const builtIn = stores.length === 0 ? new MemoryStorage() : await folder.openTask(id, unlogged)
+    const unlogged = unloggedDiskStores(topology, nodes, options.dslStores)
+    const builtIn =
+      connectedStores(topology, nodes).size === 0 ? new MemoryStorage() : await folder.openTask(id, unlogged)
     const storage = new OwnStorage(id, builtIn)
     const retained = this.#takeRetained(id)
     if (isStandby && retained !== undefined) storage.memory.attach(retained)
@@ -448,6 +444,7 @@ export class ThreadTasks {
           store,
           isSource,
           isTransactional: !isSource && !this.#canReplay,
+          isRenamed: topology.previousStoreNames.has(name),
           upTo: isSource ? (committed.get(partitionKey(topic, partition))?.offset ?? 0) : Number.POSITIVE_INFINITY,
           onRecords: (count) => metrics[slot.state === 'standby' ? 'update' : 'restore'].record(0, count)
         })

@@ -4,7 +4,7 @@ import { topologyInvalid } from '../errors.ts'
 import type { TopologyBuilder } from './topology-builder.ts'
 
 /** Java accepts the generated names of the subscriptions of a foreign-key join. */
-function isGenerated(name: string): boolean {
+export function isGenerated(name: string): boolean {
   return /(?:KSTREAM|KTABLE|STATE-STORE)[A-Z-]*-\d{10}/.test(name) && !name.startsWith('KTABLE-FK-JOIN-SUBSCRIPTION-')
 }
 

@@ -5,6 +5,7 @@ import { test } from 'node:test'
 import { simulate } from '@odradek/testkit'
 import { CALM } from '@odradek/testkit/cluster'
 import { CheckpointDetails } from '../../src/state/checkpoint.ts'
+import { keyValueStore } from '../../src/state/create-store.ts'
 import { StateFolder } from '../../src/state/disk/state-folder.ts'
 import { type Checkpoints, MemoryStorage } from '../../src/state/task-storage.ts'
 import { type Program, SimulatedCluster, text } from '../simulated.ts'
@@ -114,3 +115,24 @@ for (const groupProtocol of ['classic', 'streams'] as const) {
     })
   })
 }
+
+test('a store with a reused changelog does not adopt the local state that 0.5 left under its name', async (t) => {
+  const storage = new DurableStorage()
+  storage.open(keyValueStore('other')).set('x', Buffer.alloc(9))
+  storage.commit(new Map([['other', 1]]))
+  t.mock.method(StateFolder.prototype, 'openTask', async () => storage)
+
+  const program: Program = (builder) => {
+    builder.table('in', { ...text, store: 'other' })
+    const topology = builder.build().reuseChangelog({ store: 'other', previousStore: 's' })
+    t.mock.method(builder, 'build', () => topology)
+  }
+  await simulate(CALM, async (sim) => {
+    const cluster = await SimulatedCluster.start(sim, { in: 1, [CHANGELOG]: 1 })
+    await sim.complete(cluster.send(CHANGELOG, [['a', 'v']]))
+    const streams = cluster.instance('a', program, { stateDir: '/state' })
+    await sim.complete(streams.start())
+    assert.deepEqual([...streams.keyValueStore('other').all()], [['a', 'v']])
+    await sim.complete(streams.close())
+  })
+})

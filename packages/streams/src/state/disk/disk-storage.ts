@@ -306,6 +306,48 @@ export class DiskStorage implements TaskStorage {
     })
   }
 
+  /** The stores that have been committed to this folder. */
+  storeNames(): string[] {
+    return Array.from(this.#formats.getRange({}), ({ key }) => String(key)).filter((name) => !name.startsWith('\0'))
+  }
+
+  /**
+   * Moves a store that is not open, unless the target has a store of that name. The copy is one transaction, and is
+   * durable before the original is deleted.
+   */
+  moveStore(store: string, target: DiskStorage): void {
+    if (target.storeNames().includes(store)) return
+
+    // LMDB lists its databases in the root database, with a terminating zero byte.
+    const names = Array.from(this.#root.getRange({}), ({ key }) => String(key).replace(/\0$/, '')).filter((name) =>
+      `${name}:`.startsWith(`store:${store}:`)
+    )
+    const maps = names.map((name) => ({ from: this.#database(name), to: target.#database(name) }))
+    const metadata = [
+      { from: this.#positions, to: target.#positions, key: Buffer.from(store) },
+      ...[keyOfFormat(store), detailsKey(store)].map((key) => ({ from: this.#formats, to: target.#formats, key })),
+      ...names.map((name) => ({ from: this.#emptyKeys, to: target.#emptyKeys, key: Buffer.from(name) }))
+    ]
+
+    try {
+      target.#root.transactionSync(() => {
+        for (const { from, to } of maps) {
+          for (const { key, value } of from.getRange({})) to.put(key, value)
+        }
+        for (const { from, to, key } of metadata) {
+          const value = from.getBinary(key)
+          if (value !== undefined) to.put(key, value)
+        }
+      })
+      this.#root.transactionSync(() => {
+        for (const { from } of maps) from.clearSync()
+        for (const { from, key } of metadata) from.remove(key)
+      })
+    } catch (cause) {
+      throw target.#writeFailure(cause)
+    }
+  }
+
   async close(): Promise<void> {
     this.#closing.abort()
     await this.#batch?.catch(() => undefined)

@@ -20,6 +20,7 @@ export class StateFolder {
   readonly #path: string | undefined
   readonly #unused = new Map<TaskId, { readonly offsetSum: number; readonly sinceMs: number }>()
   readonly #inUse = new Set<TaskId>()
+  readonly #storesAtStart = new Map<TaskId, readonly string[]>()
   #lock: Lock | undefined
 
   constructor(world: World, settings: StreamsSettings) {
@@ -51,6 +52,33 @@ export class StateFolder {
     if (/^[\w-]{22}$/.test(known)) return known
     await disk.writeFileAtomic(file, Buffer.from(fresh), { sync: false })
     return fresh
+  }
+
+  /**
+   * Moves stores that no topic can restore to the folders of their current subtopologies. Call it after `start`, and
+   * before any task opens.
+   */
+  async moveStores(subtopologies: ReadonlyMap<string, number>): Promise<void> {
+    for (const [id, stored] of this.#storesAtStart) {
+      for (const store of stored) {
+        const subtopology = subtopologies.get(store)
+        if (subtopology === undefined) continue
+        const targetId: TaskId = `${subtopology}_${Number(id.split('_')[1])}`
+        if (targetId === id) continue
+        await this.#withTask(id, store, (source) =>
+          this.#withTask(targetId, store, (target) => source.moveStore(store, target))
+        )
+      }
+    }
+  }
+
+  async #withTask(id: TaskId, store: string, use: (storage: DiskStorage) => void | Promise<void>): Promise<void> {
+    const storage = await DiskStorage.open(this.#world, `${this.#path}/${id}`, { unlogged: [store] })
+    try {
+      await use(storage)
+    } finally {
+      await this.closeTask(id, storage)
+    }
   }
 
   /** A thread of this instance has the folder of the task open. */
@@ -142,7 +170,11 @@ export class StateFolder {
     if (await isTruncated(disk, `${folder}/${STORES_FILE}`).catch(() => true)) {
       this.#unused.set(id, { offsetSum: 0, sinceMs: clock.monotonicMs() })
       await lock.release()
-    } else await this.closeTask(id, await DiskStorage.open(this.#world, folder, { held: lock }))
+    } else {
+      const storage = await DiskStorage.open(this.#world, folder, { held: lock })
+      this.#storesAtStart.set(id, storage.storeNames())
+      await this.closeTask(id, storage)
+    }
   }
 
   /** The file of the lock stays, because a thread may be waiting for it. */
