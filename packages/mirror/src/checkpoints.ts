@@ -12,7 +12,14 @@ import {
   parseCheckpoint,
   parseOffsetSync
 } from './formats.ts'
-import { type GroupOffset, type GroupRef, isActive, readGroupOffsets, toGroupRef } from './group-offsets.ts'
+import {
+  type GroupOffset,
+  type GroupRef,
+  isActive,
+  readGroupOffsets,
+  readGroupProgress,
+  toGroupRef
+} from './group-offsets.ts'
 import { LogReader } from './log-reader.ts'
 import { OffsetSyncs } from './offset-syncs.ts'
 import { checkPair, Pair, unmatchedPatterns } from './pair.ts'
@@ -212,7 +219,7 @@ export class Groups {
   }
 
   async #translate(groups: readonly GroupRef[]): Promise<Checkpoint[]> {
-    const { values, errors } = await readGroupOffsets(this.#source, groups)
+    const { values, errors } = await readGroupProgress(this.#source, groups, this.#isCopied)
     // The ids are read after the offsets, so that an offset in a new topic never meets the id of the deleted one.
     const topics = await this.#source.listTopics()
     const checkpoints: Checkpoint[] = []

@@ -1,7 +1,11 @@
 // One interface to the offsets of every group type. Classic, consumer and streams groups commit offsets. A share group
 // has a start offset instead, before which it has finished every record.
 
-import type { Admin, GroupListing, Outcomes, TopicPartition } from '@odradek/client'
+import { topicPartitionKey } from '@odradek/base'
+import { type Admin, type GroupListing, KafkaError, type Outcomes, type TopicPartition } from '@odradek/client'
+
+/** A partition without a leader delays the other groups by this much per request. */
+const LEADER_TIMEOUT_MS = 2000
 
 export interface GroupRef {
   readonly group: string
@@ -37,4 +41,52 @@ export async function readGroupOffsets(
 
   const errors = [...(committed?.errors ?? []), ...(shared?.errors ?? [])]
   return { values, errors: new Map(errors.filter(([, { code }]) => code !== 'GROUP_ID_NOT_FOUND')) }
+}
+
+/**
+ * Like readGroupOffsets, for groups that have been consuming. A broker stores each acknowledgement with the start offset
+ * from before it, so a share group's listed offset stays behind, even after the group has finished every record.
+ */
+export async function readGroupProgress(
+  admin: Admin,
+  groups: readonly GroupRef[],
+  isCopied: (topic: string) => boolean
+): ReturnType<typeof readGroupOffsets> {
+  const listed = await readGroupOffsets(admin, groups)
+  const values = new Map(listed.values)
+  for (const { group } of groups.filter((each) => each.isShare && values.has(each.group))) {
+    const offsets = new Map(values.get(group))
+    const copied = [...offsets.values()].flatMap((at) => (at && isCopied(at.topic) ? [at] : []))
+    for (const partitions of Map.groupBy(copied, ({ topic }) => topic).values()) {
+      for (const finished of await readFinished(admin, group, partitions)) {
+        const key = topicPartitionKey(finished)
+        const stored = offsets.get(key)
+        if (stored && stored.offset < finished.offset) offsets.set(key, finished)
+      }
+    }
+    values.set(group, offsets)
+  }
+  return { values, errors: listed.errors }
+}
+
+/** Returns offsets of one topic before which a share group is known to have finished every record. */
+async function readFinished(
+  admin: Admin,
+  groupId: string,
+  partitions: readonly TopicPartition[]
+): Promise<GroupOffset[]> {
+  const [{ topic }] = partitions
+  const options = { timeoutMs: LEADER_TIMEOUT_MS }
+  try {
+    const backlog = await admin.describeBacklog(topic, { groupId, ...options })
+    return backlog.partitions.map(({ partition, startOffset }) => ({ topic, partition, offset: startOffset }))
+  } catch (error) {
+    if (!(error instanceof KafkaError)) throw error
+  }
+
+  // Apache Kafka reports only the lag. The ends are read first, so that a lag of 0 covers all records before them.
+  const queries = partitions.map(({ partition }) => ({ topic, partition, spec: 'latest' as const }))
+  const ends = await admin.listOffsets(queries, options).outcomes()
+  const lags = (await admin.listShareGroupOffsets([groupId], options).outcomes()).values.get(groupId)
+  return [...ends.values].filter(([key]) => lags?.get(key)?.lag === 0).map(([, end]) => end)
 }

@@ -23,7 +23,7 @@ import { mirrorCheckpoints } from './checkpoints.ts'
 import { mirrorHeartbeats } from './heartbeats.ts'
 import { LogReader } from './log-reader.ts'
 import { checkPair, clientSettings, Pair } from './pair.ts'
-import { adviseOnReversal, findReversedTopics } from './reversal.ts'
+import { adviseOnReversal, findNewlyReversedTopics } from './reversal.ts'
 import { isScheduled } from './schedule.ts'
 import { topicSettings } from './settings.ts'
 import { mirrorSource } from './source.ts'
@@ -294,7 +294,7 @@ async function refuseIfNew(kafka: Kafka, { source, target, settings }: Route, co
     throw new ConfigError(`${source}->${target}: ${refusals.join('; ')}`)
 }
 
-/** Stops a new flow before it appends copies to their originals. A flow that has stored a position keeps running. */
+/** Stops a flow before it begins to append copies to their originals. */
 async function refuseIfReversed(world: World, source: string, settings: Settings): Promise<void> {
   const pair = new Pair(world, { 'admin.timeout.ms': '15000', ...settings })
   const flow = `${pair.source}->${pair.target}`
@@ -304,7 +304,7 @@ async function refuseIfReversed(world: World, source: string, settings: Settings
 
     const reader = new LogReader(world, pair, pair.targetKafka, 'read_committed')
     const { offsets } = await readWorkerState(pair, workerSettings(source, settings), reader)
-    const reversed = offsets.length > 0 ? [] : await findReversedTopics(world, pair, offsets)
+    const reversed = await findNewlyReversedTopics(world, pair, offsets)
     if (reversed.length === 0) return
 
     const problem = `${flow} would append copies to their originals in ${reversed.join(', ')}`

@@ -198,9 +198,11 @@ function createPolicy(settings: Settings, source: string): ReplicationPolicy {
   const name = mirrorSettings.get(settings, 'replication.policy.class')
   if (name.endsWith('IdentityReplicationPolicy')) return new IdentityPolicy(source)
   if (!name.endsWith('DefaultReplicationPolicy'))
-    throw new ConfigError(
-      `Invalid value ${name} for configuration replication.policy.class: there are DefaultReplicationPolicy and IdentityReplicationPolicy`
-    )
+    throw ConfigError.forSetting({
+      setting: 'replication.policy.class',
+      value: name,
+      problem: 'there are DefaultReplicationPolicy and IdentityReplicationPolicy'
+    })
   const isForInternal = flag(settings, 'replication.policy.internal.topic.separator.enabled', true)
   return new DefaultPolicy(mirrorSettings.get(settings, 'replication.policy.separator'), isForInternal)
 }

@@ -6,13 +6,30 @@ import { topicPartitionKey } from '@odradek/base'
 import type { World } from '@odradek/world'
 import { LogReader } from './log-reader.ts'
 import { type Pair, settingsOfClient } from './pair.ts'
-import { knownId } from './topic-ids.ts'
+import { isOtherTopic, knownId } from './topic-ids.ts'
 import { readSourceOffsets, type SourceOffset } from './worker-state.ts'
 
 const OFFSETS_TOPIC = /^mm2-offsets\..*\.internal$/
+/** A standby that restarts after losing its source is delayed by this much. */
+const RESTART_TIMEOUT_MS = 3000
 
 export const adviseOnReversal = (source: string): string =>
-  `To migrate back, first delete the originals. To copy only new records, set ${source}.consumer.auto.offset.reset=latest.`
+  `To migrate back, first delete these topics in the target cluster. To copy only new records, set ${source}.consumer.auto.offset.reset=latest.`
+
+/** Returns the affected topics that this flow has not begun to copy. A position in a deleted topic does not count. */
+export async function findNewlyReversedTopics(
+  world: World,
+  pair: Pair,
+  own: readonly SourceOffset[]
+): Promise<string[]> {
+  await using source = pair.admin(pair.sourceKafka)
+  const topics = await source.listTopics(own.length > 0 ? { timeoutMs: RESTART_TIMEOUT_MS } : {})
+  const current = own.filter(
+    ({ topic, stored }) => !isOtherTopic(knownId(stored.topicId), knownId(topics.get(topic)?.topicId))
+  )
+  const started = new Set(current.map(({ topic }) => topic))
+  return (await findReversedTopics(world, pair, current)).filter((topic) => !started.has(topic))
+}
 
 /** Returns the affected topics. `own` are the positions that this flow has stored. */
 export async function findReversedTopics(world: World, pair: Pair, own: readonly SourceOffset[]): Promise<string[]> {
@@ -33,12 +50,16 @@ export async function findReversedTopics(world: World, pair: Pair, own: readonly
   const isReversed = async ({ cluster, topic, partition, stored }: SourceOffset): Promise<boolean> => {
     const wasCopiedWithPrefix = sourceTopics.has(`${cluster}.${topic}`)
     if (!originals.has(topic) || !sourceTopics.has(topic) || wasCopiedWithPrefix) return false
-    if (knownId(stored.topicId) !== undefined) return stored.topicId === originals.get(topic)?.topicId
 
+    const readOffset = async (spec: 'earliest' | 'latest'): Promise<number> =>
+      (await target.listOffsets([{ topic, partition, spec }])).get(topicPartitionKey({ topic, partition }))!.offset
     // Java's positions have no topic id. Until this flow writes to it, a log that reaches the position is the original.
-    if (cluster !== pair.target || started.has(topic)) return false
-    const ends = await target.listOffsets([{ topic, partition, spec: 'latest' }])
-    return ends.get(topicPartitionKey({ topic, partition }))!.offset > stored.offset
+    const isOriginal =
+      knownId(stored.topicId) === undefined
+        ? cluster === pair.target && !started.has(topic) && (await readOffset('latest')) > stored.offset
+        : stored.topicId === originals.get(topic)?.topicId
+    // Records that have expired in the original cannot be duplicated there.
+    return isOriginal && (await readOffset('earliest')) <= stored.offset
   }
 
   const reversed = new Set<string>()

@@ -9,6 +9,7 @@ import { LogReader, listPartitions } from './log-reader.ts'
 import { workerSettings } from './maker.ts'
 import { Pair } from './pair.ts'
 import { Topics } from './topics.ts'
+import { findUncopiedJobs } from './uncopied-jobs.ts'
 import { findProgress, readWorkerState } from './worker-state.ts'
 
 /** Beyond these limits, lag is reported without fetching from the source, which keeps monitoring cheap. */
@@ -20,6 +21,8 @@ export interface FlowStatus {
   /** The lag counts the offsets of the source after the last stored position, if they include a record. */
   readonly topics: { readonly topic: string; readonly copy: string; readonly lag: number }[]
   readonly problems: string[]
+  /** The jobs that a failover would leave behind, if there are any. They do not make the flow unhealthy. */
+  warnings?: string[]
 }
 
 /** `source` is the name in `clusters`, which names the workers' topics also when `source.cluster.alias` differs. */
@@ -28,6 +31,11 @@ export async function statusOfFlow(world: World, settings: Settings, source?: st
   const status: FlowStatus = { flow: `${pair.source}->${pair.target}`, topics: [], problems: [] }
   try {
     await examine(world, pair, source ?? pair.source, status)
+
+    const committed = new LogReader(world, pair, pair.sourceKafka, 'read_committed')
+    const topics = status.topics.map(({ topic }) => topic)
+    const uncopied = await findUncopiedJobs({ admin: pair.admin(pair.sourceKafka), committed }, topics)
+    if (uncopied.length > 0) status.warnings = uncopied.map(({ message }) => message)
   } catch (error) {
     status.problems.push((error as Error).message)
   } finally {

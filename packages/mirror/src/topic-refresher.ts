@@ -4,12 +4,14 @@
 import { type SourceContext, sleep } from '@odradek/connect'
 import type { World } from '@odradek/world'
 import { Deliveries } from './deliveries.ts'
+import { LogReader } from './log-reader.ts'
 import { NewCopies } from './new-copies.ts'
 import type { Pair } from './pair.ts'
 import { HEARTBEATS } from './policy.ts'
 import { isScheduled, Schedule } from './schedule.ts'
 import type { Work } from './settings.ts'
 import { Topics } from './topics.ts'
+import { findUncopiedJobs } from './uncopied-jobs.ts'
 
 const TICK_MS = 250
 const STALL_MS = 3000
@@ -31,7 +33,7 @@ export class TopicRefresher {
   #found: ReadonlyMap<string, number> | undefined
   #nextStallCheckMs = 0
   #searchCount = 0
-  #running: Promise<void> | undefined
+  #running: Promise<unknown> | undefined
   #failure: Error | undefined
 
   constructor(world: World, pair: Pair, log: SourceContext['log']) {
@@ -51,7 +53,7 @@ export class TopicRefresher {
   /** Resolves after the first search. */
   async start(): Promise<void> {
     await this.#search()
-    this.#running = this.#run().catch((error) => {
+    this.#running = Promise.all([this.#run(), this.#reportUncopiedJobs()]).catch((error) => {
       this.#failure = error
     })
   }
@@ -78,6 +80,26 @@ export class TopicRefresher {
       if (copied === undefined || this.#pair.task !== 0) continue
       await this.#runIfDue('sync.topic.configs', () => this.#topics.syncConfigs(copied.keys()))
       await this.#runIfDue('sync.topic.acls', () => this.#topics.syncAcls())
+    }
+  }
+
+  /** Looks after each search, and warns once per topic. It has its own loop, so that a slow read delays no repair. */
+  async #reportUncopiedJobs(): Promise<void> {
+    const pair = this.#pair
+    const { signal } = this.#stopping
+    if (pair.task !== 0 || signal.aborted) return
+    const admin = pair.admin(pair.sourceKafka)
+    const committed = new LogReader(this.#world, pair, pair.sourceKafka, 'read_committed')
+    const reported = new Set<unknown>()
+
+    for (let searchCount = 0; !signal.aborted; await sleep(this.#world, TICK_MS, signal)) {
+      if (searchCount === this.#searchCount) continue
+      searchCount = this.#searchCount
+      const topics = [...(this.#copied?.keys() ?? [])].filter((topic) => !reported.has(topic))
+      for (const { fields, message } of await findUncopiedJobs({ admin, committed }, topics)) {
+        reported.add(fields.topic)
+        this.#log(message, 'WARN')
+      }
     }
   }
 

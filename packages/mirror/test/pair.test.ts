@@ -77,3 +77,7 @@ test('a flow has the logins of its two clusters and of no third, and a worker fo
     assert.notEqual(first[name], second[name])
   assert.match(first['value.converter'], /ByteArrayConverter$/)
 })
+
+test('an unknown replication policy is reported as an invalid setting', () => {
+  assert.throws(() => createPair({ 'replication.policy.class': 'Custom' }), { reason: 'SETTING_INVALID' })
+})

@@ -1,8 +1,10 @@
 // The pure decision of the cut-over check. A flow is ready if no finding is a blocker. A blocker means that moving now
 // could lose records, skip them, or corrupt state. Repeated delivery to a stateless group is only a warning.
 
+import { list } from '@odradek/connect'
 import { findRequiredSettings, isLeftToTarget } from '../copy-safety.ts'
 import { isScheduled } from '../schedule.ts'
+import { checkUncopiedJobs } from '../uncopied-jobs.ts'
 import type {
   Evidence,
   GroupEvidence,
@@ -11,7 +13,7 @@ import type {
   SchemaVersion,
   TopicEvidence
 } from './evidence.ts'
-import { createFinding, type Finding, type FindingCode } from './findings.ts'
+import { createFinding, type Finding, type FindingCode, type Reset } from './findings.ts'
 
 /** These findings do not go away unless MirrorMaker runs. */
 const UNFINISHED_WORK: readonly FindingCode[] = ['COPY_MISSING', 'RECORDS_PENDING', 'GROUP_NOT_SYNCED']
@@ -60,8 +62,8 @@ function* checkCopy({ topic, copyName, source, copy }: TopicEvidence, { settings
   }
 }
 
-function* checkRecords(evidence: TopicEvidence, { sourceName: source }: Evidence): Generator<Finding> {
-  const { topic, delayedCount, parkedCount } = evidence
+function* checkRecords(evidence: TopicEvidence, { sourceName: source, groups }: Evidence): Generator<Finding> {
+  const { topic } = evidence
   const select = (matches: (partition: PartitionEvidence) => boolean): number[] =>
     evidence.partitions.filter(matches).map(({ partition }) => partition)
 
@@ -79,7 +81,10 @@ function* checkRecords(evidence: TopicEvidence, { sourceName: source }: Evidence
   }
 
   for (const { partition, incidents } of evidence.partitions) {
-    yield* incidents.map((incident) =>
+    const open = incidents.filter(
+      ({ kind, offset }) => kind !== 'gap' || !wasPurged(evidence, { partition, offset }, groups)
+    )
+    yield* open.map((incident) =>
       incident.kind === 'gap'
         ? createFinding('RECORDS_LOST', {
             topic,
@@ -92,8 +97,29 @@ function* checkRecords(evidence: TopicEvidence, { sourceName: source }: Evidence
     )
   }
 
-  if (delayedCount > 0) yield createFinding('DELAYED_RECORDS', { topic, count: delayedCount })
-  if (parkedCount > 0) yield createFinding('PARKED_JOBS', { topic, count: parkedCount })
+  yield* checkUncopiedJobs(topic, evidence)
+}
+
+/** Streams and queue workers delete what they have processed from topics without retention. Nobody needs a copy of it. */
+function wasPurged(
+  { topic, source }: TopicEvidence,
+  last: { partition: number; offset: number },
+  groups: readonly GroupEvidence[]
+): boolean {
+  const isUnlimited = ['retention.ms', 'retention.bytes'].every((name) => Number(source.configs[name]) < 0)
+  const readers = groups
+    .flatMap(({ offsets }) => offsets)
+    .filter((at) => at.topic === topic && at.partition === last.partition)
+  return isUnlimited && readers.length > 0 && readers.every(({ sourceOffset }) => sourceOffset > last.offset)
+}
+
+/** A crash can lose a partition's last offset pair. A drained group then belongs at the end of the finished copy. */
+function planReset(offsets: readonly OffsetEvidence[], { topics, settings }: Evidence): Reset | undefined {
+  const topic = topics.find((each) => each.topic === offsets[0].topic)
+  if (topic?.copy === undefined || topic.partitions.some((each) => each.hasPendingRecords || each.hasOpenTransaction))
+    return undefined
+  if (!offsets.every(({ hasCaughtUp }) => hasCaughtUp)) return undefined
+  return { copy: topic.copyName, brokers: list(settings['target.cluster.bootstrap.servers']).join() }
 }
 
 function classifyOffset({ targetOffset, translatedOffset, safeOffset, isExact }: OffsetEvidence) {
@@ -103,9 +129,15 @@ function classifyOffset({ targetOffset, translatedOffset, safeOffset, isExact }:
   return targetOffset < (translatedOffset ?? 0) ? 'unsynced' : 'replays'
 }
 
-function* checkGroup({ group, isActive, stateTopics, offsets }: GroupEvidence, evidence: Evidence): Generator<Finding> {
+function* checkGroup(
+  { group, isActive, stateTopics, uncopiedInputs, offsets }: GroupEvidence,
+  evidence: Evidence
+): Generator<Finding> {
   for (const topic of stateTopics) {
     if (!keepsName(topic, evidence)) yield createFinding('STATE_NOT_COPIED', { group, topic })
+  }
+  for (const topic of uncopiedInputs.filter((input) => !stateTopics.includes(input))) {
+    yield createFinding('INPUT_NOT_COPIED', { group, topic }, stateTopics.length > 0 ? 'blocker' : 'warning')
   }
   if (isActive) yield createFinding('GROUP_ACTIVE', { group })
 
@@ -117,11 +149,12 @@ function* checkGroup({ group, isActive, stateTopics, offsets }: GroupEvidence, e
   for (const [topic, ofTopic] of Map.groupBy(settled, (offset) => offset.topic)) {
     for (const [kind, ofKind] of Map.groupBy(ofTopic, classifyOffset)) {
       const fields = { group, topic, partitions: ofKind.map(({ partition }) => partition).sort((a, b) => a - b) }
-      if (kind === 'unsynced') yield createFinding('GROUP_NOT_SYNCED', { ...fields, isSyncEnabled })
+      const reset = isActive ? undefined : planReset(ofKind, evidence)
+      if (kind === 'unsynced') yield createFinding('GROUP_NOT_SYNCED', { ...fields, isSyncEnabled, reset })
       if (kind === 'ahead') yield createFinding('GROUP_AHEAD', fields)
       // The copied state already includes the repeated records, so a Streams application would count them twice.
       if (kind === 'replays')
-        yield createFinding('GROUP_REPLAYS', fields, stateTopics.length > 0 ? 'blocker' : 'warning')
+        yield createFinding('GROUP_REPLAYS', { ...fields, reset }, stateTopics.length > 0 ? 'blocker' : 'warning')
     }
   }
 }

@@ -28,8 +28,11 @@ export interface TopicEvidence {
   readonly parkedCount: number
 }
 
-/** A group's offset in one source partition. All offsets here are offsets of the copy. */
+/** A group's offset in one source partition. Except for `sourceOffset`, these are offsets of the copy. */
 export interface OffsetEvidence extends TopicPartition {
+  readonly sourceOffset: number
+  /** The group has no unread record in the source. */
+  readonly hasCaughtUp: boolean
   readonly targetOffset: number | undefined
   /** Where MirrorMaker's next sync puts the group, if a pair translates its offset. */
   readonly translatedOffset: number | undefined
@@ -44,6 +47,8 @@ export interface GroupEvidence {
   readonly isActive: boolean
   /** The source's changelog and repartition topics that belong to this group as a Streams application. */
   readonly stateTopics: readonly string[]
+  /** The source topics in which the group has an offset, and which the flow does not select. */
+  readonly uncopiedInputs: readonly string[]
   readonly offsets: readonly OffsetEvidence[]
 }
 

@@ -3,7 +3,9 @@
 import { adviseOnReversal } from '../reversal.ts'
 
 type InPartitions = { topic: string; partitions: readonly number[] }
-type OfGroup = InPartitions & { group: string }
+/** Where a drained group can be reset to the end. */
+export type Reset = { copy: string; brokers: string }
+type OfGroup = InPartitions & { group: string; reset?: Reset | undefined }
 type OfSchema = { subject: string; version: number; id: number }
 
 interface Fields {
@@ -29,6 +31,7 @@ interface Fields {
   GROUP_NOT_SYNCED: OfGroup & { isSyncEnabled: boolean }
   GROUP_AHEAD: OfGroup
   GROUP_REPLAYS: OfGroup
+  INPUT_NOT_COPIED: { group: string; topic: string }
   STATE_NOT_COPIED: { group: string; topic: string }
   SCHEMA_MISSING: OfSchema & { schemasTopic: string }
   SCHEMA_CONFLICT: OfSchema & { schemasTopic: string; target: OfSchema }
@@ -49,6 +52,16 @@ const where = ({ topic, partitions }: InPartitions): string =>
   `${topic} (${partitions.length === 1 ? 'partition' : 'partitions'} ${partitions.join(', ')})`
 const schema = ({ subject, version, id }: OfSchema): string => `${subject} version ${version} (id ${id})`
 const START_OVER = 'copy it again (see "Start over" in the MirrorMaker guide)'
+
+function adviseOnOffsets({ group, partitions, reset }: OfGroup): string {
+  const wait = 'stopped in the target, and wait for sync.group.offsets.interval.seconds.'
+  if (reset === undefined) return `Let the group catch up in the source, keep it ${wait}`
+
+  const topics = partitions.map((partition) => `-t ${reset.copy}:${partition}`).join(' ')
+  const id = /^[\w.-]+$/.test(group) ? group : `'${group.replaceAll("'", "'\\''")}'`
+  const command = `odradek group reset ${id} ${topics} --to end -b ${reset.brokers}`
+  return `Keep the group ${wait} If this finding remains and no producer has moved yet, run: ${command}`
+}
 
 const TEXTS: { readonly [Code in FindingCode]: (fields: Fields[Code]) => [message: string, fix: string] } = {
   EVIDENCE_UNREADABLE: ({ reason }) => [
@@ -103,7 +116,7 @@ const TEXTS: { readonly [Code in FindingCode]: (fields: Fields[Code]) => [messag
   ],
   DELAYED_RECORDS: ({ topic, count }) => [
     `${topic} has delayed records or queue jobs (${count}), which are not copied until they are due.`,
-    'Wait until they are due, add them again in the target cluster, or migrate with backup and restore.'
+    `Wait until they are due, or migrate with backup and restore. Or use --accept DELAYED_RECORDS:${topic}, and add them again after the switch.`
   ],
   PARKED_JOBS: ({ topic, count }) => [
     `${topic} has parked jobs (${count}), which workers in the target cluster will not run.`,
@@ -123,9 +136,7 @@ const TEXTS: { readonly [Code in FindingCode]: (fields: Fields[Code]) => [messag
   ],
   GROUP_NOT_SYNCED: (fields) => [
     `Group ${fields.group} does not have its translated offsets for ${where(fields)} in the target cluster.`,
-    fields.isSyncEnabled
-      ? 'Let the group catch up in the source, keep it stopped in the target, and wait for sync.group.offsets.interval.seconds.'
-      : 'Set sync.group.offsets.enabled=true, and restart MirrorMaker.'
+    fields.isSyncEnabled ? adviseOnOffsets(fields) : 'Set sync.group.offsets.enabled=true, and restart MirrorMaker.'
   ],
   GROUP_AHEAD: (fields) => [
     `Group ${fields.group} could skip records of ${where(fields)}, because its offsets in the target are too high.`,
@@ -133,7 +144,11 @@ const TEXTS: { readonly [Code in FindingCode]: (fields: Fields[Code]) => [messag
   ],
   GROUP_REPLAYS: (fields) => [
     `Group ${fields.group} may process some records of ${where(fields)} again.`,
-    'Let the group catch up in the source. If it has, and no producer has moved yet, reset it to the end of the copy.'
+    adviseOnOffsets(fields)
+  ],
+  INPUT_NOT_COPIED: ({ group, topic }) => [
+    `Group ${group} also has offsets in ${topic}, which this flow does not copy.`,
+    `Add ${topic} to topics, and restart MirrorMaker. If the group no longer reads it, use --accept INPUT_NOT_COPIED:${topic}.`
   ],
   STATE_NOT_COPIED: ({ group, topic }) => [
     `The Streams application ${group} needs ${topic}, which this flow does not copy under that name.`,

@@ -2,10 +2,13 @@
 //
 // The reads are not atomic, so their order matters. MirrorMaker's positions come before the copies' offsets, so a copy
 // includes everything that its position claims. The source's end offsets are read again last, to notice late writes.
+// The groups' offsets in the target come before the logs and their offsets in the source, or a group that is synced
+// during the check would seem to be ahead.
 
 import { SCHEMAS_TOPIC, topicPartitionKey } from '@odradek/base'
 import { findGroupGap, findTopicGap } from '@odradek/operations/whole-lists'
 import type { World } from '@odradek/world'
+import { readGroupOffsets, toGroupRef } from '../group-offsets.ts'
 import { LogReader } from '../log-reader.ts'
 import { workerSettings } from '../maker.ts'
 import { type Pair, unmatchedPatterns } from '../pair.ts'
@@ -28,10 +31,13 @@ export async function readEvidence(
   const { source: sourceName = pair.source, schemasTopic = SCHEMAS_TOPIC } = options
   const reader = new LogReader(world, pair, pair.targetKafka, 'read_committed')
   const { offsets, ...workers } = await readWorkerState(pair, workerSettings(sourceName, settings), reader)
+  const listings = await pair.admin(pair.sourceKafka).listGroups()
+  const isSelected = pair.groupFilter()
+  const selected = listings.map(toGroupRef).filter(({ group }) => isSelected(group))
+  const synced = await readGroupOffsets(pair.admin(pair.targetKafka), selected)
   const clusters = await viewClusters(world, pair)
   const { source } = clusters
 
-  const listings = await source.admin.listGroups()
   const groups = await readSourceGroups(clusters, listings)
   const history = await SyncHistory.read(
     clusters,
@@ -57,7 +63,7 @@ export async function readEvidence(
     unmatchedPatterns: unmatched,
     listGaps: await findListGaps(clusters, schemasTopic),
     reversedTopics: await findReversedTopics(world, pair, offsets),
-    groups: await readGroups(clusters, groups, history),
+    groups: await readGroups(clusters, groups, history, synced),
     schemas: await readSchemas(clusters, schemasTopic),
     topics: await addLateWrites(
       clusters,

@@ -1,8 +1,8 @@
 // Reads the evidence about the selected groups that have an offset in a copied topic.
 
 import { topicPartitionKey } from '@odradek/base'
-import type { GroupListing } from '@odradek/client'
-import { type GroupOffset, type GroupRef, isActive, readGroupOffsets, toGroupRef } from '../group-offsets.ts'
+import type { GroupListing, Outcomes } from '@odradek/client'
+import { type GroupOffset, type GroupRef, isActive, readGroupProgress, toGroupRef } from '../group-offsets.ts'
 import { translateWith } from '../offset-syncs.ts'
 import { type Clusters, requireAll } from './clusters.ts'
 import type { GroupEvidence, OffsetEvidence } from './evidence.ts'
@@ -21,17 +21,24 @@ export async function readSourceGroups(
 ): Promise<SourceGroup[]> {
   const isSelected = pair.groupFilter()
   const selected = listings.filter(({ groupId }) => isSelected(groupId))
-  const committed = requireAll(await readGroupOffsets(source.admin, selected.map(toGroupRef)))
+  const isCopied = pair.topicFilter()
+  const committed = requireAll(await readGroupProgress(source.admin, selected.map(toGroupRef), isCopied))
 
   // The topics of billing-v2 also begin with "billing-", so the longest id is the owner.
   const ids = listings.map(({ groupId }) => groupId).sort((a, b) => b.length - a.length)
   const internal = [...source.topicIds.keys()].filter((topic) => STREAMS_TOPIC.test(topic))
   const stateTopics = Map.groupBy(internal, (topic) => ids.find((id) => topic.startsWith(`${id}-`)))
 
+  const findUncopied = (group: string): string[] => {
+    const inputs = new Set([...(committed.get(group)?.values() ?? [])].flatMap((at) => at?.topic ?? []))
+    return [...inputs].filter((topic) => source.topicIds.has(topic) && !isCopied(topic)).sort()
+  }
+
   const groups = selected.map((listing) => ({
     ...toGroupRef(listing),
     isActive: isActive(listing),
     stateTopics: stateTopics.get(listing.groupId) ?? [],
+    uncopiedInputs: findUncopied(listing.groupId),
     offsets: [...(committed.get(listing.groupId) ?? [])].flatMap(([key, at]) =>
       at && source.logs.has(key) ? [at] : []
     )
@@ -42,11 +49,12 @@ export async function readSourceGroups(
 export async function readGroups(
   clusters: Clusters,
   groups: readonly SourceGroup[],
-  history: SyncHistory
+  history: SyncHistory,
+  { values: synced, errors }: Outcomes<ReadonlyMap<string, GroupOffset | null>>
 ): Promise<GroupEvidence[]> {
-  const synced = requireAll(await readGroupOffsets(clusters.target.admin, groups))
   const evidence: GroupEvidence[] = []
   for (const group of groups) {
+    if (errors.has(group.group)) throw errors.get(group.group)
     const offsets: OffsetEvidence[] = []
     for (const committed of group.offsets) {
       offsets.push(await readOffset(clusters, history, { ...group, committed, synced: synced.get(group.group) }))
@@ -71,9 +79,12 @@ async function readOffset(
   const log = source.logs.get(topicPartitionKey(committed))!
   const copy = target.logs.get(copyKey)
   const targetOffset = synced?.get(copyKey)?.offset
+  const hasCaughtUp = (await source.committed.first(log, offset)) === undefined
   const known = {
     topic,
     partition,
+    sourceOffset: offset,
+    hasCaughtUp,
     targetOffset,
     translatedOffset: history.syncs.translate({ topic, partition }, offset)
   }
@@ -83,7 +94,6 @@ async function readOffset(
     return { ...known, targetOffset: undefined, safeOffset: 0, isExact: false }
   }
 
-  const hasCaughtUp = (await source.committed.first(log, offset)) === undefined
   const next = (await target.committed.first(copy, targetOffset))?.offset
   if (hasCaughtUp) return { ...known, safeOffset: copy.highWatermark, isExact: next === undefined }
 

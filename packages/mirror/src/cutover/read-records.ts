@@ -1,10 +1,11 @@
 // Reads the evidence about records. It inspects both ends of each partition, and does not compare every record.
 
-import { setAsideTopic, topicPartitionKey } from '@odradek/base'
+import { topicPartitionKey } from '@odradek/base'
 import type { ConsumerRecord } from '@odradek/client'
 import type { Incident } from '../incidents.ts'
 import { type LogRange, type LogReader, listPartitions } from '../log-reader.ts'
 import { settingsOfClient } from '../pair.ts'
+import { countUncopiedJobs } from '../uncopied-jobs.ts'
 import type { Clusters, ClusterView } from './clusters.ts'
 import type { PartitionEvidence, TopicEvidence } from './evidence.ts'
 import type { SyncHistory } from './sync-history.ts'
@@ -29,15 +30,13 @@ export async function readTopics(context: Context): Promise<TopicEvidence[]> {
     }
 
     const copyName = pair.copyName(topic)
-    const canDelay = facts.configs['odradek.deliver.at.enable'] === 'true'
     topics.push({
       topic,
       copyName,
       source: facts,
       copy: target.topics.get(copyName),
       partitions,
-      delayedCount: canDelay ? (await source.admin.describeBacklog(topic)).delayed : 0,
-      parkedCount: await countLiveKeys(source, setAsideTopic(topic))
+      ...(await countUncopiedJobs(source, { topic, configs: facts.configs, existing: source.topicIds }))
     })
   }
   return topics
@@ -124,14 +123,4 @@ async function countRecords(reader: LogReader, range: LogRange): Promise<number>
   let count = 0
   for await (const _ of reader.read(range)) count++
   return count
-}
-
-async function countLiveKeys({ topicIds, committed }: ClusterView, topic: string): Promise<number> {
-  if (!topicIds.has(topic)) return 0
-  const keys = new Set<string>()
-  for await (const { rawKey, rawValue } of committed.readTopic(topic)) {
-    if (rawValue === null) keys.delete(String(rawKey))
-    else keys.add(String(rawKey))
-  }
-  return keys.size
 }

@@ -51,13 +51,15 @@ function withGroup(change: Partial<OffsetEvidence>, stateTopics: string[] = [], 
   const offset = {
     topic: 'a',
     partition: 0,
+    sourceOffset: 5,
+    hasCaughtUp: false,
     targetOffset: 5,
     translatedOffset: 5,
     safeOffset: 5,
     isExact: true,
     ...change
   }
-  return { groups: [{ group: 'g', isActive, stateTopics, offsets: [offset] }] }
+  return { groups: [{ group: 'g', isActive, stateTopics, uncopiedInputs: [], offsets: [offset] }] }
 }
 const withTargetSchema = (change: Partial<SchemaVersion>) => ({
   schemas: { ...healthy.schemas, target: [{ ...schema, ...change }] }

@@ -22,6 +22,10 @@ const status: Verb = {
     await show(args, io, async () => {
       const flows = await statusOfFlows(resolve(io.cwd, args.rest[0]))
       hasProblems = flows.some(({ problems }) => problems.length > 0)
+      for (const { flow, warnings = [] } of flows) {
+        for (const warning of warnings) io.err(`Warning: ${flow}: ${warning}\n`)
+      }
+
       const rows = flows.flatMap(({ flow, topics, problems }) => [
         ...topics.map((topic) => ({ flow, ...topic })),
         ...problems.map((problem) => ({ flow, problem }))
