@@ -130,8 +130,11 @@ test('the requests of a type of group are unsupported without its feature', asyn
 
 test('a failure of the storage is not taken for an empty result', async (t) => {
   const fail = () => Promise.reject(new Error('planned'))
-  t.mock.method(server.logs, 'space', fail)
-  assert.equal(await call('DescribeLogDirs'), 'KAFKA_STORAGE_ERROR')
+  // The handler is called directly, so that the periodic disk check cannot see this failure and close the directory.
+  const { request, handle } = handlerNamed('DescribeLogDirs')
+  const space = t.mock.method(server.logs, 'space', fail)
+  assert.equal(errorsIn(await handle(server, request.create({}), partial({}))), 'KAFKA_STORAGE_ERROR')
+  space.mock.restore()
   t.mock.method(server.replicas.get('topic', 0)?.log ?? assert.fail(), 'offsetForTimestamp', fail)
   assert.equal(
     await call('ListOffsets', { topics: [{ name: 'topic', partitions: [{ timestamp: 1 }] }] }),
