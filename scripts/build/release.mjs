@@ -1,4 +1,4 @@
-// npm run release [-- --out FOLDER]: builds the tarballs, the Helm chart and the image of this version, and tries the
+// npm run release [-- --out FOLDER --allow-skipped]: builds the tarballs, the Helm chart and the image of this version, and tries the
 // files that it wrote. It needs Linux with glibc, helm and unshare, and uploads nothing. It runs only after
 // `npm test -- --all` has passed with the same sources.
 import { execFileSync, spawnSync } from 'node:child_process'
@@ -101,9 +101,13 @@ function writeChecksums(out) {
   return files
 }
 
-const { values } = parseArgs({ options: { out: { type: 'string', default: join(root, 'dist/release') } } })
+const { values } = parseArgs({
+  options: { out: { type: 'string', default: join(root, 'dist/release') }, 'allow-skipped': { type: 'boolean' } }
+})
 installMissing()
-const fullSuite = spawnSync(findNode(), [join(root, 'scripts/test/full-suite.ts')], { stdio: 'inherit' })
+const fullSuite = spawnSync(findNode(), [join(root, 'scripts/test/full-suite.ts'), ...process.argv.slice(2)], {
+  stdio: 'inherit'
+})
 if (fullSuite.status !== 0) process.exit(1)
 
 const missing = ['helm', 'unshare', 'ip', 'chroot'].filter((program) => spawnSync(program, ['--help']).error)

@@ -9,19 +9,25 @@ import { findTestFiles, root } from './test-files.ts'
 
 const lastPassFile = join(cacheDir, 'last-full-suite')
 
-export const openResults = (): SavedResults | undefined => SavedResults.open({ checkout: root, cacheDir })
+/** These variables change what the tests check, so a run with one of them neither saves nor uses results. */
+const OVERRIDES =
+  /^(SEEDS?|FAULTS|FUZZ_\w+|KILL_ROUNDS|ADMIN_COMMANDS|PREVIOUS_TESTS|TRANSCRIPT_TOOLS|GOLDENS_DIR|ODRADEK_(INTEROP_\w+|PACKAGE|PLAIN_SWEEPS|TEST_SECONDS))$/
 
-const countRemaining = (results: SavedResults): number =>
-  results.remaining([...STATIC_CHECKS, ...findTestFiles()]).length
+export function openResults(): SavedResults | undefined {
+  const hasOverride = Object.keys(process.env).some((name) => OVERRIDES.test(name))
+  return hasOverride ? undefined : SavedResults.open({ checkout: root, cacheDir })
+}
 
-/** Call it at the end of a run. Returns a line for the summary. */
+const wholeSuite = (): string[] => [...STATIC_CHECKS, ...findTestFiles()]
+
+/** Call it when a run ends or is interrupted. Returns a line for the summary. */
 export function concludeRun(results: SavedResults): string {
   if (results.haveSourcesChanged()) {
     results.discard()
     return 'The sources changed during this run, so its results do not count towards the full suite.'
   }
 
-  const remaining = countRemaining(results)
+  const remaining = results.remaining(wholeSuite()).length
   if (remaining === 0) {
     writeFileSync(lastPassFile, spawnSync('git', ['describe', '--always', '--dirty'], { cwd: root }).stdout)
     return 'The full suite has passed with these sources.'
@@ -30,12 +36,19 @@ export function concludeRun(results: SavedResults): string {
   return `The full suite has ${remaining} more files to pass: \`npm test -- --all\` runs them.${lastPass}`
 }
 
+function findReleaseObstacle(results: SavedResults | undefined, allowsSkipped: boolean): string | undefined {
+  if (results === undefined || results.remaining(wholeSuite(), ['passed', 'skipped']).length > 0)
+    return 'The full test suite has not passed with these sources. Run `npm test -- --all` first, in a Git checkout and without variables such as SEEDS.'
+
+  const skipped = results.remaining(wholeSuite())
+  if (skipped.length === 0 || allowsSkipped) return undefined
+  return `Tests were skipped in ${skipped.join(', ')}. Run \`npm test -- --all\` to see why. If this machine cannot run them, add --allow-skipped.`
+}
+
 if (import.meta.main) {
-  const results = openResults()
-  if (results === undefined || countRemaining(results) > 0) {
-    console.error(
-      'The full test suite has not passed with these sources. Run `npm test -- --all` in a Git checkout first.'
-    )
+  const obstacle = findReleaseObstacle(openResults(), process.argv.includes('--allow-skipped'))
+  if (obstacle !== undefined) {
+    console.error(obstacle)
     process.exitCode = 1
   }
 }

@@ -9,7 +9,7 @@ interface TestEvent {
   file?: string
   skip?: string | boolean
   todo?: string | boolean
-  details?: { type?: string; error?: Error & { cause?: unknown } }
+  details?: { type?: string; error?: Error & { cause?: unknown; failureType?: string } }
 }
 
 export interface Counts {
@@ -63,7 +63,7 @@ function onPass(event: TestEvent, counts: Counts): void {
 function onFail(event: TestEvent, counts: Counts): void {
   const error = event.details?.error
   // The failed subtests have been counted already.
-  if (/^\d+ subtests? failed$/.test(String(error?.message))) return
+  if (error?.failureType === 'subtestsFailed') return
 
   counts.failed += 1
   const cause = error?.cause instanceof Error ? error.cause : error

@@ -1,7 +1,7 @@
 // Runs `npm test`; selection.ts describes its arguments. A passing run prints only a summary, whose last line is
 // `N passed, N failed, N skipped`.
 import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { constants, tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { concludeRun, openResults } from './full-suite.ts'
 import { runInLanes } from './lanes.ts'
@@ -40,6 +40,7 @@ function readCommandLine(): Selection {
 async function runSelection(): Promise<void> {
   const { cpuLog } = setUpEnvironment()
   if (selection.action === 'restart') results?.discard()
+  for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => onInterrupt(signal))
 
   const { checks, files } = findWork()
   const { unit, simulations, endToEnd, exclusive } = planSchedule(files)
@@ -58,6 +59,11 @@ async function runSelection(): Promise<void> {
   for (const note of notes) console.log(note)
   console.log(`${totals.passed} passed, ${totals.failed} failed, ${totals.skips.length} skipped`)
   process.exit(totals.failed > 0 ? 1 : 0)
+}
+
+function onInterrupt(signal: 'SIGINT' | 'SIGTERM'): void {
+  if (results !== undefined) console.log(concludeRun(results))
+  process.exit(128 + constants.signals[signal])
 }
 
 function setUpEnvironment(): { cpuLog: string } {
@@ -123,7 +129,8 @@ async function runFiles(batch: readonly string[], argv: readonly string[] = []):
   totals.failed += failed
   totals.skips.push(...skips)
   for (const [file, elapsed] of seconds) elapsedSeconds.set(file, elapsed)
-  results?.record([...seconds.keys()], failed > 0 ? 'failed' : 'passed')
+  const outcome = skips.length > 0 ? 'skipped' : 'passed'
+  results?.record([...seconds.keys()], failed > 0 ? 'failed' : outcome)
 
   const rest = batch.filter((file) => !seconds.has(file))
   // A process that exited in its first file would do so again, so that file runs alone.

@@ -1,12 +1,12 @@
 // Saves which test files and static checks have passed, so that the full suite can resume and a release can require it.
-// A result is valid only for the exact sources and settings that produced it, and the latest result of a file counts.
+// A result is valid only for the exact sources that produced it, and the latest result of a file counts.
 import { spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { appendFileSync, existsSync, mkdirSync, readFileSync, rmSync, statSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 
-/** These variables change what the tests check. */
-const SETTINGS = ['SEEDS', 'FAULTS', 'FUZZ_SEED', 'FUZZ_SECONDS', 'ODRADEK_INTEROP_BROKER', 'ODRADEK_PLAIN_SWEEPS']
+/** `skipped` means that no test of the file failed, but some did not run. */
+export type Outcome = 'passed' | 'skipped' | 'failed'
 
 interface Location {
   readonly checkout: string
@@ -32,15 +32,15 @@ export class SavedResults {
   }
 
   /** Appends, so that shards can run at the same time. */
-  record(names: readonly string[], outcome: 'passed' | 'failed'): void {
+  record(names: readonly string[], outcome: Outcome): void {
     appendFileSync(this.#file, names.map((name) => `${name}\t${outcome}\n`).join(''))
   }
 
-  /** Returns the names that have failed or have not run. */
-  remaining(names: readonly string[]): string[] {
+  /** Returns the names that have not run, or whose latest outcome is not accepted. */
+  remaining(names: readonly string[], accepted: readonly Outcome[] = ['passed']): string[] {
     const lines = existsSync(this.#file) ? readFileSync(this.#file, 'utf8').split('\n') : []
     const outcomes = Object.fromEntries(lines.map((line) => line.split('\t')))
-    return names.filter((name) => outcomes[name] !== 'passed')
+    return names.filter((name) => !accepted.includes(outcomes[name]))
   }
 
   haveSourcesChanged(): boolean {
@@ -57,7 +57,7 @@ function fingerprintSources(checkout: string): string | undefined {
   const { status, stdout } = spawnSync('git', args, { cwd: checkout, encoding: 'utf8', maxBuffer: 2 ** 26 })
   if (status !== 0 || stdout === '') return undefined
 
-  const hash = createHash('sha256').update(JSON.stringify([process.version, SETTINGS.map((name) => process.env[name])]))
+  const hash = createHash('sha256').update(process.version)
   for (const file of stdout.split('\0').sort()) {
     const path = join(checkout, file)
     const stat = statSync(path, { throwIfNoEntry: false })

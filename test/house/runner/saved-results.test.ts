@@ -23,7 +23,9 @@ test('a later run repeats the files whose latest result is not a pass', (t) => {
   open().record(['a', 'b'], 'passed')
   open().record(['b', 'c'], 'failed')
   open().record(['c'], 'passed')
-  assert.deepEqual(open().remaining(['a', 'b', 'c', 'd']), ['b', 'd'])
+  open().record(['e'], 'skipped')
+  assert.deepEqual(open().remaining(['a', 'b', 'c', 'd', 'e']), ['b', 'd', 'e'])
+  assert.deepEqual(open().remaining(['b', 'd', 'e'], ['passed', 'skipped']), ['b', 'd'])
 
   open().discard()
   assert.deepEqual(open().remaining(['a']), ['a'])
