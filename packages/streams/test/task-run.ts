@@ -59,4 +59,10 @@ export class TaskRun {
     await this.work()
     this.#storage.commit(new Map())
   }
+
+  /** Like the real drivers, closes the task and then its storage, which owns the entries of in-memory stores. */
+  async close(): Promise<void> {
+    await this.task.close()
+    await this.#storage.close()
+  }
 }

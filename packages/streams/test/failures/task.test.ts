@@ -170,7 +170,7 @@ test('a full cache is flushed each time, all stores are flushed for a commit, an
   run.add('in', 'e', 'lost', 1)
   await run.work()
   const store = storeOf(context)
-  void task.close()
+  await run.close()
   assert.deepEqual(sent(), [])
   assert.equal(cache.usedBytes, 0)
   assert.equal(store.approximateNumEntries(), 0)
