@@ -13,6 +13,7 @@ import type { World } from '@odradek/world'
 import { requireSettled } from '../errors.ts'
 import type { ReadOptions } from '../runtime/options.ts'
 import { StoreBase } from '../state/store-base.ts'
+import { isLossAccepted } from '../state/unlogged-data.ts'
 import { readPositions, type TaskChangelog } from './task-changelog.ts'
 import { readTopicIds, verifyState } from './verify-state.ts'
 
@@ -75,6 +76,8 @@ export async function seekToStores(
       details,
       isTransactional,
       isRenamed: changelog.isRenamed,
+      localEntries: changelog.findLocalEntries(),
+      isLossAccepted: isLossAccepted(store.name, host.options.acceptStateLoss),
       topicId: { stored: details.topicId, current: topicIds.get(topic) },
       partitions: [{ offset, startOffset, endOffset: Math.min(endOffset, changelog.upTo) }],
       clear: () => changelog.clear()

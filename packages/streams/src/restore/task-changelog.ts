@@ -1,7 +1,8 @@
 // The position of one store of a task in its changelog, while the task is restored or is a standby.
 import type { TopicPartition } from '@odradek/client'
-import type { CheckpointDetails } from '../state/checkpoint.ts'
+import type { CheckpointDetails, ReuseEvidence } from '../state/checkpoint.ts'
 import type { StateStore } from '../state/state-store.ts'
+import { StoreBase } from '../state/store-base.ts'
 import type { TaskStorage } from '../state/task-storage.ts'
 import type { RestoreWriter } from './restore-writer.ts'
 
@@ -62,6 +63,14 @@ export class TaskChangelog implements TopicPartition {
   get position(): number {
     const { name } = this.store
     return this.task.stagedPositions.get(name) ?? this.task.positions.get(name) ?? 0
+  }
+
+  findLocalEntries(): ReuseEvidence['localEntries'] {
+    const { details, store, task } = this
+    // A custom StateStore may keep entries that it never logs.
+    const mustBeEmpty = details.isUnlogged || (this.position === 0 && store instanceof StoreBase)
+    if (details.isFollowed || !mustBeEmpty || !task.storage.hasDurableEntries?.(store.name)) return undefined
+    return details.isUnlogged ? 'unlogged' : 'at-offset-zero'
   }
 
   clear(): void {

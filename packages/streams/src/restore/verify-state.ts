@@ -3,16 +3,19 @@ import { ZERO_UUID } from '@odradek/base'
 import { type Admin, KafkaError } from '@odradek/client'
 import type { World } from '@odradek/world'
 import { type CheckpointDetails, decideReuse, type RebuildReason, type ReuseEvidence } from '../state/checkpoint.ts'
+import { loggingEnabled } from '../state/unlogged-data.ts'
 
 interface VerifyHost {
   readonly admin: Admin
   readonly world: World
 }
 
-interface LocalStore extends Pick<ReuseEvidence, 'topicId' | 'partitions' | 'isTransactional' | 'isRenamed'> {
+interface LocalStore
+  extends Pick<ReuseEvidence, 'topicId' | 'partitions' | 'isTransactional' | 'isRenamed' | 'localEntries'> {
   readonly name: string
   readonly topic: string
   readonly details: CheckpointDetails
+  readonly isLossAccepted?: boolean
   clear(): void
 }
 
@@ -24,6 +27,8 @@ const DESCRIBE_TRIES = 50
 const DESCRIBE_RETRY_MS = 100
 
 const explanations: Record<RebuildReason, string> = {
+  unlogged: 'acceptStateLoss discards the entries that were written without a changelog',
+  'no-checkpoint': 'its entries have no checkpoint',
   unreadable: 'its checkpoint is unreadable',
   'layout-changed': 'its layout has changed',
   'topic-changed': 'it was built from a topic with another id',
@@ -33,10 +38,10 @@ const explanations: Record<RebuildReason, string> = {
 
 /** Returns false if the store was emptied. */
 export async function verifyState(host: VerifyHost, store: LocalStore, signal: AbortSignal): Promise<boolean> {
-  const { name, topic, details, topicId, partitions = [], isTransactional, isRenamed } = store
+  const { name, topic, details, topicId, partitions = [], isTransactional, isRenamed, localEntries } = store
   const nowMs = host.world.clock.now()
   const ageMs = details.isFollowed || details.upToDateMs === undefined ? undefined : nowMs - details.upToDateMs
-  const evidence = { hasChangelog: true, topicId, partitions, isTransactional, isRenamed, ageMs }
+  const evidence = { hasChangelog: true, topicId, partitions, isTransactional, isRenamed, localEntries, ageMs }
 
   // The retention is requested only if the decision depends on it.
   let decision = decideReuse({ ...evidence, tombstoneRetentionMs: 0 })
@@ -44,6 +49,7 @@ export async function verifyState(host: VerifyHost, store: LocalStore, signal: A
     decision = decideReuse({ ...evidence, tombstoneRetentionMs: await readTombstoneRetention(host, topic, signal) })
   signal.throwIfAborted()
 
+  if (decision === 'unlogged' && !store.isLossAccepted) throw loggingEnabled([name])
   if (decision !== 'reuse') {
     const message = `Rebuilding the store ${name} from ${topic}, because ${explanations[decision]}`
     host.world.logger.log('INFO', 'odradek.streams', message)
@@ -51,6 +57,7 @@ export async function verifyState(host: VerifyHost, store: LocalStore, signal: A
   }
   details.topicId = topicId?.current
   details.upToDateMs ??= nowMs
+  details.isUnlogged = false
   details.isFollowed = true
   return decision === 'reuse'
 }

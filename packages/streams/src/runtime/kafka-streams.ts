@@ -36,7 +36,7 @@ import type { ReadOnlySessionStore } from '../state/session-store.ts'
 import type { ReadOnlyWindowStore } from '../state/window-store.ts'
 import type { OffsetToCommit } from '../thread/record-collector.ts'
 import { StreamThread, type ThreadHost } from '../thread/stream-thread.ts'
-import { locateUnloggedStores } from '../thread/unlogged-stores.ts'
+import { reconcileUnloggedData, refuseEnabledLogging } from '../thread/unlogged-stores.ts'
 import { requireExplicitNames } from '../topology/explicit-names.ts'
 import type { Topology } from '../topology/topology.ts'
 import { UpgradeCheck } from '../upgrade/startup.ts'
@@ -208,11 +208,7 @@ export class KafkaStreams implements AsyncDisposable {
       this.#opening = opening
       this.#processId = await opening
 
-      await this.#prepareTopics()
-      if (this.#closing === undefined) {
-        this.#opening = this.#folder.moveStores(locateUnloggedStores(this.#topology.builder, this.#options.dslStores))
-        await this.#opening
-      }
+      await this.#prepareState()
       await this.#global.start(this.#options.stateRestoreListener)
       this.#isGlobalLoaded = true
 
@@ -477,7 +473,7 @@ export class KafkaStreams implements AsyncDisposable {
     this.#setState(isFailed ? 'ERROR' : 'NOT_RUNNING')
   }
 
-  async #prepareTopics(): Promise<void> {
+  async #prepareState(): Promise<void> {
     const probe = this.#kafka.consumer()
     const counts = await this.#awaitSources(probe).finally(() => probe.close())
     const { missing } = this.#internalTopics.plan(counts)
@@ -486,16 +482,27 @@ export class KafkaStreams implements AsyncDisposable {
       throw new KafkaError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, { message, retriable: false })
     }
 
+    const host = {
+      options: this.#options,
+      topology: this.#topology.builder,
+      folder: this.#folder,
+      topics: new Set(counts.keys()),
+      warn: (message: string) => this.#warn(message, undefined)
+    }
+    refuseEnabledLogging(host)
+
     const upgrade = new UpgradeCheck({
+      ...host,
       world: this.#world,
       kafka: this.#kafka,
       admin: this.#admin,
-      options: this.#options,
-      topology: this.#topology.builder,
-      plan: (current) => this.#internalTopics.plan(current),
-      warn: (message) => this.#warn(message, undefined)
+      plan: (current) => this.#internalTopics.plan(current)
     })
     await this.#prepare(await upgrade.run(counts))
+
+    if (this.#closing !== undefined) return
+    this.#opening = reconcileUnloggedData(host)
+    await this.#opening
   }
 
   /**

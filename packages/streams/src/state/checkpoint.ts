@@ -23,6 +23,8 @@ export interface ReuseEvidence {
   readonly topicId?: { readonly stored: string | undefined; readonly current: string | undefined }
   /** The store uses the changelog of another name, so local state under its own name may be another store's. */
   readonly isRenamed?: boolean
+  /** The store has entries, and either ran without a changelog or has read nothing from it. */
+  readonly localEntries?: 'unlogged' | 'at-offset-zero'
   readonly partitions?: readonly PartitionEvidence[]
   /** The changelog is written in transactions, so its last offset is a transaction marker. */
   readonly isTransactional?: boolean
@@ -32,11 +34,23 @@ export interface ReuseEvidence {
   readonly tombstoneRetentionMs?: number
 }
 
-export type RebuildReason = 'unreadable' | 'layout-changed' | 'topic-changed' | 'out-of-range' | 'too-old'
+/** `unlogged` deletes the only copy of some entries, so it needs the user's consent. */
+export type RebuildReason =
+  | 'unlogged'
+  | 'no-checkpoint'
+  | 'unreadable'
+  | 'layout-changed'
+  | 'topic-changed'
+  | 'out-of-range'
+  | 'too-old'
 
 export function decideReuse(evidence: ReuseEvidence): 'reuse' | RebuildReason {
   const { partitions = [], ageMs, tombstoneRetentionMs = Number.POSITIVE_INFINITY } = evidence
   if (!evidence.hasChangelog) return 'reuse'
+  if (evidence.localEntries === 'unlogged') return 'unlogged'
+  // A custom store also has such entries after a crash during its first commit, but then the changelog has them too.
+  if (evidence.localEntries === 'at-offset-zero')
+    return partitions.every(({ endOffset }) => endOffset === 0) ? 'unlogged' : 'no-checkpoint'
   if (evidence.isUnreadable) return 'unreadable'
   if (differs(evidence.layout)) return 'layout-changed'
   if (differs(evidence.topicId)) return 'topic-changed'
@@ -62,6 +76,8 @@ export class CheckpointDetails {
   /** The store needs no tombstone that the changelog could have compacted before this wall-clock time. */
   upToDateMs: number | undefined
   segments: SegmentLayout | undefined
+  /** The store last ran without a changelog. */
+  isUnlogged = false
   /** This process has accepted the state and has followed the changelog since. Not saved. */
   isFollowed = false
   #observed: { readonly endOffsets: readonly number[]; readonly atMs: number } | undefined
@@ -73,6 +89,7 @@ export class CheckpointDetails {
     if (saved.position !== position) return details
 
     const { topicId, upToDateMs, segmentMs, hasIndex } = saved
+    details.isUnlogged = saved.isUnlogged === true
     if (typeof topicId === 'string') details.topicId = topicId
     if (typeof upToDateMs === 'number') details.upToDateMs = upToDateMs
     if (typeof segmentMs === 'number' && segmentMs > 0) details.segments = { segmentMs, hasIndex: hasIndex === true }
@@ -82,8 +99,9 @@ export class CheckpointDetails {
   /** Returns undefined if there is nothing to save. */
   encode(position: string): string | undefined {
     const { topicId, upToDateMs, segments } = this
-    if ((topicId ?? upToDateMs ?? segments) === undefined) return undefined
-    return JSON.stringify({ position, topicId, upToDateMs, ...segments })
+    const isUnlogged = this.isUnlogged || undefined
+    if ((topicId ?? upToDateMs ?? segments ?? isUnlogged) === undefined) return undefined
+    return JSON.stringify({ position, topicId, upToDateMs, isUnlogged, ...segments })
   }
 
   /** Keeps an earlier observation until it is reached, so that a store that always lags a little still advances. */

@@ -81,8 +81,8 @@ export class OwnStorage implements TaskStorage {
     const details = this.#builtIn.details(name, opened.checkpoint || '0')
     opened.map.owner = { details, hasChangelog: isRestorable, clear: () => this.clear(name) }
     // Entries without a checkpoint may have been deleted since, and compaction removes such deletions from the
-    // changelog.
-    if (isRestorable && opened.checkpoint === '') opened.map.clear()
+    // changelog. Entries that never had a changelog are left to `decideReuse`.
+    if (isRestorable && opened.checkpoint === '' && !details.isUnlogged) opened.map.clear()
     return index ?? opened.map
   }
 
@@ -141,6 +141,10 @@ export class OwnStorage implements TaskStorage {
       this.#failedCommit = { error }
       throw error
     }
+  }
+
+  hasDurableEntries(store: string): boolean {
+    return this.#opened.get(store)?.map.hasDurableEntries() ?? this.#builtIn.hasDurableEntries?.(store) ?? false
   }
 
   isStaged(store: string): boolean {

@@ -33,6 +33,7 @@ export interface TaskStorage {
    * call that no longer lists a staged store merges its changes.
    */
   commitInBackground?(checkpoints: Checkpoints, bulkLoading?: ReadonlySet<string>): Promise<void>
+  hasDurableEntries?(store: string): boolean
   isStaged?(store: string): boolean
   /** Deletes the state of the store. */
   clear(store: string): void

@@ -222,6 +222,10 @@ export class ThreadTasks {
     for (const [name, store] of task.stores()) metrics.watch(store, storage.isOnDisk(name))
     for (const [name, cache] of task.caches()) metrics.watchCache(name, cache)
 
+    for (const [name] of task.stores()) {
+      if (!hasChangelog(topology, name)) storage.details(name).isUnlogged = true
+    }
+
     const positions = new Map([...task.stores()].map(([name]) => [name, storage.storeOffset(name)]))
     const restoring = new AbortController()
     const slot: Slot = {

@@ -37,7 +37,12 @@ function createFolder(t: TestContext, options: StreamsOptions = {}, size?: numbe
   t.mock.method(
     DiskStorage,
     'open',
-    calls.method('storage.open', () => ({ offsetSum: 7, storeNames: () => [], close: calls.method('storage.close') }))
+    calls.method('storage.open', () => ({
+      offsetSum: 7,
+      storeNames: () => [],
+      unloggedStores: () => [],
+      close: calls.method('storage.close')
+    }))
   )
   const folder = new StateFolder(
     world,

@@ -92,6 +92,10 @@ export class DiskBytes implements SortedBytes {
     return this.unwrittenBytes > 0
   }
 
+  hasDurableEntries(): boolean {
+    return this.#disk.read({}, 1).length > 0
+  }
+
   get(key: string): Buffer | undefined {
     this.#prepareRead()
     return this.#written.get(key) ?? (this.#isDeleted(key) ? undefined : this.#disk.get(key))

@@ -9,6 +9,7 @@ import { CheckpointDetails, decideReuse } from '../checkpoint.ts'
 import type { SortedBytes } from '../sorted-bytes.ts'
 import type { StoreBuilder } from '../state-store.ts'
 import { type Checkpoints, MemoryStorage, type TaskStorage } from '../task-storage.ts'
+import type { UnloggedStore } from '../unlogged-data.ts'
 import { DiskBytes } from './disk-bytes.ts'
 import { isTruncated } from './lmdb-file.ts'
 import { type Database, LmdbMap } from './lmdb-map.ts'
@@ -132,7 +133,7 @@ export class DiskStorage implements TaskStorage {
   open(store: StoreBuilder, part: string | undefined, isRestorable = store.changelog !== undefined): SortedBytes {
     if (!store.isPersistent) return this.memory.open(store, part)
     const name = `store:${store.name}${part === undefined ? '' : `:${part}`}`
-    const map = new DiskBytes(new LmdbMap(name, { db: this.#database(name), emptyKeys: this.#emptyKeys }))
+    const map = new DiskBytes(this.#openMap(name))
     this.#maps.set(store.name, [...(this.#maps.get(store.name) ?? []), map])
     const position = this.readCheckpoint(store.name) ?? '0'
     const details = this.details(store.name, position)
@@ -173,6 +174,10 @@ export class DiskStorage implements TaskStorage {
 
   storeOffset(store: string): number {
     return Number(this.readCheckpoint(store) ?? 0)
+  }
+
+  hasDurableEntries(store: string): boolean {
+    return this.#maps.get(store)?.some((map) => map.hasDurableEntries()) ?? false
   }
 
   isStaged(store: string): boolean {
@@ -318,10 +323,7 @@ export class DiskStorage implements TaskStorage {
   moveStore(store: string, target: DiskStorage): void {
     if (target.storeNames().includes(store)) return
 
-    // LMDB lists its databases in the root database, with a terminating zero byte.
-    const names = Array.from(this.#root.getRange({}), ({ key }) => String(key).replace(/\0$/, '')).filter((name) =>
-      `${name}:`.startsWith(`store:${store}:`)
-    )
+    const names = this.#mapNames().get(store) ?? []
     const maps = names.map((name) => ({ from: this.#database(name), to: target.#database(name) }))
     const metadata = [
       { from: this.#positions, to: target.#positions, key: Buffer.from(store) },
@@ -339,13 +341,61 @@ export class DiskStorage implements TaskStorage {
           if (value !== undefined) to.put(key, value)
         }
       })
-      this.#root.transactionSync(() => {
-        for (const { from } of maps) from.clearSync()
-        for (const { from, key } of metadata) from.remove(key)
-      })
     } catch (cause) {
       throw target.#writeFailure(cause)
     }
+    this.deleteStore(store)
+  }
+
+  /** Deletes a store that is not open, in one transaction. */
+  deleteStore(store: string): void {
+    const maps = (this.#mapNames().get(store) ?? []).map((name) => this.#openMap(name))
+    try {
+      this.#root.transactionSync(() => {
+        for (const map of maps) map.clear()
+        this.#positions.remove(Buffer.from(store))
+        for (const key of [keyOfFormat(store), detailsKey(store)]) this.#formats.remove(key)
+      })
+    } catch (cause) {
+      throw this.#writeFailure(cause)
+    }
+  }
+
+  /** The stores that were written without a changelog, except those that are known to be empty. */
+  unloggedStores(): UnloggedStore[] {
+    const maps = this.#mapNames()
+    return [...new Set([...maps.keys(), ...this.#describedStores()])].flatMap((name): UnloggedStore[] => {
+      const position = this.#positions.getBinary(Buffer.from(name))?.toString() ?? '0'
+      const details = CheckpointDetails.decode(this.#formats.getBinary(detailsKey(name))?.toString(), position)
+      const isRecorded = details.isUnlogged
+      const hasFollowedChangelog = position !== '0' || details.upToDateMs !== undefined
+      if (!isRecorded && hasFollowedChangelog) return []
+
+      const hasEntries = maps.get(name)?.some((map) => this.#openMap(map).count() > 0)
+      return (hasEntries ?? isRecorded) ? [{ name, isCustom: !maps.has(name), isRecorded }] : []
+    })
+  }
+
+  /** By store. LMDB lists its databases in the root database, with a terminating zero byte. */
+  #mapNames(): Map<string, string[]> {
+    const names = Array.from(this.#root.getRange({}), ({ key }) => String(key).replace(/\0$/, ''))
+    const maps = names.filter((name) => name.startsWith('store:'))
+    // The name of a store without a changelog may itself contain colons.
+    const longestFirst = this.#describedStores().sort((a, b) => b.length - a.length)
+    return Map.groupBy(
+      maps,
+      (map) => longestFirst.find((store) => `${map}:`.startsWith(`store:${store}:`)) ?? map.split(':')[1]
+    )
+  }
+
+  /** The stores with a format or with checkpoint details. */
+  #describedStores(): string[] {
+    const names = Array.from(this.#formats.getRange({}), ({ key }) => String(key).replace(/^\0/, ''))
+    return names.filter((name) => name !== '')
+  }
+
+  #openMap(name: string): LmdbMap {
+    return new LmdbMap(name, { db: this.#database(name), emptyKeys: this.#emptyKeys })
   }
 
   async close(): Promise<void> {

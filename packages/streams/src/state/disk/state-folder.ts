@@ -10,6 +10,7 @@ import { isPortableName, type World } from '@odradek/world'
 import type { TaskId } from '../../processor/task-id.ts'
 import type { StreamsSettings } from '../../runtime/settings.ts'
 import { MemoryStorage, type TaskStorage } from '../task-storage.ts'
+import type { UnloggedData, UnloggedStore } from '../unlogged-data.ts'
 import { DiskStorage, deleteStores, type Lock, STORES_FILE, tryLock } from './disk-storage.ts'
 import { isTruncated } from './lmdb-file.ts'
 
@@ -21,6 +22,7 @@ export class StateFolder {
   readonly #unused = new Map<TaskId, { readonly offsetSum: number; readonly sinceMs: number }>()
   readonly #inUse = new Set<TaskId>()
   readonly #storesAtStart = new Map<TaskId, readonly string[]>()
+  readonly #unlogged = new Map<TaskId, readonly UnloggedStore[]>()
   #lock: Lock | undefined
 
   constructor(world: World, settings: StreamsSettings) {
@@ -72,10 +74,20 @@ export class StateFolder {
     }
   }
 
+  /** Valid after `start`, and before any task opens. */
+  unloggedData(): UnloggedData[] {
+    return [...this.#unlogged].flatMap(([taskId, stores]) => stores.map((store) => ({ ...store, taskId })))
+  }
+
+  deleteStore({ taskId, name }: UnloggedData): Promise<void> {
+    return this.#withTask(taskId, name, (storage) => storage.deleteStore(name))
+  }
+
   async #withTask(id: TaskId, store: string, use: (storage: DiskStorage) => void | Promise<void>): Promise<void> {
     const storage = await DiskStorage.open(this.#world, `${this.#path}/${id}`, { unlogged: [store] })
     try {
       await use(storage)
+      this.#unlogged.set(id, storage.unloggedStores())
     } finally {
       await this.closeTask(id, storage)
     }
@@ -173,6 +185,7 @@ export class StateFolder {
     } else {
       const storage = await DiskStorage.open(this.#world, folder, { held: lock })
       this.#storesAtStart.set(id, storage.storeNames())
+      this.#unlogged.set(id, storage.unloggedStores())
       await this.closeTask(id, storage)
     }
   }
