@@ -2,6 +2,8 @@
 import assert from 'node:assert/strict'
 import { partial } from '@odradek/testkit/partial'
 import { changelogReader, seekToStores } from '../../src/restore/restorer.ts'
+import { TaskChangelog } from '../../src/restore/task-changelog.ts'
+import { MemoryStorage } from '../../src/state/task-storage.ts'
 import { type StartOptions, seekToStart } from '../../src/thread/start-offsets.ts'
 import { createHost, deleteBefore, fill, IN_0, scenario, signal } from './support.ts'
 
@@ -43,15 +45,29 @@ scenario(
     const consumer = changelogReader(host)
     const seek = async (position: number, upTo = Number.POSITIVE_INFINITY) => {
       let isEmptied = false
-      const changelog = {
-        ...IN_0,
-        isSource: false,
-        position,
-        upTo,
-        clear: () => (isEmptied = true),
-        advance: (next: number) => (changelog.position = next)
-      }
-      await seekToStores(host, consumer, [partial(changelog)], signal)
+      const changelog = new TaskChangelog(
+        {
+          storage: new MemoryStorage(),
+          writer: partial({ writing: Promise.resolve() }),
+          positions: new Map([['s', position]]),
+          stagedPositions: new Map()
+        },
+        {
+          ...IN_0,
+          store: partial({
+            name: 's',
+            onCleared: () => {
+              isEmptied = true
+            }
+          }),
+          isSource: false,
+          isTransactional: false,
+          isRenamed: false,
+          upTo,
+          onRecords() {}
+        }
+      )
+      await seekToStores(host, consumer, [changelog], signal)
       return { isEmptied, from: await consumer.position(IN_0) }
     }
 
