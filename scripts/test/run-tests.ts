@@ -104,7 +104,7 @@ function findWork(): { checks: readonly string[]; files: readonly string[] } {
 
 function describeOtherFiles(): string {
   const names = {
-    unit: 'slow unit tests',
+    unit: 'slow or cross-package tests',
     golden: 'golden tests',
     sim: 'simulations',
     fuzz: 'fuzz tests',

@@ -20,7 +20,7 @@ export function planSchedule(files: readonly string[]): Schedule {
   const isLongRun = process.env.ODRADEK_TEST_SECONDS !== undefined
 
   return {
-    unit: [...toBatches([...fuzz, ...slow], 1), ...toBatches(quick, 40)],
+    unit: [...toBatches(fuzz, 1), ...toBatches(slow, 6), ...toBatches(quick, 40)],
     simulations: toBatches(sim.toReversed(), isLongRun ? 1 : 8),
     endToEnd: endToEnd.filter(([file]) => !EXCLUSIVE.test(file)),
     exclusive: endToEnd.filter(([file]) => EXCLUSIVE.test(file))

@@ -38,11 +38,44 @@ export const GATE_END_TO_END: readonly string[] = [
   ...QUICK_END_TO_END
 ]
 
+/** Exhaustive tests that are too expensive for the gate. It keeps the model-based test of each feature. */
+export const FULL_SUITE_ONLY: readonly string[] = [
+  'packages/broker/test/disks/damaged-files.slow.test.ts',
+  'packages/cli/test/server-heap.slow.test.ts',
+  'packages/client/test/hostile/leaks.sim.ts',
+  'packages/client/test/hostile/lying-broker.sim.ts',
+  'packages/console/test/broker-metrics.slow.test.ts',
+  'packages/protocol/test/records-bombs.slow.test.ts',
+  'packages/storage/test/recovery/every-crash.sim.ts',
+  'packages/storage/test/recovery/interrupted.sim.ts',
+  'test/backup/writing/evidence.sim.ts',
+  'test/client/backlog.sim.ts',
+  'test/client/consumer/share-worker.sim.ts',
+  'test/client/faults/every-failure.sim.ts',
+  'test/client/kafkajs/kafkajs-types.slow.test.ts',
+  'test/cluster/tiered/tiered-lost-copies.sim.ts',
+  'test/cluster/tiered/tiered-replay.sim.ts',
+  'test/cluster/tiered/tiered-wrong-store.sim.ts',
+  'test/operations/balance.sim.ts',
+  'test/operations/failure-paths.sim.ts',
+  'test/operations/failure-paths.slow.test.ts',
+  'test/operations/remedies.sim.ts',
+  'test/operations/shop/commands.sim.ts',
+  'test/operations/shop/forms.sim.ts',
+  'test/operations/shop/reads.sim.ts',
+  'test/operations/shop/several-items.sim.ts',
+  'test/operations/tasks.sim.ts',
+  'test/operations/whole-picture.sim.ts',
+  'test/streams/bulk-restore.slow.test.ts',
+  'test/streams/upgrades.slow.test.ts'
+]
+
 export function isInQuickTier(file: string): boolean {
-  return (file.endsWith('.test.ts') && !isSlowUnitTest(file)) || QUICK_END_TO_END.includes(file)
+  const isFastUnitTest = file.startsWith('packages/') && testKind(file) === 'unit' && !isSlowUnitTest(file)
+  return isFastUnitTest || QUICK_END_TO_END.includes(file)
 }
 
 export function isInGate(file: string): boolean {
   const kind = testKind(file)
-  return kind === 'e2e' ? GATE_END_TO_END.includes(file) : kind !== 'fuzz'
+  return kind === 'e2e' ? GATE_END_TO_END.includes(file) : kind !== 'fuzz' && !FULL_SUITE_ONLY.includes(file)
 }

@@ -5,7 +5,7 @@ import { AREAS, findArea, isInArea } from '../../../scripts/test/areas.ts'
 import { planSchedule } from '../../../scripts/test/schedule.ts'
 import { selectTests } from '../../../scripts/test/selection.ts'
 import { findTestFiles, root } from '../../../scripts/test/test-files.ts'
-import { GATE_END_TO_END } from '../../../scripts/test/tiers.ts'
+import { FULL_SUITE_ONLY, GATE_END_TO_END } from '../../../scripts/test/tiers.ts'
 
 const allFiles = findTestFiles()
 const select = (...args: string[]) => selectTests(args, { allFiles, isCi: false })
@@ -29,11 +29,12 @@ test('the gate has an end-to-end test of every area, and each of those files exi
   assert.deepEqual(missingFrom(allFiles, GATE_END_TO_END), [])
 })
 
-test('CI runs the gate, which includes the quick tests and every simulation', () => {
+test('CI runs the gate, which includes the quick tests and every simulation that is not listed as too expensive', () => {
   const gate = selectTests([], { allFiles, isCi: true })
   assert.deepEqual(gate, select('--gate'))
   assert.ok(gate.hasStaticChecks)
-  assert.deepEqual(missingFrom(gate.files, [...select().files, ...select('--only', 'sim').files]), [])
+  assert.deepEqual(missingFrom(gate.files, select().files), [])
+  assert.deepEqual(missingFrom(gate.files, select('--only', 'unit,golden,sim').files), FULL_SUITE_ONLY.toSorted())
 })
 
 for (const [source, area, distantTest] of [
