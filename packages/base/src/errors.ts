@@ -19,7 +19,7 @@ export class OdradekError extends Error {
   readonly code: OdradekErrorCode
   readonly retriable: boolean
   /** The specific cause, where one `code` covers several. Unlike the message, it is stable across releases. */
-  declare readonly reason?: string
+  declare readonly reason?: string | undefined
   /** The fields that belong to `reason`. */
   declare readonly details?: Readonly<Record<string, unknown>>
 
