@@ -480,16 +480,23 @@ describe('the package odradek', () => {
       const [name] = readdirSync(caches, { recursive: true, encoding: 'utf8' }).filter((path) =>
         path.includes('odradek-broker-')
       )
-      return { path: join(caches, name), inode: statSync(join(caches, name)).ino }
+      return name === undefined ? undefined : { path: join(caches, name), inode: statSync(join(caches, name)).ino }
     }
-    const first = await cacheAfterStart()
+    /** A startup that takes over two seconds saves no cache (launch.mjs), and leaves that to a later one. */
+    const cacheReplacing = async (old?: { inode: number }) => {
+      for (let starts = 0; starts < 20; starts++) {
+        const cache = await cacheAfterStart()
+        if (cache !== undefined && cache.inode !== old?.inode) return cache
+      }
+      assert.fail('no startup saved a new cache')
+    }
+    const first = await cacheReplacing()
     assert.deepEqual(await cacheAfterStart(), first)
     truncateSync(first.path, 100_000)
-    const renewed = await cacheAfterStart()
-    assert.notEqual(renewed.inode, first.inode)
+    const renewed = await cacheReplacing(first)
     if (process.geteuid?.() !== 0) return
     chownSync(first.path, 1, 1)
-    assert.notEqual((await cacheAfterStart()).inode, renewed.inode)
+    await cacheReplacing(renewed)
   })
 
   // The code that reads a module goes to its thread as text, which the build must leave whole.
