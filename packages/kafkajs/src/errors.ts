@@ -319,8 +319,10 @@ export function toKafkaJSError(error: unknown): Error {
   if (code === 'REQUEST_TIMED_OUT' && cause instanceof KafkaError)
     return new KafkaJSNumberOfRetriesExceeded(toKafkaJSError(cause), { retryCount: 0, retryTime: 0 })
   if (code === 'REQUEST_TIMED_OUT') return new KafkaJSRequestTimeoutError(message)
-  if (code === 'NETWORK_EXCEPTION' || code === 'BROKER_NOT_AVAILABLE')
-    return new KafkaJSConnectionError(message, { code: findSystemCode(cause) })
+  if (code === 'NETWORK_EXCEPTION' || code === 'BROKER_NOT_AVAILABLE') {
+    // Foreign text: an error without a cause may still quote Node's message, such as "read ECONNRESET".
+    return new KafkaJSConnectionError(message, { code: findSystemCode(cause) ?? /\bE[A-Z]{4,}\b/.exec(message)?.[0] })
+  }
   if (code === 'INVALID_CONFIG' || (error.errorCode < 0 && (code !== 'UNKNOWN_SERVER_ERROR' || cause !== undefined)))
     return error.retriable
       ? new KafkaJSError(message, { cause: error })

@@ -23,6 +23,7 @@ test('native errors get the names and codes that applications of kafkajs look fo
     [new KafkaError(ErrorCode.REQUEST_TIMED_OUT, { cause }), 'NumberOfRetriesExceeded false'],
     [failure('BROKER_NOT_AVAILABLE'), 'ConnectionError true'],
     [new KafkaError(ErrorCode.NETWORK_EXCEPTION, { cause: closed }), 'ConnectionError true ECONNRESET'],
+    [new KafkaError(ErrorCode.NETWORK_EXCEPTION, { message: 'read ECONNRESET' }), 'ConnectionError true ECONNRESET'],
     [failure('UNSUPPORTED_SASL_MECHANISM'), 'SASLAuthenticationError false'],
     [own('SASL_LOGIN_FAILED'), 'SASLAuthenticationError false'],
     [own('CLIENT_CLOSED'), 'NonRetriableError false'],
