@@ -184,16 +184,13 @@ export type {
   AddManyOptions,
   AddOptions,
   FailedJobSelection,
-  JobContext,
-  JobFailure,
-  JobHandler,
   JobOptions,
   ListJobsOptions,
   NewJob,
-  QueueOptions,
-  WorkOptions
+  QueueOptions
 } from './queue/options.ts'
 export type { Queue } from './queue/queue.ts'
+export type { JobContext, JobFailure, JobHandler, WorkOptions } from './queue/work-options.ts'
 export type { SaslOptions } from './security/sasl.ts'
 export type { TlsClientOptions, TypedSecurity } from './security/security.ts'
 export { type JsonOptions, json } from './serdes/json.ts'

@@ -8,7 +8,7 @@ import { BEFORE_DEAD_LETTER, type DeadLetterHook, PermanentError } from '../fail
 import { linked } from '../network/retry.ts'
 import type { ShareHandler, ShareRunOptions } from '../share/options.ts'
 import { type Job, jobId, toKeyText } from './jobs.ts'
-import type { JobHandler, WorkOptions } from './options.ts'
+import type { JobHandler, WorkOptions } from './work-options.ts'
 
 const DEFAULT_ATTEMPTS = 5
 const DEFAULT_BACKOFF = { initialMs: 1000, maxMs: 60_000 }

@@ -1,11 +1,11 @@
 // A queue of jobs: a topic, a share group whose members are the workers, and a topic for failed jobs (layout.ts).
 // Adding and working set these up. Counting and listing create nothing. Nothing connects before the first call.
-import { errorText, QUEUE_OPTIONS } from '@odradek/base'
+import { QUEUE_OPTIONS } from '@odradek/base'
 import { ErrorCode } from '@odradek/protocol'
 import type { Backlog } from '../admin/backlog.ts'
-import { closedError, KafkaError, toKafkaError } from '../errors.ts'
+import { closedError, KafkaError } from '../errors.ts'
 import { END_TIMEOUT_MS } from '../network/ending.ts'
-import { endsWithin, linked, unlessAborted } from '../network/retry.ts'
+import { endsWithin, unlessAborted } from '../network/retry.ts'
 import { aKind, invalidConfig } from '../options.ts'
 import { JOIN, type Joinable, type JoinedProducer } from '../producer/joining.ts'
 import type { Producer } from '../producer/producer.ts'
@@ -14,9 +14,8 @@ import { type Serde, string } from '../serdes/serde.ts'
 import type { ShareConsumer } from '../share/share-consumer.ts'
 import { type Raw, type Topic, topic } from '../topic.ts'
 import type { CallOptions } from '../types.ts'
-import { ANY_SIZE, hasErrorCode, lacksRight, needing, type QueueContext, warn } from './context.ts'
-import { createMark, indexFailedJobs, readLetters } from './failed-log.ts'
-import { toRunOptions, toShareHandler, withTimeLimit } from './handler.ts'
+import { ANY_SIZE, hasErrorCode, needing, type QueueContext } from './context.ts'
+import { indexFailedJobs, readLetters } from './failed-log.ts'
 import {
   type DelayedJob,
   type FailedJob,
@@ -37,23 +36,21 @@ import {
   checkListOptions,
   checkQueueOptions,
   checkSelection,
-  checkWorkOptions,
   type FailedJobSelection,
-  type JobHandler,
   jobHints,
   type ListJobsOptions,
   type NewJob,
   newJobNames,
   type QueueOptions,
   requireNoThird,
-  requireOptions,
-  type WorkOptions
+  requireOptions
 } from './options.ts'
 import { readBacklog, readProgress, trimFinishedJobs } from './progress.ts'
 import { type Resolution, resolveFailedJobs } from './resolve-failed.ts'
 import { readAsideJobs } from './set-aside.ts'
 import { Setup } from './setup.ts'
-import { awaitSetup, keepUp } from './upkeep.ts'
+import { runWorker } from './work.ts'
+import type { JobHandler, WorkOptions } from './work-options.ts'
 
 export class Queue<V = unknown, In = V> implements AsyncDisposable {
   readonly name: string
@@ -107,42 +104,8 @@ export class Queue<V = unknown, In = V> implements AsyncDisposable {
   /** Runs `handler` for each job, at least once. Resolves when the signal aborts or the queue is closed. */
   async work(handler: JobHandler<V>, options: WorkOptions = {}, ...further: never[]): Promise<void> {
     requireNoThird('work()', further)
-    if (typeof handler !== 'function') throw invalidConfig(`work() takes a function, not ${aKind(handler)}`)
-    const context = this.#context
-    const { groupId, failedTopic } = context.layout
-    const checked = checkWorkOptions(options)
-    const prepareFailing = () => unlessAborted(this.#setup.prepareAdding('failed'), controller.signal)
-    const runOptions = toRunOptions<V>(checked, failedTopic, prepareFailing)
-    const limited = withTimeLimit(context.cluster.world, handler, checked.timeoutMs)
-    const firstJob = Promise.withResolvers<void>()
-    const shareHandler = toShareHandler(limited, {
-      isReadingPure: this.#topic.value.load === undefined,
-      onJob: firstJob.resolve,
-      markResolved: (id) => this.#markResolved(id)
-    })
-    this.#stop.signal.throwIfAborted()
-
-    const consumer = context.clients.shareConsumer({ groupId })
-    const { controller, unlink } = linked(options.signal, this.#stop.signal)
-    this.#workers.add(consumer)
-    try {
-      await awaitSetup(context, this.#setup, controller.signal)
-      void keepUp(context, this.#setup, firstJob.promise, controller.signal)
-      await consumer.run(this.#topic, shareHandler, runOptions).catch(async (error) => {
-        // The check of the start names a right that was withdrawn since.
-        if (hasErrorCode(error, ErrorCode.TOPIC_AUTHORIZATION_FAILED)) await this.#setup.prepareWorking()
-        if (!hasErrorCode(error, ErrorCode.GROUP_AUTHORIZATION_FAILED)) throw error
-        throw lacksRight(context, error.errorCode, `Read on the group ${groupId}`)
-      })
-    } catch (error) {
-      const wasStoppedInSetup = error === controller.signal.reason || toKafkaError(error).code === 'CLIENT_CLOSED'
-      if (!wasStoppedInSetup) throw error
-    } finally {
-      controller.abort()
-      unlink()
-      await consumer.close()
-      this.#workers.delete(consumer)
-    }
+    const host = { context: this.#context, setup: this.#setup, topic: this.#topic, workers: this.#workers }
+    await runWorker({ ...host, closed: this.#stop.signal, producer: () => this.#producer }, handler, options)
   }
 
   /**
@@ -294,14 +257,6 @@ export class Queue<V = unknown, In = V> implements AsyncDisposable {
     const topicId = producer.topicId(name)
     await unlessAborted(this.#setup.confirmTopic(topicId), signal)
     if (!isOwn && records.length > 0) await unlessAborted(this.#setup.requireOwnTopic(topicId), signal)
-  }
-
-  async #markResolved(id: string): Promise<void> {
-    try {
-      await this.#producer.send(this.#context.layout.failedTopic, createMark(id))
-    } catch (error) {
-      warn(this.#context, `The job ${id} of ${this.name} is finished, but may be listed as failed: ${errorText(error)}`)
-    }
   }
 
   #resolveFailed(action: Resolution['action'], selection: FailedJobSelection, options: CallOptions): Promise<number> {

@@ -1,0 +1,77 @@
+// Runs one worker of a queue: the implementation of `queue.work()`.
+import { errorText } from '@odradek/base'
+import { ErrorCode } from '@odradek/protocol'
+import { toKafkaError } from '../errors.ts'
+import { linked, unlessAborted } from '../network/retry.ts'
+import { aKind, invalidConfig } from '../options.ts'
+import type { Producer } from '../producer/producer.ts'
+import type { ShareConsumer } from '../share/share-consumer.ts'
+import type { Topic } from '../topic.ts'
+import { hasErrorCode, lacksRight, type QueueContext, warn } from './context.ts'
+import { createMark } from './failed-log.ts'
+import { toRunOptions, toShareHandler, withTimeLimit } from './handler.ts'
+import type { Setup } from './setup.ts'
+import { awaitSetup, keepUp } from './upkeep.ts'
+import { checkWorkOptions, type JobHandler, type WorkOptions } from './work-options.ts'
+
+/** What a worker needs from its queue. */
+interface WorkerHost<V> {
+  readonly context: QueueContext
+  readonly setup: Setup
+  readonly topic: Topic<string, V, never, never>
+  /** The running workers, which the queue closes. */
+  readonly workers: Set<ShareConsumer>
+  /** Aborts when the queue is closed. */
+  readonly closed: AbortSignal
+  readonly producer: () => Producer
+}
+
+export async function runWorker<V>(host: WorkerHost<V>, handler: JobHandler<V>, options: WorkOptions): Promise<void> {
+  if (typeof handler !== 'function') throw invalidConfig(`work() takes a function, not ${aKind(handler)}`)
+  const context = host.context
+  const { groupId, failedTopic } = context.layout
+  const checked = checkWorkOptions(options)
+  const prepareFailing = () => unlessAborted(host.setup.prepareAdding('failed'), controller.signal)
+  const runOptions = toRunOptions<V>(checked, failedTopic, prepareFailing)
+  const limited = withTimeLimit(context.cluster.world, handler, checked.timeoutMs)
+  const firstJob = Promise.withResolvers<void>()
+  const shareHandler = toShareHandler(limited, {
+    isReadingPure: host.topic.value.load === undefined,
+    onJob: firstJob.resolve,
+    markResolved: (id) => markResolved(host, id)
+  })
+  host.closed.throwIfAborted()
+
+  const consumer = context.clients.shareConsumer({ groupId })
+  const { controller, unlink } = linked(options.signal, host.closed)
+  host.workers.add(consumer)
+  try {
+    await awaitSetup(context, host.setup, controller.signal)
+    void keepUp(context, host.setup, firstJob.promise, controller.signal)
+    await consumer.run(host.topic, shareHandler, runOptions).catch(async (error) => {
+      // The check of the start names a right that was withdrawn since.
+      if (hasErrorCode(error, ErrorCode.TOPIC_AUTHORIZATION_FAILED)) await host.setup.prepareWorking()
+      if (!hasErrorCode(error, ErrorCode.GROUP_AUTHORIZATION_FAILED)) throw error
+      throw lacksRight(context, error.errorCode, `Read on the group ${groupId}`)
+    })
+  } catch (error) {
+    const wasStoppedInSetup = error === controller.signal.reason || toKafkaError(error).code === 'CLIENT_CLOSED'
+    if (!wasStoppedInSetup) throw error
+  } finally {
+    controller.abort()
+    unlink()
+    await consumer.close()
+    host.workers.delete(consumer)
+  }
+}
+
+async function markResolved<V>(host: WorkerHost<V>, id: string): Promise<void> {
+  try {
+    await host.producer().send(host.context.layout.failedTopic, createMark(id))
+  } catch (error) {
+    warn(
+      host.context,
+      `The job ${id} of ${host.context.layout.name} is finished, but may be listed as failed: ${errorText(error)}`
+    )
+  }
+}
