@@ -2,15 +2,19 @@
 import { OdradekError } from '@odradek/base'
 import { variablesInForce } from '@odradek/config'
 import type { Started } from '@odradek/server/start-options'
-import type { OptionSpec } from './commands/support/arguments.ts'
+import { formatHelp } from './commands/support/help.ts'
 import { startOptions } from './start-options.ts'
 import { planStart, type StartPlan } from './start-plan.ts'
 
-const usage = `usage: odradek start [options]
-
-${Object.entries<OptionSpec>(startOptions)
-  .map(([name, { value, help }]) => `  ${`--${name}${value === undefined ? '' : ` ${value}`}`.padEnd(23)}${help}`)
-  .join('\n')}`
+const usage = formatHelp({
+  usage: 'start [options]',
+  about: 'Starts a broker or a local cluster, and runs until it receives SIGINT (Ctrl-C) or SIGTERM.',
+  options: startOptions,
+  exitCodes: {
+    0: 'clean shutdown, or a successful --dry-run',
+    1: 'invalid arguments, a failed startup, a fatal error, or a shutdown forced by a second signal'
+  }
+}).trimEnd()
 
 export async function start(args: readonly string[]): Promise<number> {
   if (args.includes('--help') || args.includes('-h')) {

@@ -1,23 +1,13 @@
 // The arguments of one command: its own options and the common ones. An unknown option is an error with a suggestion.
 import { parseArgs } from 'node:util'
 import { closest, OdradekError } from '@odradek/base'
+import { type CommandHelp, formatHelp, type OptionSpec, wrapText } from './help.ts'
 import type { CommandIo } from './io.ts'
 
-export interface OptionSpec {
-  readonly short?: string
-  /** The placeholder for the value in the help; without one the option is a switch. */
-  readonly value?: string
-  readonly isMany?: boolean
-  /** The possible values, for completion. */
-  readonly choices?: readonly string[]
-  readonly help: string
-}
+export type { OptionSpec }
 
-export interface CommandSpec {
-  /** The usage after `odradek`: `topic create NAME...` */
-  readonly usage: string
-  readonly about: string
-  readonly options: Readonly<Record<string, OptionSpec>>
+export interface CommandSpec extends CommandHelp {
+  /** The minimum and maximum number of positional arguments. Both default to 0. */
   readonly least?: number
   readonly most?: number
 }
@@ -126,7 +116,7 @@ export function readArguments(spec: CommandSpec, args: readonly string[], io: Co
   }
   const { values, positionals } = parse(options, args)
   if (values.help === true) {
-    io.out(formatHelp(spec))
+    io.out(formatHelp({ ...spec, options: { ...spec.options, ...sharedOptions } }))
     return undefined
   }
   const { least = 0, most = 0 } = spec
@@ -171,14 +161,6 @@ function withNegatives(options: Readonly<Record<string, OptionSpec>>, args: read
     if (isValue) index++
   }
   return joined
-}
-
-export function formatHelp({ usage, about, options }: CommandSpec): string {
-  const lines = Object.entries({ ...options, ...sharedOptions }).map(([name, { short, value, help }]) => {
-    const title = `${short === undefined ? '    ' : `-${short}, `}--${name}${value === undefined ? '' : ` ${value}`}`
-    return `  ${title.padEnd(30)}${help}`
-  })
-  return `usage: odradek ${usage}\n\n${about}\n\n${lines.join('\n')}\n`
 }
 
 /**
@@ -228,10 +210,10 @@ export async function runVerb(
   const [given, ...rest] = withWordFirst(args)
   const name = Object.hasOwn(verbs, synonyms[given] ?? '') ? synonyms[given] : given
   const list = Object.values(verbs)
-    .map(({ spec }) => `  odradek ${spec.usage}\n      ${spec.about}`)
+    .map(({ spec }) => `  odradek ${spec.usage}\n      ${wrapText(spec.about, 6)}`)
     .join('\n')
   if (name === undefined || name === '--help' || name === '-h') {
-    io.out(`${list}\n`)
+    io.out(`${list}\n\nRun odradek ${noun} SUBCOMMAND --help for its options and exit codes.\n`)
     return name === undefined ? 1 : 0
   }
   const verb = Object.hasOwn(verbs, name) ? verbs[name] : undefined
