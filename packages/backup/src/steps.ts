@@ -1,13 +1,24 @@
 import { atMost } from '@odradek/base'
+import { describeFinding, type Finding, hasSeverity } from './findings/findings.ts'
 
 export interface Reporter {
   /** Something that the user should know, and that does not stop the work. */
-  warn(message: string): void
+  warn(message: string, finding?: Finding): void
+  /** A fact about the result that needs no action. */
+  note?(message: string, finding: Finding): void
   /** `done` and `total` count offsets. */
   progress(step: string, counts: { readonly done: number; readonly total: number }): void
 }
 
-/** Each has a few chunks in memory. */
+/** Prints the warnings and notes among the findings. The caller handles errors and gaps. */
+export function report(reporter: Reporter, findings: readonly Finding[]): void {
+  for (const finding of findings) {
+    if (hasSeverity(finding, 'warning')) reporter.warn(describeFinding(finding), finding)
+    if (hasSeverity(finding, 'note')) reporter.note?.(describeFinding(finding), finding)
+  }
+}
+
+/** Each partition has a few chunks in memory. */
 const PARTITIONS_AT_ONCE = 4
 
 export type Advance = (offsets: number) => void
