@@ -30,6 +30,8 @@ export interface ListedBackup {
   readonly sha256: string
   /** It has what the cluster has lost, and is not pruned. */
   readonly isHeld?: boolean
+  /** The operator has released it, so only the count and the age of --keep retain it. */
+  readonly isReleased?: boolean
 }
 
 const digits = (value: number, count: number): string => String(value).padStart(count, '0')

@@ -20,6 +20,8 @@ export interface SavedPartition {
   readonly tail?: Tail
   /** The number of the oldest backup whose copy this one is proven to continue, or its own. */
   readonly provenSince?: number
+  /** The newest backup that found the log truncated or rewritten. Release 0.5 did not record it. */
+  readonly divergedAt?: number
   /** The partition's leader epoch before this copy was read. */
   readonly listedEpoch?: number
   /** When a compacted log reaches this offset, a backup looks how much of the series the cluster still has. */
