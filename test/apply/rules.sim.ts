@@ -686,7 +686,7 @@ scenario('a hidden subject is not taken for an absent one', async ({ cluster, ap
   services.hiddenTopic = 'price'
   const refused = await exportSchemas()
   assert.deepEqual([refused.code, refused.out], [1, ''])
-  assert.match(refused.text, /needs the right Describe on price/)
+  assert.match(refused.text, /needs the Describe permission on price/)
   assert.match((await exportSchemas('--match value')).out, /Left out: any subjects .* on price.*name: order-value/s)
 
   await refuse(subject('price-value deleted', ''), /cannot delete the subject price-value/, `${flags} --allow-delete`)

@@ -163,7 +163,10 @@ test('a task or a check of settings that spins fails after its time', async () =
   await using worker = await startWorker('standalone', { ...STANDALONE, 'odradek.task.stall.timeout.ms': '2000' })
   await worker.create('spin', 'faulty', { how: 'spin' })
   await worker.shows('spin/status', /FAILED.*odradek\.task\.stall\.timeout\.ms/)
-  assert.match(await worker.request('PUT', 'picky/config', { 'connector.class': 'picky' }), /^400.*picky computed for/)
+  assert.match(
+    await worker.request('PUT', 'picky/config', { 'connector.class': 'picky' }),
+    /^400.*picky took more than/
+  )
   for (const how of ['spin', 'exit']) {
     await worker.request('PUT', `late-${how}/config`, { 'connector.class': 'late', how })
     await worker.shows(`late-${how}/status`, /FAILED.*late has generated no task configs/)

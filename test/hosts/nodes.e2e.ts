@@ -130,11 +130,11 @@ describe('on separate hosts', { skip: missingForHosts(), concurrency: 2 }, () =>
     const joining = 'odradek start --host b --join a:9092'
     const assertRefused = (more: string, why: RegExp) => assert.rejects(shell(b, `${joining} ${more}`).result(), why)
     const alone = await serve(a, 'odradek start --host a --secure')
-    await assertRefused('--secure', /demands its credentials/)
+    await assertRefused('--secure', /requires its credentials/)
     cpSync(join(a.folder, 'data-secure'), join(b.folder, 'data-secure'), { recursive: true })
     const credentials = readFileSync(join(b.folder, 'data-secure/admin.properties'), 'utf8')
     writeFileSync(join(b.folder, 'wrong'), credentials.replace('password="', 'password="x'))
-    await assertRefused('--command-config wrong', /does not admit this node/)
+    await assertRefused('--command-config wrong', /rejected this node/)
     await assertRefused('--command-config data-secure/admin.properties', /SASL_SSL between brokers and an authorizer/)
     await assertRefused('--secure', /restart it with --host NAME --voter/)
     await admin('topic create orders').result()

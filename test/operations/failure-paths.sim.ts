@@ -56,13 +56,13 @@ scenario('plans that cannot work are refused', { ...DOUBLE, brokers: 3 }, async 
   const outdated = [{ topic: 'alone', partition: 0, from: [1], to: [2], bytes: 0 }]
   const endless = { steps: moveSteps(clients, outdated, async () => outdated), moves: [], warnings: [], result: '' }
   const refusals: [() => unknown, RegExp][] = [
-    [() => planReplicationFactor(clients, { factor: 0 }), /from 1 on/],
+    [() => planReplicationFactor(clients, { factor: 0 }), /positive integer/],
     [() => planReplicationFactor(clients, { factor: 2, minIsr: 3 }), /minimum ISR must be/],
     [() => planReplicationFactor(clients, { factor: 2, minIsr: 0 }), /minimum ISR must be/],
     [() => planReplicationFactor(clients, { factor: 2 }), /no leader for alone-0/],
     [() => planBalancing(clients, { measureMs: 0 }), /Broker 3 is down and has replicas/],
-    [() => planRemoval(clients, { id: 1, successor: 1 }), /another node that runs/],
-    [() => planRemoval(clients, { id: 1, successor: 3 }), /another node that runs/],
+    [() => planRemoval(clients, { id: 1, successor: 1 }), /another running node/],
+    [() => planRemoval(clients, { id: 1, successor: 3 }), /another running node/],
     [() => site.run(Promise.resolve(endless)), /keeps changing alone-0/],
     [() => setPassword(clients, '', 'secret'), /no name/],
     [() => parseAcl(() => 'ann'), /written User:alice/],

@@ -155,7 +155,7 @@ scenario('the remedies for a stopped controller, a slow one and a wrong clock', 
 
 scenario('the remedy for an address that leads nowhere', { brokers: 2 }, async (site) => {
   await site.restart(2, { 'advertised.listeners': 'PLAINTEXT://localhost:9092' })
-  await follow(site, 'addresses-unusable', /In (\S+) of.*restart it.\nbroker (\d)/, (name, id) =>
+  await follow(site, 'addresses-unusable', /In (\S+) of.*restart the node.\nbroker (\d)/, (name, id) =>
     site.restart(Number(id), { [name]: `PLAINTEXT://broker${id}:9092` })
   )
   await assertHealthy(site)
@@ -246,7 +246,7 @@ scenario('the remedies for transactions that do not end', LAX, async (site) => {
   )
   await leaveOpen('long')
   const overview = examinedBy(site, async () => (await readCluster(clients, { isFresh: true })).problems)
-  await follow(overview, 'transactions-long', /can abort it.\n(\w+)/, (id) => abortTransaction(clients, id))
+  await follow(overview, 'transactions-long', /to abort it.\n(\w+)/, (id) => abortTransaction(clients, id))
   const now = clients.world.clock.now()
   const producer = { producerId: 77, producerEpoch: 0, baseSequence: 0, isTransactional: true }
   const batch = encodeBatch({ records: [{ value: 'hangs' }], timestamp: Math.floor(now) - 1_000_000, ...producer })

@@ -134,7 +134,7 @@ scenario(
     await follow(site, 'records-without-copy', /Start any stopped replica/, () => site.start(2))
     const saved = Buffer.from(site.storage(1).peek(segment(3)))
     await damage(3, 1, 2)
-    await follow(site, 'records-without-copy', /stop the node and put the segment back/, async () => {
+    await follow(site, 'records-without-copy', /stop the node and restore the segment/, async () => {
       await site.stop(1)
       site.storage(1).image.unlink(segment(3))
       writeFile(site, segment(3), saved)
@@ -190,7 +190,7 @@ scenario('the remedies for the folders of a node', { brokers: 2 }, async (site) 
   properties['log.dirs'] = '/data,/other,/more'
   for (const path of ['/other', '/more']) storage.image.mkdir(path)
   writeFile(site, '/other/meta.properties', meta.replace(/cluster.id=./, 'cluster.id=A'))
-  await follow(folders, 'directories-mixed', /out of (log.dirs)/, (name) =>
+  await follow(folders, 'directories-mixed', /directories from (log.dirs)/, (name) =>
     Object.assign(properties, { [name]: '/data,/more' })
   )
   await follow(folders, 'directory-not-formatted', /kafka-storage format --ignore-formatted/, () =>
@@ -218,11 +218,11 @@ scenario('the remedies for the store of tiered storage', TIERED, async (site) =>
   await follow(site, 'remote-store-unusable', /Repair the store/, () => setAway(false))
   setAway(true)
   await createOrders(site, [1], { 'remote.storage.enable': true })
-  await follow(site, 'tiered-storage-held-up', /Repair the store.*by themselves/, () => setAway(false))
+  await follow(site, 'tiered-storage-held-up', /Repair the store.*automatically/, () => setAway(false))
   await site.stop(1)
   for (const name of marks.keys()) marks.set(name, 'of a later start')
   await site.start(1)
-  await follow(site, 'remote-store-of-another-cluster', /remove the named objects.*\n.*\/(.+)\*/, (prefix) => {
+  await follow(site, 'remote-store-of-another-cluster', /remove the listed objects.*\n.*\/(.+)\*/, (prefix) => {
     for (const name of marks.keys()) if (name.startsWith(prefix)) marks.delete(name)
   })
   await assertHealthy(site)
@@ -257,7 +257,7 @@ scenario('the remedies for records that tiered storage has lost', TIERED, async 
     return stored
   }
   const stored = await lose(4)
-  await follow(site, 'remote-records-unreadable', /Put the objects back/, () => segments.set(...stored))
+  await follow(site, 'remote-records-unreadable', /Restore the objects/, () => segments.set(...stored))
   await lose(2)
   await follow(site, 'remote-records-unreadable', /--give-up (\S+)/, (ranges) => giveUp(site, ranges))
   await lose(0)

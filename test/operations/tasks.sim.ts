@@ -148,7 +148,7 @@ scenario('a removal that would lose records or replicas is refused', { brokers: 
 scenario('no two machines get one id', { brokers: 2, isCombined: true }, async ({ clients }) => {
   assert.deepEqual((await Promise.all([3, 3, 2].map((id) => claimNodeId(clients, id)))).sort(), [3, 4, 5])
   await assert.rejects(planJoin(clients, { id: 2, isVoter: false }), /has a node 2/)
-  await assert.rejects(planJoin(clients, { id: 2, isVoter: false, isReplacing: true }), /still runs/)
+  await assert.rejects(planJoin(clients, { id: 2, isVoter: false, isReplacing: true }), /is still running/)
 })
 
 const STRICT = {

@@ -44,7 +44,7 @@ scenario('a hidden topic stops every verdict on the cluster, also when its broke
   await clients.admin.createTopics([{ name: 'payroll', replicasAssignments: { 0: [2] } }])
   await site.pass(1000)
 
-  const right = /needs the right Describe on payroll/
+  const right = /needs the Describe permission on payroll/
   await assert.rejects(planRemoval(clients, { id: 2 }), right)
   await assert.rejects(findStopObstacles(clients, { id: 2 }), right)
   await assert.rejects(planDemotion(clients, 2), right)
@@ -62,14 +62,14 @@ scenario('without the unfiltered list of topics, the ACLs decide', WITH_ACLS, as
   const { admin } = site.clients
   await deny(site, { ...CLUSTER, operation: 'DESCRIBE_CONFIGS' })
   assert.deepEqual(await listAllTopics(admin), [TOPIC])
-  assert.match(await unchecked(site), /damaged records: .*right DescribeConfigs on the cluster/)
+  assert.match(await unchecked(site), /damaged records: .*DescribeConfigs permission on the cluster/)
 
   await deny(site, { ...PAY, operation: 'DESCRIBE' })
-  await assert.rejects(listAllTopics(admin), /right Describe on pay\*/)
+  await assert.rejects(listAllTopics(admin), /Describe permission on pay\*/)
 
   await deny(site, { ...CLUSTER, operation: 'DESCRIBE' })
-  await assert.rejects(listAllTopics(admin), /right Describe on the cluster/)
-  assert.match(String((await findGroupGap(admin))?.why), /right Describe on the cluster/)
+  await assert.rejects(listAllTopics(admin), /permission Describe on the cluster/)
+  assert.match(String((await findGroupGap(admin))?.why), /Describe permission on the cluster/)
 })
 
 scenario('groups that are closed or have no coordinator are not called healthy', WITH_ACLS, async (site) => {

@@ -76,14 +76,14 @@ test('the committed records of a forgotten topic are salvaged from disk and stor
     const [stray] = globSync(join(dataDir, 'invoices-0.*-stray'))
     const salvage = ['topic', 'salvage', 'invoices', stray, '-b', address]
 
-    await assert.rejects(odradek(...salvage), /Name the store/)
+    await assert.rejects(odradek(...salvage), /Specify the remote store/)
     assert.match(await odradek(...salvage, '--tier', tier, '--dry-run'), /Would send 3 records/)
     await odradek(...salvage, '--tier', tier)
     await assert.rejects(odradek(...salvage, '--tier', tier), /has records/)
     assert.deepEqual(await readValues(kafka, 'invoices'), ['first', 'second', 'third'])
 
     await t.test('an offset below the folder needs the store', async () => {
-      await assert.rejects(odradek(...salvage, '--append', '--from-offset', '0'), /Name the store/)
+      await assert.rejects(odradek(...salvage, '--append', '--from-offset', '0'), /Specify the remote store/)
     })
 
     await t.test('a topic whose retention would delete the records is refused', async () => {

@@ -204,7 +204,11 @@ test('the topics of the schema registry and of tiered storage are guarded too', 
       ['delete', { name }],
       ['settings', { name: 'cleanup.policy', value: 'delete', confirmed: 'true' }]
     ] as const)
-      assert.match(await shown.submit(`/topics/${name}/${path}`, fields), /^403.*does not do that/s, `${name} ${path}`)
+      assert.match(
+        await shown.submit(`/topics/${name}/${path}`, fields),
+        /^403.*does not allow this change/s,
+        `${name} ${path}`
+      )
   assert.match(await shown.submit('/topics/_schemas/empty', { confirmed: 'true', end: '0' }), /^403/)
 })
 

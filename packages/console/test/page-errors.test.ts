@@ -33,14 +33,14 @@ test('a wrong or empty field is named by its label', async () => {
   assert.equal(readFailure(await shown.page('/nodes/replicas?factor=')), 'Fill in Replicas')
   assert.equal(
     readFailure(await shown.page('/nodes/replicas?factor=1&minIsr=two')),
-    'Minimum ISR must be a whole number from 0 on, not two'
+    'Minimum ISR must be a whole number from 0 upward, not two'
   )
 })
 
 test('a refused task names its remedy in the console', async () => {
   assert.equal(
     readFailure(await shown.page('/nodes/replicas?factor=3')),
-    '3 replicas need 3 brokers that run and accept replicas, and the cluster has 1: add a node, as the page Nodes shows'
+    '3 replicas need 3 brokers that run and accept replicas, and the cluster has 1: add a node as described on the Nodes page'
   )
 })
 

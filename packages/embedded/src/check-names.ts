@@ -7,7 +7,7 @@ export function checkNames(what: string, given: object, known: readonly string[]
     const meant = closest(name, known)
     throw new OdradekError(
       'CONFIG_INVALID',
-      `${what} has no option ${name}: ${meant === undefined ? `it has ${known.join(', ')}` : `did you mean ${meant}?`}`
+      `${what} has no option ${name}: ${meant === undefined ? `valid options are ${known.join(', ')}` : `did you mean ${meant}?`}`
     )
   }
 }

@@ -146,7 +146,10 @@ export class BrokerInProcess implements EmbeddedBroker {
   start(): Promise<void> {
     return this.#steps.run(async () => {
       if (this.#isClosed)
-        throw new OdradekError('BROKER_NOT_RUNNING', 'The broker is closed: startKafka() starts another')
+        throw new OdradekError(
+          'BROKER_NOT_RUNNING',
+          'The broker is closed and cannot be restarted: call startKafka() to create a new one'
+        )
       this.#server ??= await this.#start()
     })
   }
@@ -242,7 +245,7 @@ function makeDataDir(path: string): void {
   } catch (error) {
     throw new OdradekError(
       'STORAGE_NO_DIRECTORY',
-      `dataDir ${path} cannot be created: ${(error as Error).message}; name another one`,
+      `dataDir ${path} cannot be created: ${(error as Error).message}; choose a different directory`,
       {
         cause: error
       }

@@ -27,7 +27,10 @@ export function useKafka(options: StartKafkaOptions = {}): () => EmbeddedKafka {
   afterAll(() => begun?.kafka.close())
   endWithTests()
   return () => {
-    if (!isDue) throw new Error('The broker of useKafka() runs within tests and hooks only: call it there')
+    if (!isDue)
+      throw new Error(
+        'The broker of useKafka() is only available within tests and hooks: move this call into a test or a hook'
+      )
     if (begun === undefined) {
       begun = beginKafka(options, port ?? freePortNow(host, count))
       begun.started.catch(() => {}) // the hook reports the error
@@ -60,7 +63,7 @@ function endWithTests(): void {
     afterAll(() => {
       setTimeout(() => {
         process.stderr.write(
-          'The tests are done, and something that they started still runs (a consumer, a server?): the process ends\n'
+          'The tests have finished, but something that they started still runs, such as a consumer or a server. Close it in the test. Forcing the process to exit.\n'
         )
         // node:test prints its results when the event loop is empty
         process.emit('beforeExit', Number(process.exitCode ?? 0))

@@ -208,7 +208,7 @@ function checkFault(fault: RequestFault): void {
     throw unknown(`Kafka has no error ${error}`, closest(error, Object.keys(ErrorCode)))
   if (!(delayMs >= 0)) throw unknown(`delayMs is ${delayMs}: it must be 0 or more`)
   if (close !== 'before' && close !== 'after') throw unknown(`close is ${close}: it must be 'before' or 'after'`)
-  if (!(Number.isInteger(times) && times > 0)) throw unknown(`times is ${times}: it must be a whole number from 1`)
+  if (!(Number.isInteger(times) && times > 0)) throw unknown(`times is ${times}: it must be a positive integer`)
 }
 
 function unknown(what: string, meant?: string): OdradekError {

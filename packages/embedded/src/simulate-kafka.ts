@@ -101,9 +101,9 @@ function checkOptions(options: SimulateKafkaOptions): void {
     )
   }
   const isCount = (value: unknown): boolean => Number.isSafeInteger(value) && (value as number) > 0
-  if (!isCount(brokers)) refuse('brokers', 'a whole number from 1 on')
+  if (!isCount(brokers)) refuse('brokers', 'a positive integer')
   if (!(Array.isArray(seeds) ? seeds.length > 0 : isCount(seeds)))
-    refuse('seeds', 'a whole number from 1 on, or a list of seeds such as [17]')
+    refuse('seeds', 'a positive integer, or a list of seeds such as [17]')
   if (!Array.isArray(faults) || !faults.every((fault) => FAULTS.includes(fault)))
     refuse('faults', `a list with some of ${FAULTS.join(', ')}`)
 }

@@ -283,7 +283,7 @@ class Embedded implements EmbeddedKafka {
   get httpUrl(): string {
     const url = this.#http?.url
     if (url !== undefined) return url
-    throw new OdradekError('CONFIG_INVALID', 'There is no HTTP service, unless startKafka gets http: true')
+    throw new OdradekError('CONFIG_INVALID', 'There is no HTTP service: pass http: true to startKafka() to enable it')
   }
 
   createTopics(topics: readonly WantedTopic[]): Promise<void> {

@@ -54,7 +54,8 @@ export async function examineDirectories(
   findings.push(
     ...createFinding('directories-mixed', 'error', mixed, () => ({
       what: 'These folders belong to different clusters',
-      advice: 'A node starts with directories of one cluster: take those of the other one out of log.dirs.'
+      advice:
+        "All log directories of a node must belong to the same cluster. Remove the other cluster's directories from log.dirs."
     }))
   )
   return {
@@ -113,7 +114,7 @@ async function examineDirectory(
   const hasMark = names.includes(CLEAN_SHUTDOWN)
   // A node that is only a controller writes no mark.
   const isUnclean = lock === 'free' && !hasMark && partitions.some(({ topic }) => topic !== METADATA_TOPIC)
-  const why = 'without the permission to write .lock, a running node looks like a killed one'
+  const why = 'a running node cannot be distinguished from a killed one without write permission on .lock'
   const unknown = lock === 'unknown' && !hasMark ? [{ part: `the last stop of ${path}`, why }] : []
   const cleanerOffsets = await readCheckpointOffsets(disk, `${path}/cleaner-offset-checkpoint`)
   const damages: Damage[] = []
@@ -202,7 +203,7 @@ const damaged = (damages: readonly Damage[]): Finding[] =>
     () => ({
       what: `${counted(new Set(damages.map(({ segment }) => segment)).size, 'segment is', 'segments are')} damaged: records there cannot be read`,
       advice:
-        'Check the disk, and delete nothing. With the node running, odradek doctor --scrub repairs the records from other replicas, and names those that have no copy.'
+        'Check the disk, and do not delete any files. With the node running, odradek doctor --scrub repairs the records from other replicas, and reports those that have no intact copy.'
     })
   )
 
@@ -210,7 +211,7 @@ const unclean = (isUnclean: boolean, path: string): Finding[] =>
   createFinding('directory-not-stopped-cleanly', 'warning', isUnclean ? [path] : [], () => ({
     what: 'The node was not stopped cleanly',
     advice:
-      'Its next start checks the end of every log and takes longer. If it was not killed on purpose, look for a lack of memory or a power failure.'
+      'The next startup will take longer, because it checks the end of every log. If the node was not killed on purpose, check for an out-of-memory kill or a power failure.'
   }))
 
 async function room(disk: Disk, path: string): Promise<Finding[]> {

@@ -11,7 +11,7 @@ interface Part {
 const parts: Readonly<Record<string, Part>> = {
   start: { about: 'start a broker', run: async (args) => (await import('./start.ts')).start(args) },
   topic: {
-    about: 'list, describe, create, grow and delete topics',
+    about: 'list, describe, create, alter and delete topics',
     run: async (args, io) => (await import('./commands/topic.ts')).topic(args, io)
   },
   produce: {
@@ -23,19 +23,19 @@ const parts: Readonly<Record<string, Part>> = {
     run: async (args, io) => (await import('./commands/consume.ts')).consume(args, io)
   },
   group: {
-    about: 'list, describe, rewind and delete groups',
+    about: 'list, describe and delete groups, and reset their offsets',
     run: async (args, io) => (await import('./commands/group.ts')).group(args, io)
   },
   queue: {
-    about: 'show job queues, and run failed jobs again',
+    about: 'inspect job queues, and retry failed jobs',
     run: async (args, io) => (await import('./commands/queue.ts')).queue(args, io)
   },
   apply: {
-    about: 'make topics, users, schemas and connectors as files declare them',
+    about: 'create or update topics, users, schemas and connectors from declarative files',
     run: async (args, io) => (await import('./commands/apply.ts')).apply(args, io)
   },
   export: {
-    about: 'print a cluster as such files',
+    about: 'print the resources of a cluster in the format that apply reads',
     run: async (args, io) => (await import('./commands/export.ts')).exportCommand(args, io)
   },
   config: {
@@ -47,27 +47,27 @@ const parts: Readonly<Record<string, Part>> = {
     run: async (args, io) => (await import('./commands/cluster.ts')).cluster(args, io)
   },
   table: {
-    about: 'keep a topic as an Iceberg table in a folder or in S3',
+    about: 'write a topic to an Iceberg table in a directory or in S3',
     run: async (args, io) => (await import('./commands/table.ts')).table(args, io)
   },
   backup: {
-    about: 'copy a running cluster to a folder or to S3',
+    about: 'back up a running cluster to a directory or to S3',
     run: async (args, io) => (await import('./commands/backup.ts')).backup(args, io)
   },
   restore: {
-    about: 'bring back a topic or a cluster from a backup',
+    about: 'restore a topic or a cluster from a backup',
     run: async (args, io) => (await import('./commands/restore.ts')).restore(args, io)
   },
   node: {
-    about: 'list, remove and replace nodes, and ask whether one may stop',
+    about: 'list, remove and replace nodes, and check whether one can safely stop',
     run: async (args, io) => (await import('./commands/node.ts')).node(args, io)
   },
   console: {
-    about: 'show a cluster in the browser',
+    about: 'serve the web console',
     run: async (args, io) => (await import('./commands/console.ts')).console(args, io)
   },
   doctor: {
-    about: 'find problems of a cluster or a data directory',
+    about: 'diagnose problems in a cluster or a data directory',
     run: async (args, io) => (await import('./commands/doctor.ts')).doctor(args, io)
   },
   streams: {
@@ -91,15 +91,15 @@ const parts: Readonly<Record<string, Part>> = {
     run: async (args, io) => (await import('./commands/certs.ts')).certs(args, io)
   },
   migrate: {
-    about: 'move a cluster of Kafka 2 or 3 away from ZooKeeper',
+    about: 'migrate a Kafka 2 or 3 cluster from ZooKeeper to KRaft',
     run: async (args, io) => (await import('./commands/migrate.ts')).migrate(args, io)
   },
   profile: {
-    about: 'save clusters by name',
+    about: 'manage saved connection profiles',
     run: async (args, io) => (await import('./commands/profile.ts')).profile(args, io)
   },
   completion: {
-    about: 'completion for bash, zsh or fish',
+    about: 'print a shell completion script for bash, zsh or fish',
     run: async (args, io) => (await import('./commands/completion.ts')).completion(args, io)
   }
 }
@@ -110,7 +110,7 @@ ${Object.entries(parts)
   .map(([name, { about }]) => `  ${name.padEnd(12)}${about}`)
   .join('\n')}
 
-Without a command it starts a broker. odradek COMMAND --help prints its options.
+Without a command, odradek starts a broker. Run odradek COMMAND --help for a command's options and exit codes.
 `
 
 /** Options without a command belong to `start`. */

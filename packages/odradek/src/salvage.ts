@@ -62,7 +62,8 @@ const refused = (message: string): OdradekError => new OdradekError('RECOVERY_RE
 export async function openSalvage(given: SalvageSource): Promise<SalvagedLog> {
   const { disk, folder } = given
   const named = parsePartitionDirectory(basename(folder))
-  if (named === undefined) throw refused(`${folder} is not named like the folder of a partition, such as orders-0`)
+  if (named === undefined)
+    throw refused(`${folder} is not a partition directory: its name must be TOPIC-PARTITION, such as orders-0`)
 
   const files = (await disk.exists(folder)) ? await disk.readdir(folder) : []
   const local = await localSegments(given, files)
@@ -77,8 +78,9 @@ export async function openSalvage(given: SalvageSource): Promise<SalvagedLog> {
   const segments = [...remoteSegments(source, stored, localStart), ...local]
   const firstOffset = segments.at(0)?.baseOffset ?? fromOffset
   if (firstOffset > fromOffset) {
-    const advice = given.store === undefined ? 'Name the store of earlier records with --tier' : 'Check --tier'
-    const what = `The records from offset ${fromOffset} are wanted, but the first segment begins at ${firstOffset}`
+    const advice =
+      given.store === undefined ? 'Specify the remote store that has the earlier records with --tier' : 'Check --tier'
+    const what = `The records from offset ${fromOffset} were requested, but the first segment begins at ${firstOffset}`
     throw refused(`${what}. ${advice}, or confirm with --from-offset ${firstOffset}`)
   }
 
@@ -103,8 +105,8 @@ export async function openSalvage(given: SalvageSource): Promise<SalvagedLog> {
 function chooseStart({ folder, fromOffset }: SalvageSource, { startOffset }: LogBounds): number {
   if (fromOffset === undefined && startOffset === undefined) {
     throw refused(
-      `No file tells the start offset of ${folder}, so deleted records would return. For a copied folder, put the ` +
-        '*-checkpoint files of its data directory beside it. Otherwise give --from-offset, which is 0 for all records'
+      `The log start offset of ${folder} is unknown, so deleted records would return. If you copied the directory, put the ` +
+        '*-checkpoint files of its data directory next to it. Otherwise specify --from-offset (0 for all records)'
     )
   }
   return Math.max(fromOffset ?? 0, startOffset ?? 0)
@@ -131,14 +133,14 @@ function describeLostEnd({ reachedOffset, lastEpoch, bounds, files, stored }: En
   ]
   const endOffset = ends.reduce((a, b) => Math.max(a, b))
   if (endOffset > reachedOffset) {
-    return `The offsets ${reachedOffset} to ${endOffset - 1} or more, which the log had at its end. Use another replica.`
+    return `The offsets ${reachedOffset} to ${endOffset - 1} or beyond, which are missing from the end of the log. Use another replica.`
   }
 
   const rest = `Any records from offset ${reachedOffset}`
   const lastSegment = baseOffsets(files, 'log').at(-1) ?? -1
   const hasOrphanedIndex = baseOffsets(files, 'index').some((offset) => offset > lastSegment && offset >= reachedOffset)
   if (hasOrphanedIndex) return `${rest}: their segment is missing. Use another replica.`
-  if (bounds.endOffset === undefined) return `${rest}: no checkpoint tells where the log ended.`
+  if (bounds.endOffset === undefined) return `${rest}: no checkpoint records where the log ended.`
   return undefined
 }
 
@@ -168,7 +170,9 @@ async function scan(segments: readonly SegmentReader[], source: SalvageSource, c
       if (!isHole(baseOffset, missing, compacted)) return
 
       const offsets = `${missing.startOffset} to ${missing.endOffset - 1}`
-      leftOut.push(`The offsets ${offsets}, which no segment has. Unless they were compacted, use another replica.`)
+      leftOut.push(
+        `The offsets ${offsets}, which are not in any segment. Unless they were compacted, use another replica.`
+      )
       // The hole may have had an abort marker, so a later commit does not count for earlier batches.
       giveUpOpen()
     }
@@ -267,10 +271,10 @@ async function findStoredSegments(
 
   const idFile = `${folder}/partition.metadata`
   const topicId = (await disk.exists(idFile)) ? parsePartitionMetadata(await disk.readFile(idFile)) : source.topicId
-  if (topicId === undefined) throw refused(`${idFile} is missing: give the id of the topic with --topic-id`)
+  if (topicId === undefined) throw refused(`${idFile} is missing: specify the topic id with --topic-id`)
   if (source.topicId !== undefined && source.topicId !== topicId) {
     throw refused(
-      `${folder} belongs to the topic with the id ${topicId}: with --topic-id, name a folder that does not exist`
+      `${folder} belongs to the topic with the id ${topicId}: with --topic-id, specify a directory that does not exist`
     )
   }
 
@@ -292,7 +296,9 @@ function remoteSegments(source: SalvageSource, found: readonly RemoteSegment[], 
 
     const segment = earlier.find((one) => one.endOffset + 1 >= endOffset)
     if (segment === undefined) {
-      throw refused(`${store.location} lacks the records before offset ${endOffset}: --from-offset takes the rest`)
+      throw refused(
+        `${store.location} lacks the records before offset ${endOffset}: use --from-offset to salvage the remaining records`
+      )
     }
     chosen.unshift({
       name: `remote segment ${segment.segmentId}`,

@@ -2,31 +2,37 @@
 export const LOG_LEVELS: readonly string[] = ['TRACE', 'DEBUG', 'INFO', 'WARN', 'ERROR']
 
 export const startOptions = {
-  config: { value: 'FILE', help: 'a Kafka server.properties file; default: one node for development' },
-  override: { value: 'KEY=VALUE', isMany: true, help: 'sets or replaces a setting; may be given many times' },
-  apply: { value: 'FILE', isMany: true, help: 'create the missing topics, users and schemas of this file or folder' },
-  data: { value: 'DIR', help: 'the data directory (default ./data); a new folder is formatted' },
-  port: { value: 'N', help: 'the port for clients (default 9092); the one after it is for the controller' },
+  config: { value: 'FILE', help: 'a Kafka server.properties file (default: a single development node)' },
+  override: { value: 'KEY=VALUE', isMany: true, help: 'override a broker setting; can be repeated' },
+  apply: {
+    value: 'FILE',
+    isMany: true,
+    help: 'create any missing topics, users and schemas declared in this file or directory'
+  },
+  data: { value: 'DIR', help: 'the data directory, which is formatted if it is new (default: ./data)' },
+  port: { value: 'N', help: 'the client port; the controller uses the next port (default: 9092)' },
   host: {
     value: 'ADDRESS|NAME',
-    help: 'listen at this address (default 127.0.0.1; 0.0.0.0 is all), or at all under this name'
+    help: 'the address to listen on (default: 127.0.0.1; 0.0.0.0 for all interfaces), or a host name to advertise while listening on all interfaces'
   },
   brokers: {
     value: 'N',
-    help: 'a cluster of this many brokers, one process each (default 1); their ports follow --port'
+    help: 'start a local cluster of N brokers, one process each, on ports starting at --port (default: 1)'
   },
-  cores: { value: 'N|all', help: 'one node with a broker on each of N cores (default 1), at ports 10 apart' },
-  join: { value: 'HOST:PORT', help: 'become a node of the cluster that this broker belongs to' },
-  voter: { help: 'be a controller for other machines too: for the first node, and two that join it' },
-  replace: { value: 'ID', help: 'with --join: take over the id, replicas, vote, rack and cores of a dead node' },
+  cores: { value: 'N|all', help: 'run one node with a broker on each of N cores, on ports 10 apart (default: 1)' },
+  join: { value: 'HOST:PORT', help: 'join the cluster that this broker belongs to' },
+  voter: { help: 'act as a controller in a multi-machine quorum; use it on the first node and on two nodes that join' },
+  replace: { value: 'ID', help: 'with --join: take over the id, replicas, voter role, rack and cores of a dead node' },
   'command-config': { value: 'FILE', help: "with --join: the client properties of the cluster's administrator" },
-  'dry-run': { help: 'with --join: check that this machine can join, change nothing' },
-  tier: { value: 'URL|DIR', help: 'tiered storage at s3://bucket/prefix, or in a folder' },
+  'dry-run': { help: 'with --join: check that this machine can join, without changing anything' },
+  tier: { value: 'URL|DIR', help: 'enable tiered storage at s3://bucket/prefix or in a directory' },
   ephemeral: { help: 'keep everything in memory' },
-  secure: { help: 'TLS, passwords and ACLs, with an admin user and its client properties' },
+  secure: {
+    help: 'enable TLS, password authentication and ACLs, and create an admin user with a client properties file'
+  },
   console: {
     value: 'PORT|off',
-    help: 'the port of the console on this machine (default 9080, or a free one if that is taken)'
+    help: 'the local port of the web console (default: 9080, or a free port if 9080 is in use)'
   },
   http: { help: 'serve topics over HTTP at 127.0.0.1:8082, for browsers, functions and clients of a REST proxy' },
   'log-level': { value: 'LEVEL', choices: LOG_LEVELS, help: 'TRACE, DEBUG, INFO, WARN or ERROR' },

@@ -67,13 +67,13 @@ function readOptions(args: readonly string[]): StartOptions {
   if (values.config !== undefined && ((values.port ?? values.data ?? values.host) !== undefined || brokers > 1)) {
     throw new OdradekError(
       'USAGE',
-      '--host, --port, --data and --brokers belong to the development node; with --config set listeners and log.dirs by --override'
+      '--host, --port, --data and --brokers only apply to the development node; with --config set listeners and log.dirs using --override'
     )
   }
   if (values.secure === true && (values.config !== undefined || brokers > 1))
     throw new OdradekError(
       'USAGE',
-      '--secure is for one development node: a properties file configures the security of its listeners itself'
+      '--secure only applies to a single development node: otherwise, configure listener security in a properties file'
     )
   const data = resolve(values.data ?? 'data')
   const typed = developmentProperties({ port, dataDir: data })
@@ -140,10 +140,16 @@ function readMembership(values: ReturnType<typeof parse>): Pick<StartOptions, 'h
   }
   if (address !== undefined || isVoter) {
     const isLasting = (values.brokers ?? values.ephemeral) === undefined && values.port !== '0'
-    demand(isLasting, '--join and --voter are for one node that stays: leave out --brokers, --ephemeral and --port 0')
+    demand(
+      isLasting,
+      '--join and --voter require a single persistent node with a fixed port: remove --brokers, --ephemeral and --port 0'
+    )
     const isNamed = host !== undefined && !isWildcard(host)
     const needsNoName = address !== undefined && (values.config !== undefined || isLocalAddress(address))
-    demand(isNamed || needsNoName, 'Give --host the name or address by which other nodes and clients know this machine')
+    demand(
+      isNamed || needsNoName,
+      'Set --host to the name or address that other nodes and clients use to reach this machine'
+    )
   }
   if (address === undefined) {
     const isPlain = (values.replace ?? clientFile ?? isDryRun) === undefined
@@ -157,7 +163,7 @@ function readMembership(values: ReturnType<typeof parse>): Pick<StartOptions, 'h
   if (adminFile !== undefined && !existsSync(adminFile))
     throw new OdradekError(
       'JOIN_REFUSED',
-      `A secured cluster demands its credentials: copy the folder data-secure of its first node to ${dirname(adminFile)}`
+      `Joining a secured cluster requires its credentials: copy the data-secure directory from its first node to ${dirname(adminFile)}`
     )
   return { host, isVoter, join: { address, replaced, isDryRun, clientFile: clientFile ?? adminFile } }
 }

@@ -188,7 +188,7 @@ registerHooks({ resolve: (name, context, next) => (console.log('imports', name),
 
     writeFileSync(ann, settings.replace('"admin"', '"ann"'))
     const doctor = as(ann, 'doctor', '-o', 'text')
-    assert.match(doctor.stdout, /^The check is incomplete.*needs the right Describe/s)
+    assert.match(doctor.stdout, /^The check is incomplete.*needs the Describe/s)
     assert.equal(doctor.status, 1)
   })
 
@@ -341,7 +341,7 @@ registerHooks({ resolve: (name, context, next) => (console.log('imports', name),
     for (const data of ['/proc/odradek', join(file, 'data')]) {
       const { status, stderr } = run(bin, 'start', '--data', data)
       assert.equal(status, 1)
-      assert.match(stderr, new RegExp(`^${data} cannot be created: E.*; name another one with --data\\n$`))
+      assert.match(stderr, new RegExp(`^${data} cannot be created: E.*; choose a different directory with --data\\n$`))
     }
   })
 

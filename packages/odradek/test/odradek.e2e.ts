@@ -492,12 +492,12 @@ describe('errors', () => {
     [['topic', 'lst'], /^odradek topic has no lst: did you mean ls\?/],
     [['topic', 'create', 'x', '--partition', '3'], /has no option --partition: did you mean --partitions\?/],
     [['migrate', 'zookeeper', '--exec'], /^odradek migrate zookeeper has no option --exec/],
-    [['topic', 'create', 'x', '-p', 'many'], /--partitions must be a whole number from 1 on, not many/],
+    [['topic', 'create', 'x', '-p', 'many'], /--partitions must be a whole number of at least 1, not many/],
     [['topic', 'ls', '-o', 'xml'], /--output must be one of table, wide, json, yaml, not xml/],
     [['topic', 'kk'], /^odradek topic has no kk\n/],
     [
       ['topic', '-b', 'localhost:1'],
-      /^odradek topic is followed by one of ls, describe, create, add-partitions, replicas, delete, salvage, and then by -b\n/
+      /^odradek topic needs a subcommand before -b. Use one of ls, describe, create, add-partitions, replicas, delete, salvage\n/
     ],
     [['topic', 'constructor'], /^odradek topic has no constructor/],
     [['constructor'], /^constructor is not a command of odradek/],

@@ -79,7 +79,7 @@ test("start and end have Kafka's names too, and an offset that looks like a time
   const check = (offset: number, ...ends: number[]) => checkIsNoTime(offset, ends, '--to')
   assert.throws(() => check(1_709_632_800_000, 5, 9), {
     code: 'USAGE',
-    message: '--to 1709632800000 is beyond all offsets: a time is @1709632800000'
+    message: '--to 1709632800000 is beyond all offsets: for a timestamp, use @1709632800000'
   })
   check(20, 5, 9)
   check(1_709_632_800, 5, 2_000_000_000)

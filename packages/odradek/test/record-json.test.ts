@@ -71,7 +71,7 @@ describe('a record as a line of JSON', () => {
     ['{"valueBase64":"this is no base64!"}', /valueBase64 is not base64/],
     ['{"valueBase64":7}', /valueBase64 is not base64/],
     ['{"value":"v","valueBase64":"gIE="}', /both value and valueBase64/],
-    ['{"value":"\\ud83d"}', /half of a character/],
+    ['{"value":"\\ud83d"}', /unpaired UTF-16 surrogate/],
     ['{"key":"k"}', /no value; a tombstone/],
     ['[{"value":"v"}]', /expected an object/],
     ['{', /not JSON/],
@@ -86,6 +86,6 @@ describe('a record as a line of JSON', () => {
     const told: string[] = []
     const reader = createJsonReader((message) => told.push(message))
     for (const line of ['{"value":"v","timestmp":1}', '{"value":"v","timestmp":2}']) reader(Buffer.from(line), 1)
-    assert.deepEqual(told, ['Line 1: a record has no field timestmp, which is left out; did you mean timestamp?'])
+    assert.deepEqual(told, ['Line 1: a record has no field timestmp, which is ignored; did you mean timestamp?'])
   })
 })

@@ -89,7 +89,7 @@ describe('startKafka', () => {
     const dataDir = join(import.meta.filename, 'data')
     await assert.rejects(startKafka({ dataDir }), {
       code: 'STORAGE_NO_DIRECTORY',
-      message: /^dataDir .* cannot be created: E.*; name another one$/
+      message: /^dataDir .* cannot be created: E.*; choose a different directory$/
     })
     await using kafka = await startKafka({
       topics: [{ name: 'brief', config: { 'retention.ms': 60_000, preallocate: false } }]

@@ -120,7 +120,7 @@ describe('inject', () => {
     refuses('Produce', { error: 'NOT_LEADER' }, 'Kafka has no error NOT_LEADER')
     refuses('Produce', { delayMs: -1 }, 'delayMs is -1: it must be 0 or more')
     refuses('Produce', { close: 'now' }, "close is now: it must be 'before' or 'after'")
-    refuses('Produce', { times: 0 }, 'times is 0: it must be a whole number from 1')
+    refuses('Produce', { times: 0 }, 'times is 0: it must be a positive integer')
   })
 })
 

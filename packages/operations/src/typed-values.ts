@@ -17,7 +17,7 @@ export function wholeNumber(
   if (!/^\d+$/.test(digits) || value < least || value > most)
     throw new Refusal(
       'USAGE',
-      `${name} must be a whole number from ${least}${most === Number.MAX_SAFE_INTEGER ? ' on' : ` to ${most}`}, not ${text}`
+      `${name} must be a whole number from ${least}${most === Number.MAX_SAFE_INTEGER ? ' upward' : ` to ${most}`}, not ${text}`
     )
   return value
 }

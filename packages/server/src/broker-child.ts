@@ -14,7 +14,8 @@ const report = (message: FromBroker): void => void process.send?.(message, () =>
 const crash = (): void => void process.kill(process.pid, 'SIGKILL')
 
 export async function runNode(): Promise<number> {
-  if (!process.connected) throw new OdradekError('USAGE', '__node is a part of odradek start, and no command')
+  if (!process.connected)
+    throw new OdradekError('USAGE', '__node is internal to odradek start, and cannot be run directly')
   const given = Promise.withResolvers<NodeTask>()
   const mayServe = Promise.withResolvers<void>()
   let server: BrokerServer | undefined

@@ -24,16 +24,16 @@ export async function checkHost(host: string, brokers: number): Promise<string |
   if (brokers > 1 && isWildcard(host))
     throw new OdradekError(
       'USAGE',
-      `The brokers of a cluster tell clients each other's address: give --host the name or address that clients use`
+      `The brokers of a cluster must advertise a specific address: set --host to the name or address that clients use`
     )
   const { lookup } = await import('node:dns/promises')
   if (isIP(host) !== 0 || (await lookup(host).catch(() => undefined)) !== undefined) return undefined
   if (brokers > 1)
     throw new OdradekError(
       'USAGE',
-      `--host ${host} is unknown on this machine, so the brokers could not reach each other`
+      `--host ${host} cannot be resolved on this machine, so the brokers could not reach each other`
     )
-  return `WARNING: ${host} is unknown on this machine: clients here and the console cannot use the broker. --host 0.0.0.0 serves them too.`
+  return `WARNING: ${host} cannot be resolved on this machine, so local clients and the console cannot connect. Use --host 0.0.0.0 to serve them too.`
 }
 
 /** True for `localhost:9092` and the like. */

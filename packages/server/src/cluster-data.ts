@@ -20,7 +20,7 @@ export async function checkClusterData(path: string, brokers: number): Promise<s
     const what = existsSync(join(path, 'meta.properties'))
       ? 'is the data directory of a single broker'
       : 'holds other files'
-    throw new OdradekError('DATA_DIR_FOREIGN', `${path} ${what}; name a new folder for the cluster with --data`)
+    throw new OdradekError('DATA_DIR_FOREIGN', `${path} ${what}; choose a new directory for the cluster with --data`)
   }
   const folder = (id: number): string => join(path, `node-${id}`)
   const formatted = ids.filter((id) => existsSync(join(folder(id), 'meta.properties')))
@@ -30,7 +30,7 @@ export async function checkClusterData(path: string, brokers: number): Promise<s
   if (found > brokers || controllersFor(found) !== controllersFor(brokers))
     throw new OdradekError(
       'DATA_DIR_FOREIGN',
-      `${path} holds a cluster of ${found} brokers: start it with --brokers ${found}${found < 3 ? '' : ' or more'}, or name a new folder with --data`
+      `${path} holds a cluster of ${found} brokers: start it with --brokers ${found}${found < 3 ? '' : ' or more'}, or choose a new directory with --data`
     )
   const unused = await Promise.all(formatted.map((id) => isHalfFormatted(nodeDisk, folder(id))))
   if (!unused.includes(false)) return clusterId
@@ -39,7 +39,7 @@ export async function checkClusterData(path: string, brokers: number): Promise<s
   if (formatted.filter((id) => id <= controllers).length <= controllers / 2)
     throw new OdradekError(
       'STORAGE_NOT_FORMATTED',
-      `${path} has lost the folders of most of its controllers (${controllers === 1 ? 'node-1' : `node-1 to node-${controllers}`}): mount or restore them, or name a new folder with --data`
+      `${path} has lost the folders of most of its controllers (${controllers === 1 ? 'node-1' : `node-1 to node-${controllers}`}): mount or restore them, or choose a new directory with --data`
     )
   const empty = ids.find((id) => !formatted.includes(id))
   if (empty === undefined) return clusterId

@@ -111,7 +111,8 @@ export async function runServer(options: RunServerOptions): Promise<number> {
   if (options.supervision === undefined) {
     for (const warning of [...logged.warnings, ...warnings]) logger.log('WARN', LOGGER, warning)
     const variables = variablesInForce(process.env, options.overrides)
-    if (variables.length > 0) logger.log('INFO', LOGGER, `The environment has settings: ${variables.join(', ')}`)
+    if (variables.length > 0)
+      logger.log('INFO', LOGGER, `Using settings from environment variables: ${variables.join(', ')}`)
   }
 
   const declared = options.console === false ? undefined : await readDeclared(config, options)

@@ -68,7 +68,7 @@ async function checkDataFolder(path: string): Promise<void> {
   } catch (error) {
     throw new OdradekError(
       'STORAGE_NO_DIRECTORY',
-      `${path} cannot be created: ${(error as Error).message}; name another one with --data`,
+      `${path} cannot be created: ${(error as Error).message}; choose a different directory with --data`,
       {
         cause: error
       }
@@ -79,11 +79,11 @@ async function checkDataFolder(path: string): Promise<void> {
   if (existsSync(join(path, 'node-1')))
     throw new OdradekError(
       'DATA_DIR_FOREIGN',
-      `${path} holds a cluster: start it with --brokers N, or name another folder with --data`
+      `${path} holds a cluster: start it with --brokers N, or choose a different directory with --data`
     )
   if (await isHalfFormatted(nodeDisk, path)) return
   throw new OdradekError(
     'DATA_DIR_FOREIGN',
-    `${path} holds files but no meta.properties, so it is not a data directory of Kafka; name an empty or new one with --data`
+    `${path} holds files but no meta.properties, so it is not a data directory of Kafka; choose an empty or new one with --data`
   )
 }

@@ -191,7 +191,7 @@ class NodeProcess {
       )
       this.#failure.resolve(false)
     } else if (this.#task.isEphemeral)
-      this.#log(`has ended (${how}), and its data was in its memory: the others continue without it`)
+      this.#log(`has ended (${how}), and its in-memory data is lost: the others continue without it`)
     else if (performance.now() - this.#startedMs < LIFE_MIN_MS)
       this.#log(`has ended (${how}) right after its start and stays down: the others continue without it`)
     else {

@@ -142,7 +142,7 @@ test('a node fails when the folder of a core cannot be formatted, and does not m
 test('a node in memory fails with any of its brokers, and audits through one that is up', async (t) => {
   const { node, children, pass, serve } = await planNode(t, { isEphemeral: true })
   await (await serve())[0].exit('SIGKILL')
-  await assert.rejects(node.failed, { code: 'BROKER_ENDED', message: /SIGKILL.* in its memory/ })
+  await assert.rejects(node.failed, { code: 'BROKER_ENDED', message: /SIGKILL.* in-memory data is lost/ })
   await pass(60_000)
   node.audit('event' as never)
   assert.deepEqual(
@@ -226,7 +226,7 @@ test('a broker that ends during its first start is not started again', async (t)
   await children[0].exit(3)
   await pass(60_000)
   assert.equal(children.length, 1)
-  assert.deepEqual(events, ['Broker 7 has ended (exit code 3) during its start'])
+  assert.deepEqual(events, ['Broker 7 has ended (exit code 3) during startup'])
 })
 
 test('the end of a broker is an obstacle to its requests, and its restart formats nothing and ends with a stop', async (t) => {

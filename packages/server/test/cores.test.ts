@@ -66,10 +66,13 @@ test("the id, ports and files of a core follow from the node's", () => {
 
 test('ids and ports that collide are refused', () => {
   const check = (name: string, text: string) => () => checkCollisions(node({ [name]: text }), [2, 3])
-  assert.throws(check('odradek.cores.port.step', '1'), /9093, which is that of listener CONTROLLER/)
+  assert.throws(check('odradek.cores.port.step', '1'), /9093, which is already used by listener CONTROLLER/)
   assert.throws(check('odradek.metrics.listener', '0.0.0.0:9112'), /core 3 .* the metrics/)
   assert.throws(check('advertised.listeners', 'PLAINTEXT://a:65530'), /65540, which does not exist/)
-  assert.throws(check('controller.quorum.voters', '1@a:9093,1001002@b:9093'), /1001002, which a controller has/)
+  assert.throws(
+    check('controller.quorum.voters', '1@a:9093,1001002@b:9093'),
+    /1001002, which a controller already uses/
+  )
 })
 
 test('a folder that is foreign or missing is refused, and one with stray logs is never removed', async (t) => {
@@ -175,7 +178,7 @@ test('two further cores may not share a port, and each finds a controller that h
     'odradek.metrics.listener': 'a:1',
     'odradek.remote.cache.bytes': `${GIB}`
   })
-  assert.throws(() => checkCollisions(config, [2, 4]), /9122, which is that of listener SSL of core 2/)
+  assert.throws(() => checkCollisions(config, [2, 4]), /9122, which is already used by listener SSL of core 2/)
   const settings = coreSettings(config, { core: 2, count: 2, isLeaving: false })
   assert.match(String(settings.get('controller.quorum.bootstrap.servers')), /^localhost:9000,.*:9093$/)
   assert.equal(settings.get('odradek.metrics.listener'), '127.0.0.1:0')

@@ -49,7 +49,7 @@ test('batches whose checker ends or hangs get no verdict, and the next process s
   ]
   for (const [act, expected] of steps) {
     await Promise.all([assert.rejects(check(), expected), assert.rejects(check(), expected), act()])
-    await assert.rejects(check(), /has just ended|is stopping/)
+    await assert.rejects(check(), /has just exited|is stopping/)
     assert.equal(world.pendingTimers, 0)
     await world.advance(1_000)
   }

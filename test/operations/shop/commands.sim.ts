@@ -507,7 +507,7 @@ const UNCHANGED: [line: string, output: RegExp, ...setups: Setup[]][] = [
   ['odradek node replace 2 9', /^1.*no node 9/],
   ['odradek node may-stop 1', /^2/],
   ['odradek node may-stop 2', /^0/],
-  ['odradek produce -i json < {"value":"a"}', /^1.*names no topic/],
+  ['odradek produce -i json < {"value":"a"}', /^1.*has no topic/],
   ['odradek consume orders -e -f %o --offset 0', /^0 23456789orders-0 has no offset 0/],
   ['odradek consume orders -e -f %o --offset=-3', /^0 789$/],
   ['odradek consume orders -e -f %o --offset @2026-01-02T00:00:00Z', /^0 $/],

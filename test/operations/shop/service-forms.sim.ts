@@ -121,7 +121,7 @@ test('an edited record is written with the latest schema of its subject, or not 
       /^303/,
       'record orders-0 k=schema2(9) __key_schema_id:1'
     ],
-    ['/topics/orders/records value={', /^400.*cannot be written by the schema/s],
+    ['/topics/orders/records value={', /^400.*cannot be encoded with the schema/s],
     [`${edit}&value=9&to=dead`, /^400.*no subject dead-value/s]
   ] as const) {
     const outcome = await shop.watch(submit(line, schemas))

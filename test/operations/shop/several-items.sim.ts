@@ -228,11 +228,11 @@ const CASES: [line: string, changes: string[], output: RegExp, ...setups: Setup[
     /^0/
   ],
   ['odradek topic replicas orders 0', [], /^1 The replication factor must/],
-  ['odradek node replace 2 2 --dry-run', [], /^1.*another node that runs/],
+  ['odradek node replace 2 2 --dry-run', [], /^1.*another running node/],
   ['odradek consume orders -e -f %o -p 1 --offset=-9', [], /^0 012$/],
   ['odradek consume orders -e -f %o --offset 8', [], /^0 89orders-1 has no offset 8: 3 is/],
   ['odradek node replace 2 3 --dry-run', [], /^1 No other broker can take/, BROKER_3_STOPPED],
-  ['odradek node demote 2', ['replicas orders-0 1,2'], /^1.*What has finished stays/s, refusing('ElectLeaders')]
+  ['odradek node demote 2', ['replicas orders-0 1,2'], /^1.*Completed steps are kept/s, refusing('ElectLeaders')]
 ]
 
 for (const [line, changes, output, ...setups] of CASES) {

@@ -27,7 +27,7 @@ scenario('twenty moves run at a time, and a cancellation ends them and their thr
   const counted = site.pass(3000).then(() => countMoves(site))
   const stalled = site.run(double(site), {
     throttle,
-    watch: ({ obstacle }, cancel) => obstacle?.includes('do not advance') && cancel()
+    watch: ({ obstacle }, cancel) => obstacle?.includes('is not making progress') && cancel()
   })
   await assert.rejects(stalled, { name: 'AbortError' })
 

@@ -25,12 +25,13 @@ const types = {
 const why: Verb = {
   spec: {
     usage: 'acl why USER OPERATION RESOURCE',
-    about: `Shows whether USER may do OPERATION, and which rule decides. RESOURCE is cluster, or ${Object.keys(types).join(', ')} with :NAME.`,
+    about: `Shows whether USER is allowed to perform OPERATION, and which ACL decides it. RESOURCE is cluster or TYPE:NAME, where TYPE is one of ${Object.keys(types).join(', ')}.`,
+    exitCodes: { 0: 'the operation is allowed', 1: 'the operation is denied, or the command failed' },
     options: {
-      host: { value: 'ADDRESS', help: 'address of the user (default: one that no rule names)' },
+      host: { value: 'ADDRESS', help: "the client's address (default: an address that no ACL mentions)" },
       'broker-config': {
         value: 'FILE',
-        help: 'the server.properties of a broker, for super.users and allow.everyone.if.no.acl.found'
+        help: "a broker's server.properties, from which to read super.users and allow.everyone.if.no.acl.found"
       }
     },
     least: 3,
@@ -117,7 +118,7 @@ function numberIn(table: Readonly<Record<string, number>>, name: string): number
   const letters = (text: string): string => text.toUpperCase().replace(/[-_]/g, '')
   const found = Object.entries(table).find(([key, value]) => value > 1 && letters(key) === letters(name))
   if (found !== undefined) return found[1]
-  throw usageError(`${name} is none of ${Object.keys(table).slice(2).join(', ')}`)
+  throw usageError(`${name} is not one of ${Object.keys(table).slice(2).join(', ')}`)
 }
 
 function nameIn(table: Readonly<Record<string, number>>, value: number): string {

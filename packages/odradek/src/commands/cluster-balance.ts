@@ -10,15 +10,18 @@ export const balance: Verb = {
   spec: {
     usage: 'cluster balance',
     about:
-      'Moves partitions until all brokers, and the disks of each, have about the same bytes and traffic. A new broker gets its share.',
+      "Reassigns partitions so that data and traffic are spread evenly across all brokers, including new ones, and across each broker's disks.",
     options: {
-      'dry-run': { help: 'show what would move, change nothing' },
+      'dry-run': { help: 'show the planned reassignments without applying them' },
       without: {
         value: 'BROKER',
         isMany: true,
-        help: 'a node to empty, with all its cores: its partitions move to the others'
+        help: 'drain this node, including all its cores, by moving its partitions to the other nodes'
       },
-      throttle: { value: 'BYTES', help: 'bytes that each broker may copy per second (default: no limit)' },
+      throttle: {
+        value: 'BYTES',
+        help: 'limit replication to this many bytes per second per broker (default: no limit)'
+      },
       measure: { value: 'SECONDS', help: 'how long to measure the traffic first (default: 2)' },
       ...outputOption
     }
@@ -42,7 +45,8 @@ export const balance: Verb = {
 
       if (!isDry) return await runWithBar(task, throttle, io)
       if (task.steps.length === 0) io.err(`${task.result}\n`)
-      else if (task.moves.length > task.plan.moves.length) io.err('Moves that are running would be awaited.\n')
+      else if (task.moves.length > task.plan.moves.length)
+        io.err('The command would first wait for the reassignments in progress.\n')
       return 0
     })
   }

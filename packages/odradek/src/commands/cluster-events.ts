@@ -11,18 +11,18 @@ export const events: Verb = {
   spec: {
     usage: 'cluster events',
     about:
-      'What has happened in the cluster, oldest first: brokers, leaders, ISRs, reassignments, topics, settings, ACLs.',
+      "Shows the cluster's event history, oldest first: changes to brokers, leaders, ISRs, reassignments, topics, settings and ACLs.",
     options: {
-      since: { value: 'TIME', help: 'only events from this time on (2026-11-21T10:00:00Z)' },
+      since: { value: 'TIME', help: 'only events at or after this time, such as 2026-11-21T10:00:00Z' },
       warnings: { help: 'only failures, unavailable partitions and unclean elections' },
       dir: { value: 'LOG_DIR', help: 'read the metadata log in this log directory; the node may be stopped' },
       controller: {
         value: 'HOST:PORT',
-        help: 'a controller (default: the address that the quorum has for its leader)'
+        help: "the controller to read from (default: the quorum leader's advertised address)"
       },
       'controller-config': {
         value: 'FILE',
-        help: "client properties for the controller, if its security is not the brokers'"
+        help: "client properties for the controller, if its security settings differ from the brokers'"
       },
       output: outputOption.output
     }
@@ -39,7 +39,7 @@ export const events: Verb = {
       const host = listener?.host.includes(':') ? `[${listener.host}]` : listener?.host
       const address = args.text('controller') ?? (listener && `${host}:${listener.port}`)
       if (address === undefined)
-        throw usageError('The cluster does not name its controllers: give --controller or --dir')
+        throw usageError('The cluster does not report the addresses of its controllers: specify --controller or --dir')
       return await printEvents(
         log.eventsAtController({
           quorum,

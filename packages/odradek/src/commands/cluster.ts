@@ -12,7 +12,7 @@ import { show } from './support/output.ts'
 export const cluster = (args: readonly string[], io: CommandIo): Promise<number> => runVerb('cluster', verbs, args, io)
 
 const info: Verb = {
-  spec: { usage: 'cluster info', about: 'The brokers of the cluster.', options: outputOption },
+  spec: { usage: 'cluster info', about: 'Lists the brokers of the cluster.', options: outputOption },
   run: (args, io) =>
     withKafka(args, io, async (kafka, settings) => {
       const admin = kafka.admin(await adminSettings(settings))
@@ -32,7 +32,7 @@ const info: Verb = {
 }
 
 const features: Verb = {
-  spec: { usage: 'cluster features', about: 'Features and their finalized levels.', options: outputOption },
+  spec: { usage: 'cluster features', about: 'Lists features and their finalized levels.', options: outputOption },
   run: (args, io) =>
     withKafka(args, io, async (kafka, settings) => {
       const admin = kafka.admin(await adminSettings(settings))

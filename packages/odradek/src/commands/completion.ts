@@ -6,6 +6,7 @@ import { homedir } from 'node:os'
 import { resolve } from 'node:path'
 import { Arguments, type CommandSpec, type OptionSpec, sharedOptions, usageError } from './support/arguments.ts'
 import { adminSettings, withKafka } from './support/connect.ts'
+import { formatHelp } from './support/help.ts'
 import type { CommandIo } from './support/io.ts'
 
 // Bash also splits words at = and :. Its last word is then only the end of the real one, and the responses must be
@@ -41,10 +42,21 @@ compdef _odradek odradek
 `
 }
 
+const completionHelp = {
+  usage: 'completion bash|zsh|fish',
+  about: 'Prints a shell completion script. For example, add this line to ~/.bashrc: source <(odradek completion bash)',
+  options: { help: sharedOptions.help }
+}
+
 export async function completion(args: readonly string[], io: CommandIo): Promise<number> {
+  if (args.includes('--help') || args.includes('-h')) {
+    io.out(formatHelp(completionHelp))
+    return 0
+  }
+
   const [shell] = args
   const script = Object.hasOwn(scripts, shell ?? '') ? scripts[shell] : undefined
-  if (script === undefined || args.length !== 1) throw usageError('usage: odradek completion bash|zsh|fish')
+  if (script === undefined || args.length !== 1) throw usageError(`usage: odradek ${completionHelp.usage}`)
   io.out(script)
   return 0
 }

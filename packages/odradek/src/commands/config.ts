@@ -9,7 +9,7 @@ import { show } from './support/output.ts'
 export const config = (args: readonly string[], io: CommandIo): Promise<number> => runVerb('config', verbs, args, io)
 
 const types = { topic: 'TOPIC', broker: 'BROKER', group: 'GROUP', 'client-metrics': 'CLIENT_METRICS' } as const
-const about = `TYPE is ${Object.keys(types).join(', ')}; the broker "default" is all of them.`
+const about = `TYPE is one of ${Object.keys(types).join(', ')}. Use the broker name "default" for cluster-wide defaults.`
 
 function parseResource(args: Arguments): ConfigResource {
   const [type, name] = args.rest
@@ -61,7 +61,7 @@ const change = (op: 'SET' | 'DELETE', usage: string, what: string): Verb => ({
   spec: {
     usage,
     about: `${what} ${about}`,
-    options: { 'dry-run': { help: 'check only, change nothing' } },
+    options: { 'dry-run': { help: 'validate the request without changing anything' } },
     least: 3,
     most: Number.POSITIVE_INFINITY
   },

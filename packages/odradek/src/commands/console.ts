@@ -8,29 +8,40 @@ import type { CommandIo } from './support/io.ts'
 
 export const spec: CommandSpec = {
   usage: 'console',
-  about: 'Serves pages that show a cluster: topics, records as they arrive, groups and their lag. Ends with Ctrl-C.',
+  about: 'Serves the web console, which shows topics, live records, groups and consumer lag. Press Ctrl-C to stop it.',
   options: {
     port: {
       short: 'p',
       value: 'N',
-      help: 'where it listens (default 9080, or a free port if that is taken; 0: a free port)'
+      help: 'the port to listen on; 0 picks a free port (default: 9080, or a free port if 9080 is in use)'
     },
     host: {
       value: 'ADDRESS',
-      help: 'default 127.0.0.1: this machine only. Without --login every visitor has the permissions of this command'
+      help: 'the address to listen on (default: 127.0.0.1). Without --login, every visitor has the permissions of this command'
     },
     login: { help: 'ask visitors for the name and password of a Kafka user (SCRAM or PLAIN), and act as that user' },
-    'read-only': { help: 'show the cluster and refuse every change' },
-    name: { value: 'TEXT', help: 'the name of the cluster on the pages (default: its profile or address)' },
-    cluster: { value: 'PROFILE', isMany: true, help: 'one of several clusters, by its profile' },
+    'read-only': { help: 'reject all changes to the cluster' },
+    name: { value: 'TEXT', help: 'the display name of the cluster (default: its profile or address)' },
+    cluster: {
+      value: 'PROFILE',
+      isMany: true,
+      help: 'add the cluster of this profile; repeat to show several clusters'
+    },
     tls: { value: 'FILE', help: 'serve HTTPS with the private key and the certificates in this PEM file' },
-    connect: { value: 'URL', help: 'show the connectors of the Kafka Connect worker with this REST interface' },
+    connect: { value: 'URL', help: 'show the connectors of the Kafka Connect worker at this REST URL' },
     'schema-registry': {
       value: 'URL',
       help: 'show the subjects of this registry, and decode records with it (default: schema.registry.url)'
     },
-    'host-name': { value: 'NAME', isMany: true, help: 'a host name for browsers, besides localhost and addresses' },
-    'base-path': { value: 'PATH', help: 'the path below which a proxy shows the console, such as /kafka' }
+    'host-name': {
+      value: 'NAME',
+      isMany: true,
+      help: 'an additional host name that browsers may use, besides localhost and IP addresses'
+    },
+    'base-path': {
+      value: 'PATH',
+      help: 'the path prefix under which a reverse proxy serves the console, such as /kafka'
+    }
   }
 }
 
@@ -58,7 +69,7 @@ export async function console(argv: readonly string[], io: CommandIo): Promise<n
   const profiles = args.texts('cluster')
   const single = ['brokers', 'profile', 'name', 'connect', 'schema-registry'].find((name) => args.has(name))
   if (profiles.length > 0 && single !== undefined)
-    throw usageError(`--${single} belongs to one cluster, and not beside --cluster`)
+    throw usageError(`--${single} applies to only one cluster, so it cannot be combined with --cluster`)
   const clusters = profiles.map((name) => ({ name, path: `${basePath}/clusters/${encodeURIComponent(name)}` }))
   const consoles = new Map<string, InstanceType<typeof server.Visits>>()
   try {
@@ -85,7 +96,9 @@ async function visitOptions(args: Arguments, io: CommandIo, profile: string | un
   const { brokers, settings } = await lookedUp(await connectionSettings(args, io, profile), io)
   const hasLogin = args.has('login')
   if (hasLogin && !/^SASL_/i.test(settings['security.protocol']?.trim() ?? ''))
-    throw usageError('--login needs a listener with passwords: add -X security.protocol=SASL_SSL or SASL_PLAINTEXT')
+    throw usageError(
+      '--login needs a listener with password authentication: add -X security.protocol=SASL_SSL or SASL_PLAINTEXT'
+    )
   const url = args.text('schema-registry') ?? settings['schema.registry.url']
   return {
     brokers,

@@ -14,26 +14,27 @@ import { decodeOptions, type RecordDecoder, recordDecoder } from './support/sche
 export const spec: CommandSpec = {
   usage: 'consume TOPIC...',
   about: `Prints records until it is stopped.\n\nFormat: ${formatHelp}`,
+  exitCodes: { 1: 'the command failed, its arguments are invalid, or --decode could not decode a record' },
   options: {
     output: {
       short: 'o',
       value: 'FORM',
       choices: ['json', 'value'],
-      help: 'json (one record a line) or value (default: value; json when piped)'
+      help: 'json (one record per line) or value (default: value; json when piped)'
     },
-    format: { short: 'f', value: 'TEXT', help: "how a record is printed: '%t %p %o %k %v\\n'" },
-    group: { short: 'g', value: 'ID', help: 'as a member of this group, which commits (default: none)' },
+    format: { short: 'f', value: 'TEXT', help: "the format string for each record, such as '%t %p %o %k %v\\n'" },
+    group: { short: 'g', value: 'ID', help: 'join this consumer group and commit offsets (default: no group)' },
     offset: {
       value: 'WHERE',
       choices: ['start', 'end'],
       help: 'start, end, N, -N (the last N), or @TIME in ms or ISO 8601 (default: end)'
     },
     'from-beginning': { help: 'the same as --offset start' },
-    partition: { short: 'p', value: 'N', isMany: true, help: 'this partition only' },
+    partition: { short: 'p', value: 'N', isMany: true, help: 'read only this partition' },
     num: { short: 'n', value: 'COUNT', help: 'stop after this many records' },
     'exit-at-end': { short: 'e', help: 'stop at the current end of the partitions' },
     ...decodeOptions,
-    committed: { help: 'records of committed transactions only' }
+    committed: { help: 'skip records of open and aborted transactions (read_committed)' }
   },
   least: 1,
   most: 100
@@ -111,7 +112,7 @@ async function warnOfMissingTopics(args: Arguments, io: CommandIo, consumer: Con
 /** Assigns the partitions. Returns their end offsets if the command stops there. */
 async function assign(args: Arguments, io: CommandIo, consumer: Consumer): Promise<Ends | undefined> {
   const asked = args.texts('partition').map(wholeNumber)
-  if (asked.some(Number.isNaN)) throw usageError('--partition must be a whole number from 0 on')
+  if (asked.some(Number.isNaN)) throw usageError('--partition must be a whole number of at least 0')
   const found = args.rest.map(async (name) => {
     const all = await consumer.partitionsFor(name)
     if (all.length === 0) throw usageError(noSuchTopic(name, [...(await consumer.listTopics()).keys()]))

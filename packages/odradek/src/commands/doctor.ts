@@ -15,14 +15,18 @@ const FORMS = ['text', 'table', 'wide', 'json', 'yaml'] as const
 export const spec: CommandSpec = {
   usage: 'doctor [DIR...]',
   about:
-    'Finds problems of a cluster, or of the data directories DIR, with advice. Without options it changes nothing.\nExit code: 0 no problems, 2 problems found, 1 the check failed or is incomplete.',
+    'Diagnoses problems in a cluster, or in the data directories DIR, and suggests fixes. It changes nothing unless you use --scrub or --give-up.',
+  exitCodes: { 0: 'no problems were found', 1: 'the check failed or is incomplete', 2: 'problems were found' },
   options: {
-    scrub: { help: 'first has the brokers reread all their logs and repair them, and waits for that' },
-    'give-up': { value: 'RANGES', help: 'continues without damaged records that have no copy, as orders-0:100-199' },
+    scrub: { help: 'first make the brokers verify and repair all their logs, and wait until they finish' },
+    'give-up': {
+      value: 'RANGES',
+      help: 'permanently skip damaged records that have no intact copy, such as orders-0:100-199'
+    },
     ignore: {
       value: 'CHECK',
       isMany: true,
-      help: 'omits the findings of a check, such as voters-two; "incomplete" accepts parts that were not checked'
+      help: 'omit the findings of a check, such as voters-two; with "incomplete", skipped checks do not cause exit code 1'
     },
     output: {
       short: 'o',
@@ -78,7 +82,8 @@ async function examineTheCluster(args: Arguments, io: CommandIo): Promise<Checku
     const givenUp = args.text('give-up')
     if (givenUp !== undefined) await giveUpRecords(admin, givenUp.split(','), pause)
     const { unchecked = [], repaired = [] } = args.has('scrub') ? await scrubCluster(admin, randomUUID(), pause) : {}
-    for (const id of repaired) io.err(`Broker ${id} has repaired damage, which its log names. Check its disk.\n`)
+    for (const id of repaired)
+      io.err(`Broker ${id} has repaired damaged records. See its log for details, and check its disk.\n`)
     const clients = clientsOf(kafka, settings, io.world)
     await untilRejoined(clients, repaired, pause)
     found = await examineCluster(

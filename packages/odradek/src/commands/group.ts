@@ -47,7 +47,7 @@ const ls: Verb = {
 const describe: Verb = {
   spec: {
     usage: 'group describe ID',
-    about: 'Offsets, lag and members of a group of any kind, partition by partition.',
+    about: 'Shows the committed offset, lag and assigned member of each partition, for any type of group.',
     options: outputOption,
     least: 1,
     most: 1
@@ -64,7 +64,7 @@ const reset: Verb = {
   spec: {
     usage: 'group reset ID --topic TOPIC --to WHERE',
     about:
-      'Moves the offsets of a group of any kind that has no members. WHERE is start, end, a number or @TIME (ms or ISO 8601).',
+      'Resets the committed offsets of any type of group. The group must have no active members. WHERE is start, end, a number or @TIME (ms or ISO 8601).',
     options: {
       topic: { short: 't', value: 'TOPIC', isMany: true, help: 'only this topic; TOPIC:N is one partition' },
       to: { value: 'WHERE', choices: ['start', 'end'], help: 'start, end, N or @TIME' },
@@ -129,7 +129,7 @@ const remove: Verb = {
   spec: {
     usage: 'group delete ID...',
     about: 'Deletes groups that have no members, with their offsets.',
-    options: { 'dry-run': { help: 'check only' } },
+    options: { 'dry-run': { help: 'validate the request without changing anything' } },
     least: 1,
     most: Number.POSITIVE_INFINITY
   },

@@ -10,18 +10,18 @@ import type { CommandIo } from './support/io.ts'
 export const spec: CommandSpec = {
   usage: 'migrate zookeeper --connect HOST:PORT[/PATH] (--config FILE | --log-dirs DIRS) [options]',
   about:
-    'Converts the log directories of a stopped Kafka 2 or 3 broker to those of a node without ZooKeeper, for Odradek and Apache Kafka 4.\n' +
-    'Tells what will be carried over, and changes nothing without --execute or --undo. Run it for each node of the cluster.',
+    'Converts the log directories of a stopped Kafka 2 or 3 broker from ZooKeeper to KRaft, for use with Odradek or Apache Kafka 4.\n' +
+    'Without --execute or --undo, it only prints the migration plan. Run it for each node of the cluster.',
   options: {
     connect: { value: 'HOST:PORT', help: 'zookeeper.connect of the old cluster' },
     config: { value: 'FILE', help: 'the server.properties of the new node, with node.id and process.roles' },
     'log-dirs': { value: 'DIRS', help: 'log.dirs of the old broker; overrides those of the file' },
     'release-version': {
       value: 'RELEASE',
-      help: 'the release of Kafka that the new cluster begins with (default: the newest)'
+      help: 'the Kafka release version that the new cluster starts with (default: the latest)'
     },
-    execute: { help: 'do it' },
-    undo: { help: 'bring the directories back to the old cluster at once, if the new one has not run yet' }
+    execute: { help: 'perform the migration' },
+    undo: { help: 'immediately roll back the migration; only possible if the new cluster has never started' }
   },
   least: 1,
   most: 1
@@ -42,7 +42,7 @@ export async function migrate(args: readonly string[], io: CommandIo): Promise<n
   else if (logDirs !== undefined) config = await configOfDirectories(world, logDirs)
   else
     throw usageError(
-      'name the server.properties of the new node with --config, or the log directories of the old one with --log-dirs'
+      "Specify the new node's server.properties with --config, or the old broker's log directories with --log-dirs"
     )
   if (read.has('undo')) {
     for (const directory of await undoMigration(world, config))
@@ -51,7 +51,7 @@ export async function migrate(args: readonly string[], io: CommandIo): Promise<n
   }
   const servers = read.text('connect')
   if (servers === undefined)
-    throw usageError('--connect is missing: name the ZooKeeper of the old cluster, as in its zookeeper.connect')
+    throw usageError('--connect is missing: set it to the zookeeper.connect value of the old cluster')
   const { ZooKeeperClient } = await import('@odradek/zookeeper/client')
   const client = await ZooKeeperClient.connect({ world, servers })
   try {
@@ -65,7 +65,7 @@ export async function migrate(args: readonly string[], io: CommandIo): Promise<n
     io.out(`Carried over:\n${plan.summary.map((line) => `  ${line}\n`).join('')}`)
     if (plan.leftOut.length > 0) io.out(`Not carried over:\n${plan.leftOut.map((line) => `  ${line}\n`).join('')}`)
     if (!read.has('execute')) {
-      io.out('Nothing is changed yet: --execute does it.\n')
+      io.out('Nothing is changed yet. Add --execute to perform the migration.\n')
       return 0
     }
     await migrateDirectories(options, plan)
@@ -84,7 +84,7 @@ function configOfFile(file: string, logDirs: string | undefined, io: CommandIo):
     !new Map([...properties, ...settingsFromEnvironment(io.env)]).has('process.roles')
   )
     throw usageError(
-      `${file} is the file of the old broker: give --config that of the new node, with process.roles, or use --log-dirs alone`
+      `${file} is the file of the old broker: pass the new node's file, which sets process.roles, to --config, or use --log-dirs alone`
     )
   const overrides = new Map(logDirs === undefined ? [] : [['log.dirs', logDirs]])
   return loadBrokerConfig({ properties, overrides, env: io.env, providers: createNodeProviderSources() }).config

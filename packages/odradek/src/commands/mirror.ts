@@ -9,9 +9,11 @@ export const mirror = (args: readonly string[], io: CommandIo): Promise<number> 
 const status: Verb = {
   spec: {
     usage: 'mirror status FILE',
-    about:
-      'Shows the lag and the problems of each flow in a connect-mirror-maker properties file. ' +
-      'Exit codes: 0 if every flow is healthy, whatever its lag; 1 for a problem or invalid input.',
+    about: 'Shows the lag and the problems of each flow in a connect-mirror-maker properties file.',
+    exitCodes: {
+      0: 'every flow is healthy, regardless of its lag',
+      1: 'a flow has a problem, or the input is invalid'
+    },
     options: outputOption,
     least: 1,
     most: 1
@@ -39,15 +41,17 @@ const status: Verb = {
 const check: Verb = {
   spec: {
     usage: 'mirror check FILE',
-    about:
-      'Checks records, group offsets, topic settings and schemas before a cut-over. Stop the applications first. ' +
-      'Exit codes: 0 if ready, even with warnings; 1 for a blocker, unreadable evidence or invalid input.',
+    about: 'Checks records, group offsets, topic settings and schemas before a cut-over. Stop the applications first.',
+    exitCodes: {
+      0: 'ready to cut over, even if there are warnings',
+      1: 'a blocker was found, a check could not read its data, or the input is invalid'
+    },
     options: {
       wait: { value: 'SECONDS', help: 'repeat the check until it passes, for at most this long' },
       accept: {
         value: 'CODE[:NAME]',
         isMany: true,
-        help: 'make a finding a warning, or only that of one topic or group'
+        help: 'downgrade a finding to a warning, optionally for only one topic or group'
       },
       'schemas-topic': { value: 'TOPIC', help: "the schema registry's topic (default: _schemas)" },
       output: outputOption.output

@@ -22,15 +22,15 @@ const ONE = { least: 1, most: 1 }
 
 function parseId(text: string): number {
   const id = wholeNumber(text)
-  if (Number.isNaN(id)) throw usageError(`A node is named by its id, not as ${text}: odradek node ls shows the ids`)
+  if (Number.isNaN(id)) throw usageError(`Expected a numeric node id, not ${text}: run odradek node ls to list the ids`)
   return id
 }
 
 const ls: Verb = {
   spec: {
     usage: 'node ls',
-    about: 'Brokers and controllers, also those that are down.',
-    options: { ...outputOption, brief: { help: 'omits the column VERSION from the table' } }
+    about: 'Lists brokers and controllers, including those that are down.',
+    options: { ...outputOption, brief: { help: 'omit the VERSION column from the table' } }
   },
   run: (args, io) =>
     withClients(args, io, (clients) =>
@@ -52,7 +52,11 @@ const ls: Verb = {
 const mayStop: Verb = {
   spec: {
     usage: 'node may-stop ID',
-    about: 'Exits with 0 if partitions and the metadata quorum keep working without the node, and with 2 if not.',
+    about: 'Checks whether all partitions and the metadata quorum stay available if the node stops.',
+    exitCodes: {
+      0: 'the node can safely stop',
+      2: 'stopping the node would make partitions or the quorum unavailable'
+    },
     options: { wait: { value: 'SECONDS', help: 'wait this long for other nodes to catch up' } },
     ...ONE
   },
@@ -69,7 +73,7 @@ const mayStop: Verb = {
 const demote: Verb = {
   spec: {
     usage: 'node demote ID',
-    about: 'Lets other replicas lead the partitions of a node. Nothing is copied.',
+    about: 'Moves partition leadership from a node to other replicas. No data is copied.',
     options: { 'dry-run': moveOptions['dry-run'], output: moveOptions.output },
     ...ONE
   },
@@ -79,7 +83,8 @@ const demote: Verb = {
 const remove: Verb = {
   spec: {
     usage: 'node remove ID',
-    about: 'Moves the replicas of a running or dead node to the others, and removes its vote and registration.',
+    about:
+      'Decommissions a running or dead node: moves its replicas to other nodes, removes it from the quorum, and unregisters it.',
     options: moveOptions,
     ...ONE
   },
@@ -92,7 +97,7 @@ const remove: Verb = {
 const replace: Verb = {
   spec: {
     usage: 'node replace ID NEW_ID',
-    about: 'Removes a node, and gives its replicas to one that has joined.',
+    about: 'Removes a node, and moves its replicas to another node that has already joined the cluster.',
     options: moveOptions,
     least: 2,
     most: 2

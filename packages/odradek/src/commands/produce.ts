@@ -17,18 +17,28 @@ const FORMS = ['lines', 'json', 'objects', 'csv'] as const
 export const spec: CommandSpec = {
   usage: 'produce [TOPIC]',
   about:
-    'Sends records from standard input. With -i json, lines as `odradek consume -o json` writes them; TOPIC then applies to all records.',
+    'Sends records from standard input. With -i json, it reads the output of `odradek consume -o json`, and TOPIC overrides the topic of each record.',
+  exitCodes: {
+    1: 'the arguments or the input are invalid, or a record could not be sent',
+    129: 'stopped by SIGHUP',
+    130: 'interrupted by SIGINT (Ctrl-C)',
+    143: 'stopped by SIGTERM'
+  },
   options: {
     input: {
       short: 'i',
       value: 'FORM',
       choices: FORMS,
-      help: 'lines (default); json: records of consume -o json or kcat -J; objects: a JSON value a line, or indented JSON; csv: rows as JSON objects'
+      help: 'lines (default); json: records of consume -o json or kcat -J; objects: a JSON value per line, or indented JSON; csv: rows as JSON objects'
     },
-    'key-field': { value: 'NAME', help: 'with -i objects or csv: the field or column that is the key' },
+    'key-field': { value: 'NAME', help: 'with -i objects or csv: the field or column to use as the key' },
     key: { short: 'k', value: 'KEY', help: 'key of every record' },
-    'key-separator': { short: 'K', value: 'TEXT', help: 'text between key and value of a line; \\t is a tab' },
-    header: { short: 'H', value: 'KEY=VALUE', isMany: true, help: 'a header of every record' },
+    'key-separator': {
+      short: 'K',
+      value: 'TEXT',
+      help: 'the string that separates the key from the value in each line; \\t is a tab'
+    },
+    header: { short: 'H', value: 'KEY=VALUE', isMany: true, help: 'add this header to every record' },
     partition: { short: 'p', value: 'N', help: 'partition of every record (default: by key)' },
     compression: {
       short: 'z',
@@ -37,10 +47,10 @@ export const spec: CommandSpec = {
       help: 'none, gzip, snappy, lz4 or zstd'
     },
     acks: { value: 'ACKS', choices: ['0', '1', 'all'], help: '0, 1 or all (default: all)' },
-    tombstone: { help: 'an empty value is a tombstone' },
+    tombstone: { help: 'send empty values as tombstones' },
     'keep-partition': { help: 'with -i json: use the partition in the line' },
     ...encodeOptions,
-    'dry-run': { help: 'read and check the input, send nothing' }
+    'dry-run': { help: 'validate the input without sending it' }
   },
   most: 1
 }
@@ -59,9 +69,11 @@ export async function produce(argv: readonly string[], io: CommandIo): Promise<n
   const isJson = form === 'json'
   if (args.has('key-field') && (isJson || form === 'lines')) throw usageError('--key-field needs -i objects or -i csv')
   if (args.has('key-separator') && (form === 'objects' || form === 'csv'))
-    throw usageError(`With -i ${form}, --key-field names the key`)
+    throw usageError(`With -i ${form}, use --key-field to choose the key`)
   if (!isJson && args.rest[0] === undefined)
-    throw usageError(`usage: odradek ${spec.usage}\nTOPIC may be left out with -i json only, where lines name it`)
+    throw usageError(
+      `usage: odradek ${spec.usage}\nTOPIC is required, unless you use -i json and each line has a topic field`
+    )
   const readPlain: Read = isJson
     ? createJsonReader(warnTo(io), parseTime)
     : form === 'lines'
@@ -91,7 +103,7 @@ export async function produce(argv: readonly string[], io: CommandIo): Promise<n
 /** A line is a value, or key, separator, value. */
 function lineReader(args: Arguments): Read {
   const separator = args.text('key-separator')
-  if (separator === '') throw usageError('--key-separator needs a text')
+  if (separator === '') throw usageError('--key-separator must not be empty')
   const separators = separator === undefined ? [] : [unescaped(separator), Buffer.from(separator)]
   const valueIn = (bytes: Buffer): Buffer | null => (bytes.length === 0 && args.has('tombstone') ? null : bytes)
   if (separator === undefined) return (line) => ({ value: valueIn(line) })
@@ -137,7 +149,8 @@ async function sendAll(
     if (isBlank(line)) return
     const record = read(line, lineNumber)
     const topic = args.rest[0] ?? record.topic
-    if (topic === undefined) throw usageError(`Line ${lineNumber} names no topic, and none was given`)
+    if (topic === undefined)
+      throw usageError(`Line ${lineNumber} has no topic: add a topic field, or pass TOPIC on the command line`)
     counts.read++
     if (!isDry) send(topic, record, open.add(settled))
   }

@@ -5,11 +5,11 @@ import type { CommandIo } from './support/io.ts'
 import { wholeNumber } from './support/positions.ts'
 
 export const moveOptions = {
-  'dry-run': { help: 'show the moves and steps, change nothing' },
-  throttle: { value: 'BYTES', help: 'bytes that each broker may copy per second (default: no limit)' },
+  'dry-run': { help: 'show the planned reassignments and steps without applying them' },
+  throttle: { value: 'BYTES', help: 'limit replication to this many bytes per second per broker (default: no limit)' },
   output: outputOption.output
 }
-const options = { 'min-isr': { value: 'COUNT', help: 'set min.insync.replicas too' }, ...moveOptions }
+const options = { 'min-isr': { value: 'COUNT', help: 'also set min.insync.replicas' }, ...moveOptions }
 
 async function run(args: Arguments, io: CommandIo): Promise<number> {
   const topics = args.rest.length > 1 ? args.rest.slice(0, -1) : undefined
@@ -33,7 +33,7 @@ export const topicReplicas: Verb = {
 export const clusterReplicas: Verb = {
   spec: {
     usage: 'cluster replicas COUNT',
-    about: 'Changes the replication factor of all topics, also of internal ones and of those created later.',
+    about: 'Changes the replication factor of all topics, including internal topics, and the default for new topics.',
     options,
     least: 1,
     most: 1

@@ -44,14 +44,15 @@ function readSchema(args: Arguments, io: CommandIo): Schema {
   const named = args.text('type')?.toUpperCase()
   const schemaType =
     named === undefined ? TYPES_BY_EXTENSION[extname(file).toLowerCase()] : TYPES.find((each) => each === named)
-  if (schemaType === undefined) throw usageError(`Name the format of ${file} with --type ${TYPES.join('|')}`)
+  if (schemaType === undefined)
+    throw usageError(`Cannot determine the schema type of ${file}: specify --type ${TYPES.join('|')}`)
   const references = args.entries('reference').map(([name, target]) => {
     const [, subject, version] = /^(.+):(\d+)$/.exec(target) ?? []
     if (subject === undefined) throw usageError(`--reference must be NAME=SUBJECT:VERSION, not ${name}=${target}`)
     return { name, subject, version: Number(version) }
   })
   const schema = fileText(readBytes(file, io))
-  if (schema === undefined) throw usageError(`${file} is not UTF-8 (but Windows-1252, perhaps): save it as UTF-8`)
+  if (schema === undefined) throw usageError(`${file} is not UTF-8 (it may be Windows-1252): save it as UTF-8`)
   if (schema.trim() === '') throw usageError(`${file} is empty`)
   return { schema, schemaType, references }
 }
@@ -114,7 +115,8 @@ export const verbs: Readonly<Record<string, Verb>> = {
   check: {
     spec: {
       usage: 'schema check SUBJECT FILE',
-      about: 'Checks a schema against the versions of a subject. The exit code is 1 if it is incompatible.',
+      about: 'Checks whether a schema is compatible with the versions of a subject.',
+      exitCodes: { 0: 'the schema is compatible', 1: 'the schema is incompatible, or the command failed' },
       options: { ...fileOptions, diff: { help: 'also print the difference from the latest version' } },
       least: 2,
       most: 2
@@ -159,7 +161,7 @@ export const verbs: Readonly<Record<string, Verb>> = {
     async run(args, io) {
       const [subject, level] = [args.rest[0], args.rest.at(1)?.toUpperCase()]
       if (level !== undefined && !LEVELS.includes(level))
-        throw usageError(`A level is one of ${LEVELS.join(', ')}, not ${args.rest[1]}`)
+        throw usageError(`The compatibility level must be one of ${LEVELS.join(', ')}, not ${args.rest[1]}`)
       const registry = await open(args, io)
       if (level !== undefined) await registry.setCompatibilityLevel(subject, { level })
       // A level may come before the first version, but more often the name is mistyped.
@@ -174,7 +176,7 @@ export const verbs: Readonly<Record<string, Verb>> = {
       about: 'Deletes a version, or a subject with all its versions. Their records can still be decoded.',
       options: {
         ...registryOption,
-        permanent: { help: 'remove what was deleted before; its records may never be decoded again' }
+        permanent: { help: 'permanently remove a soft-deleted schema; its records may become impossible to decode' }
       },
       least: 1,
       most: 2
@@ -193,7 +195,8 @@ export const verbs: Readonly<Record<string, Verb>> = {
   example: {
     spec: {
       usage: 'schema example SUBJECT',
-      about: 'Prints a record of the latest schema, to be edited and sent with produce -i objects --encode.',
+      about:
+        'Prints a sample record for the latest schema, which you can edit and send with produce -i objects --encode.',
       options: messageOptions,
       least: 1,
       most: 1

@@ -48,7 +48,7 @@ const describe: Verb = {
     usage: 'streams describe FILE [EXPORT]',
     about:
       'Prints the topology that a module exports: a Topology, a StreamsBuilder, or a function that returns one. Default: its default export.',
-    options: { picture: { help: 'a flowchart for Mermaid instead of text' } },
+    options: { picture: { help: 'print a Mermaid flowchart instead of text' } },
     least: 1,
     most: 2
   },

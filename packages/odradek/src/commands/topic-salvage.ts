@@ -15,14 +15,18 @@ export const salvage: Verb = {
   spec: {
     usage: 'topic salvage NAME FOLDER',
     about:
-      "Sends the committed records in a partition's folder, such as a stray one, to the same partition of a topic.\n" +
-      'They get new offsets. Exits with 2 if it has left records out.',
+      'Recovers the committed records in a partition directory, such as a stray one, by sending them to the same partition of a topic.\n' +
+      'The records get new offsets.',
+    exitCodes: { 2: 'some records could not be salvaged; the output lists them' },
     options: {
-      tier: { value: 'URL|DIR', help: 'the tiered storage with the older segments of that log' },
-      'topic-id': { value: 'ID', help: 'with --tier, if the folder is gone: the id that its topic had' },
-      'from-offset': { value: 'N', help: 'leave out earlier records; required if no file tells where the log began' },
-      append: { help: 'send them although the partition has records' },
-      'dry-run': { help: 'read and count the records, send nothing' }
+      tier: { value: 'URL|DIR', help: "the tiered storage location that holds the log's older segments" },
+      'topic-id': { value: 'ID', help: 'with --tier: the original topic id, if the directory no longer exists' },
+      'from-offset': {
+        value: 'N',
+        help: 'skip records before this offset; required if no checkpoint has the log start offset'
+      },
+      append: { help: 'send the records even if the target partition is not empty' },
+      'dry-run': { help: 'count the records without sending them' }
     },
     least: 2,
     most: 2
@@ -31,7 +35,8 @@ export const salvage: Verb = {
     const [topic, folder] = args.rest
     const tier = args.text('tier')
     const fromOffset = args.number('from-offset')
-    if (args.has('topic-id') && tier === undefined) throw usageError('--topic-id needs the store: name it with --tier')
+    if (args.has('topic-id') && tier === undefined)
+      throw usageError('--topic-id requires --tier with the location of the remote store')
 
     const { openSalvage } = await import('../salvage.ts')
     const log = await openSalvage({
@@ -74,7 +79,10 @@ async function checkTarget(admin: Admin, target: { topic: string; partition: num
   const { topic, partition } = target
   const [{ partitions }] = (await admin.describeTopics([topic])).values()
   if (partition >= partitions.length) {
-    throw new OdradekError('RECOVERY_REFUSED', `${topic} has no partition ${partition}: give it as many as it had`)
+    throw new OdradekError(
+      'RECOVERY_REFUSED',
+      `${topic} has no partition ${partition}: increase its partition count to that of the original topic`
+    )
   }
 
   const [{ offset }] = (await admin.listOffsets([{ topic, partition, spec: 'latest' }])).values()
@@ -94,7 +102,7 @@ async function checkRetention(admin: Admin, topic: string, ageMs: number): Promi
     throw new OdradekError(
       'RECOVERY_REFUSED',
       `${topic} would delete the oldest records at once: they are ${ageMs} ms old, and its retention.ms is ${retentionMs}. ` +
-        'Raise that setting, or leave them out with --from-offset'
+        'Increase retention.ms, or skip those records with --from-offset'
     )
   }
 }

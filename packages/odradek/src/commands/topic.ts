@@ -12,7 +12,7 @@ import { show } from './support/output.ts'
 import { wholeNumber } from './support/positions.ts'
 import { salvage } from './topic-salvage.ts'
 
-const dryRun = { 'dry-run': { help: 'check only, change nothing' } }
+const dryRun = { 'dry-run': { help: 'validate the request without changing anything' } }
 
 export const topic = (args: readonly string[], io: CommandIo): Promise<number> => runVerb('topic', verbs, args, io)
 
@@ -20,7 +20,7 @@ const ls: Verb = {
   spec: {
     usage: 'topic ls [PATTERN]',
     about: 'Lists topics; PATTERN is a regular expression.',
-    options: { ...outputOption, internal: { help: 'internal ones too' } },
+    options: { ...outputOption, internal: { help: 'include internal topics' } },
     most: 1
   },
   run: (args, io) =>
@@ -55,7 +55,7 @@ const ls: Verb = {
 const describe: Verb = {
   spec: {
     usage: 'topic describe NAME',
-    about: 'Partitions of a topic with their offsets, and the local and remote size of tiered ones.',
+    about: 'Shows the partitions of a topic with their offsets, and the local and remote sizes of tiered partitions.',
     options: outputOption,
     least: 1,
     most: 1
@@ -102,8 +102,8 @@ const create: Verb = {
     about: 'Creates topics.',
     options: {
       partitions: { short: 'p', value: 'N', help: "number of partitions (default: the broker's)" },
-      replicas: { short: 'r', value: 'N', help: "replicas of each partition (default: the broker's)" },
-      config: { short: 'c', value: 'KEY=VALUE', isMany: true, help: 'a setting of the topic' },
+      replicas: { short: 'r', value: 'N', help: "replication factor (default: the broker's)" },
+      config: { short: 'c', value: 'KEY=VALUE', isMany: true, help: 'set a topic-level setting; can be repeated' },
       'if-not-exists': { help: 'do not fail when the topic exists' },
       ...dryRun
     },
@@ -133,7 +133,7 @@ const create: Verb = {
 const addPartitions: Verb = {
   spec: {
     usage: 'topic add-partitions NAME TOTAL',
-    about: 'Raises the number of partitions to TOTAL. Keys then go to other partitions than before.',
+    about: 'Increases the number of partitions to TOTAL. This changes which partition each key maps to.',
     options: dryRun,
     least: 2,
     most: 2
@@ -142,7 +142,7 @@ const addPartitions: Verb = {
     withKafka(args, io, async (kafka, settings) => {
       const [name, text] = args.rest
       const total = wholeNumber(text)
-      if (!(total >= 1)) throw usageError(`TOTAL must be a whole number from 1 on, not ${text}`)
+      if (!(total >= 1)) throw usageError(`TOTAL must be a positive integer, not ${text}`)
       await kafka
         .admin(await adminSettings(settings))
         .createPartitions({ [name]: total }, { validateOnly: args.has('dry-run') })

@@ -100,7 +100,7 @@ describe('a dead letter', () => {
       await shown.submit('/topics/dead/records', { to: 'orders', value: 'mended' }),
       '/topics/orders/records/0/2'
     )
-    assert.match(await shown.submit('/topics/orders/records/0/0/replay', {}), /^400 .*no dead letter/s)
+    assert.match(await shown.submit('/topics/orders/records/0/0/replay', {}), /^400 .*not a dead letter/s)
   })
 
   test('from a share group is replayed with the original record, and never as a tombstone', patient, async () => {

@@ -26,9 +26,9 @@ export async function addressFindings(
   const unusable = [forClients, followers, [...forBrokers, ...named]].flatMap(withUnusableAddress)
   const examples = [...new Set(unusable.map((one) => `${one.node} at ${formatAddress(one)}`))]
   return createFinding('addresses-unusable', 'warning', examples, () => ({
-    what: `${counted(examples.length, 'advertised address does', 'advertised addresses do')} not lead other machines to the node`,
+    what: `${counted(examples.length, 'advertised address is', 'advertised addresses are')} not usable from other machines`,
     advice:
-      'In advertised.listeners of each of these nodes, write the name by which other machines know it, and restart it.'
+      'In advertised.listeners of each of these nodes, use a host name that other machines can reach, and restart the node.'
   }))
 }
 

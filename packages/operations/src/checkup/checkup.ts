@@ -109,7 +109,7 @@ async function runChecks(checks: Readonly<Record<string, Check>>): Promise<Check
       const findings = await check((why) => reasons.push(why)).catch((error) => {
         const { code, message } = firstCause(error)
         if (code === 'CLUSTER_AUTHORIZATION_FAILED')
-          reasons.push('this user needs the rights Describe and DescribeConfigs on the cluster')
+          reasons.push('this user needs the Describe and DescribeConfigs permissions on the cluster')
         // Older clusters have no quorum, or cannot list transactions.
         else if (code !== 'UNSUPPORTED_VERSION') reasons.push(message)
         return []

@@ -43,7 +43,7 @@ async function readDamage(admin: Admin, brokers: readonly number[], asking: Metr
 /** Also the offsets that tiered storage has lost. */
 async function readUnreadable(admin: Admin, brokers: readonly number[]): Promise<DamagedRecords[]> {
   const asking = askingEveryBroker((why) => {
-    throw new Refusal('CONFLICT', `Records are given up only when every broker has reported its damage: ${why}`)
+    throw new Refusal('CONFLICT', `Cannot give up records until every broker has reported its damaged ranges: ${why}`)
   })
   const remote = (await readTroubledPartitions(admin, brokers, asking)).flatMap(({ topic, partition, lost = [] }) =>
     lost.map((span) => ({ topic, partition, ...span, hasNoCopy: true }))
@@ -64,11 +64,11 @@ export async function damageFindings(
   return [
     ...createFinding('records-without-copy', 'error', examples(lost), () => ({
       what: `${counted(names.length, 'range of offsets is', 'ranges of offsets are')} damaged, and no in-sync replica has the records: consumers stop there`,
-      advice: `Start any stopped replica, or stop the node and put the segment back from a backup. To continue without the records: odradek doctor --give-up ${names.join(',')}`
+      advice: `Start any stopped replica, or stop the node and restore the segment from a backup. To continue without the records: odradek doctor --give-up ${names.join(',')}`
     })),
     ...createFinding('replicas-damaged', 'warning', examples(waiting), () => ({
       what: `${counted(waiting.length, 'damaged range of offsets is', 'damaged ranges of offsets are')} being repaired from other replicas`,
-      advice: "Check the disk. If this lasts, the broker's log says what the repair waits for."
+      advice: "Check the disk. If this persists, the broker's log shows what the repair waits for."
     }))
   ]
 }
@@ -92,7 +92,7 @@ export async function scrubCluster(
         if (report.served.repairs > 0) repaired.add(id)
         return report.served.failures === 0
           ? undefined
-          : `${counted(report.served.failures, 'log was', 'logs were')} left out; see its log`
+          : `${counted(report.served.failures, 'log was', 'logs were')} skipped; see its log`
       }
       silentPolls = report?.request === request ? 0 : silentPolls + 1
     }
@@ -128,7 +128,7 @@ export async function giveUpRecords(admin: Admin, ranges: readonly string[], pau
   if (unknown !== undefined)
     throw new OdradekError(
       'USAGE',
-      `No broker reports ${unknown} as damaged and without a copy. odradek doctor names the ranges that can be given up`
+      `No broker reports ${unknown} as damaged and without a copy. Run odradek doctor to list the ranges that can be given up`
     )
   // Each replica gives up the same offsets, and learns from a shorter range of another where that one has records
   // again.

@@ -55,9 +55,9 @@ function describeLoss({ leaderlessMs, voters }: QuorumContact, running: readonly
   return createFinding('voters-without-majority', 'error', suspects.map(String), () => ({
     what:
       `The metadata quorum has lost its majority: of the voters ${listed(voters)}, ` +
-      `none has led for ${Math.round(leaderlessMs / 1000)} s, so no leader, topic or node can change`,
+      `none has been the leader for ${Math.round(leaderlessMs / 1000)} s, so partition leaders, topics and nodes cannot change`,
     advice:
-      'Start the voters, or repair the network between the nodes. If most voters are gone for good, stop all nodes, ' +
+      'Start the voters, or repair the network between the nodes. If most voters are permanently lost, stop all nodes, ' +
       'and run on the survivors: odradek cluster recover --lost IDS --dry-run'
   }))
 }

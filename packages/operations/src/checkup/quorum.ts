@@ -27,7 +27,7 @@ async function checkQuorum({ admin, world }: Clients): Promise<Finding[]> {
     ...voterFindings(quorum),
     ...twoVoterFindings(quorum),
     ...createFinding('clock-skew', 'warning', skew > SKEW_MS ? [`controller ${quorum.leaderId}`] : [], () => ({
-      what: `The clock of the active controller and the one here are ${Math.round(skew / 1000)} s apart`,
+      what: `The clocks of the active controller and this machine are ${Math.round(skew / 1000)} s apart`,
       advice: 'Synchronize every machine by NTP: retention, transactions and tokens depend on the clock.'
     }))
   ]
@@ -61,13 +61,13 @@ export function voterFindings(quorum: QuorumInfo): Finding[] {
   const isLast = present - 1 <= voters.length / 2
   return [
     ...createFinding('voters-lost', isLast ? 'error' : 'warning', lost, () => ({
-      what: `${counted(lost.length, 'controller', 'controllers')} of ${voters.length} in the metadata quorum ${lost.length === 1 ? 'is' : 'are'} away${isLast ? ': if one more fails, the cluster accepts no changes' : ''}`,
-      advice: `Start them. For one that will not return, run on a new machine with its name: odradek start --join BROKER --host NAME --replace ${lost[0]}`
+      what: `${counted(lost.length, 'controller', 'controllers')} of ${voters.length} in the metadata quorum ${lost.length === 1 ? 'is' : 'are'} unreachable${isLast ? ': if one more fails, the cluster accepts no changes' : ''}`,
+      advice: `Start them. For one that will not return, run on a new machine with the same host name: odradek start --join BROKER --host NAME --replace ${lost[0]}`
     })),
     ...createFinding('voters-replaced', 'warning', wiped, () => ({
-      what: `${counted(wiped.length, 'controller runs', 'controllers run')} with a new disk and without a vote`,
+      what: `${counted(wiped.length, 'controller runs', 'controllers run')} with a new disk and cannot vote`,
       advice:
-        'Remove the old vote with kafka-metadata-quorum remove-controller -i ID -d OLD_DIRECTORY_ID (describe --status shows it), then run add-controller with the settings of that node.'
+        'Remove the old voter with kafka-metadata-quorum remove-controller -i ID -d OLD_DIRECTORY_ID (describe --status shows it), then run add-controller with the settings of that node.'
     })),
     ...createFinding('voters-behind', 'warning', behind, () => ({
       what: `${counted(behind.length, 'controller is', 'controllers are')} behind in the metadata log`,

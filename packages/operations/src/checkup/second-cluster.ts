@@ -39,11 +39,11 @@ export async function secondClusterFindings(clients: Clients, suspects: Suspects
   const [older, recovered] = [{ generation, addresses: serving }, other].sort((a, b) => a.generation - b.generation)
   return createFinding('second-cluster', 'error', older.addresses, () => ({
     what:
-      `The quorum was recovered at ${recovered.addresses.join(', ')}, and nodes from before that run as a second ` +
-      'cluster, whose new records the recovered one lacks',
+      `Split brain: the quorum was recovered at ${recovered.addresses.join(', ')}, but nodes from before the recovery still run as a second ` +
+      'cluster. Records written to them are missing from the recovered cluster',
     advice:
-      'Stop these nodes. Start them where they reach the recovered cluster, and when they have ended, run odradek node ' +
-      'rejoin. Then odradek topic salvage sends those records from their stray folders.'
+      'Stop these nodes. Start them where they can reach the recovered cluster, wait until they exit, and run odradek node ' +
+      'rejoin. Then recover those records from the stray directories with odradek topic salvage.'
   }))
 }
 

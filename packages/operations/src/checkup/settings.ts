@@ -29,14 +29,14 @@ export async function settingFindings(
   )
   return [
     ...createFinding('settings-differ', 'warning', differences, () => ({
-      what: `The brokers disagree about ${counted(differences.length, 'setting', 'settings')} of retention, cleaning or durability: what becomes of a record depends on its broker`,
+      what: `The brokers disagree about ${counted(differences.length, 'setting', 'settings')} for retention, compaction or durability, so records are treated differently on each broker`,
       advice:
         'Give all nodes the same value, and restart those that change. kafka-configs --describe --all --broker ID shows where a value comes from.'
     })),
     ...createFinding('settings-unknown', 'warning', waiting, () => ({
-      what: `Retention and compaction wait on ${counted(waiting.length, 'joined broker', 'joined brokers')} until the settings of the cluster are known there, so disks fill`,
+      what: `Retention and compaction are paused on ${counted(waiting.length, 'joined broker', 'joined brokers')} until the cluster's settings can be read, so disk usage grows`,
       advice:
-        'Start the node that they wait for, or remove it with odradek node remove. Correct a setting that does not fit.'
+        'Start the node that they wait for, or remove it with odradek node remove. Correct any incompatible setting.'
     }))
   ]
 }

@@ -36,7 +36,7 @@ function machineFindings(found: readonly PartitionInfo[], machines: number): Fin
   return createFinding('replicas-share-machine', 'warning', examples(found), () => ({
     what: `${counted(found.length, 'partition has', 'partitions have')} several replicas on one machine, which fail together`,
     advice: found.some(({ replicas }) => countMachines(replicas) < machines)
-      ? 'Run odradek cluster balance. If the controllers are those of Apache Kafka, give each machine a broker.rack.'
+      ? 'Run odradek cluster balance. If the controllers run Apache Kafka, set broker.rack on each machine.'
       : `The cluster has only ${counted(machines, 'machine', 'machines')}: add one and run odradek cluster balance, or keep fewer replicas.`
   }))
 }
@@ -44,7 +44,7 @@ function machineFindings(found: readonly PartitionInfo[], machines: number): Fin
 function rackFindings(found: readonly PartitionInfo[]): Finding[] {
   return createFinding('replicas-share-rack', 'warning', examples(found), () => ({
     what: `${counted(found.length, 'partition has', 'partitions have')} more replicas in one rack than necessary, which fail together`,
-    advice: 'Run odradek cluster balance when every rack has a broker that runs, has room and is not cordoned.'
+    advice: 'Run odradek cluster balance when every rack has a running broker that has free space and is not cordoned.'
   }))
 }
 

@@ -32,21 +32,22 @@ function lostFindings(troubled: readonly TieredPartition[]): Finding[] {
     ({ topic, partition, startOffset, endOffset }) => `${topic}-${partition}:${startOffset}-${endOffset - 1}`
   )
   return createFinding('remote-records-unreadable', 'error', examples, () => ({
-    what: `${counted(ranges.length, 'range of offsets is', 'ranges of offsets are')} missing or damaged in the store of tiered storage: consumers stop there`,
-    advice: `Put the objects back, or start all replicas and run odradek doctor --scrub, so that one with the records copies them again. Offsets that have only expired, as after a restore, can go with kafka-delete-records. To continue without a range and keep the records before it: odradek doctor --give-up ${examples.join(',')}`
+    what: `${counted(ranges.length, 'range of offsets is', 'ranges of offsets are')} missing or damaged in tiered storage: consumers stop there`,
+    advice: `Restore the objects, or start all replicas and run odradek doctor --scrub, so that a replica that has the records uploads them again. If the records have simply expired, for example after a restore, remove their offsets with kafka-delete-records. To skip a range and keep the records before it: odradek doctor --give-up ${examples.join(',')}`
   }))
 }
 
 function cloneFindings(examples: readonly string[]): Finding[] {
   return createFinding('remote-store-of-another-cluster', 'warning', examples, () => ({
-    what: 'This cluster is restored or cloned, so it removes nothing from the store of tiered storage',
-    advice: 'If the original cluster is gone for good, or has another store, remove the named objects from this one.'
+    what: 'This cluster is restored or cloned, so it removes nothing from tiered storage',
+    advice:
+      'If the original cluster no longer exists or uses a different store, remove the listed objects from this store.'
   }))
 }
 
 function storeFindings(examples: readonly string[]): Finding[] {
   return createFinding('remote-store-unusable', 'error', examples, () => ({
-    what: `${counted(examples.length, 'broker', 'brokers')} cannot use the store of tiered storage`,
+    what: `${counted(examples.length, 'broker', 'brokers')} cannot use the remote store for tiered storage`,
     advice: 'Repair the store, or correct --tier or rsm.config.* and restart.'
   }))
 }
@@ -63,8 +64,8 @@ function heldUpFindings(troubled: readonly TieredPartition[]): Finding[] {
   )
   const waitingBytes = partitions.reduce((sum, { copyLagBytes }) => sum + copyLagBytes, 0)
   return createFinding('tiered-storage-held-up', 'warning', examples, () => ({
-    what: `Tiered storage is held up for ${counted(partitions.length, 'partition', 'partitions')}: ${sizeText(waitingBytes)} wait for their copy, and the local disks fill up`,
+    what: `Tiered storage is stalled for ${counted(partitions.length, 'partition', 'partitions')}: ${sizeText(waitingBytes)} are waiting to be uploaded, and the local disks are filling up`,
     advice:
-      'Repair the store or the access to it. Local segments are kept until they are copied, and the brokers retry by themselves.'
+      'Repair the store or the access to it. Local segments are kept until they are uploaded, and the brokers retry automatically.'
   }))
 }

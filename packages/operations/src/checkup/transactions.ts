@@ -44,7 +44,7 @@ export async function transactionFindings(
   )
   return [
     ...createFinding('transactions-overdue', 'error', overdue, () => ({
-      what: `${counted(overdue.length, 'transaction is', 'transactions are')} open beyond the time limit: readers of committed records wait there`,
+      what: `${counted(overdue.length, 'transaction is', 'transactions are')} open past the transaction timeout: read_committed consumers are blocked`,
       advice:
         'kafka-transactions describe --transactional-id ID shows the producer, and kafka-transactions forceTerminateTransaction --transactionalId ID ends the transaction.'
     })),
@@ -53,8 +53,8 @@ export async function transactionFindings(
       'error',
       hanging.map(({ key, producer }) => `${key} from offset ${producer.currentTransactionStartOffset}`),
       () => ({
-        what: `${counted(hanging.length, 'partition has', 'partitions have')} a transaction that no coordinator will end: readers of committed records wait there forever`,
-        advice: `kafka-transactions find-hanging --topic TOPIC confirms it. To end the first: ${abortCommand(hanging[0])}`
+        what: `${counted(hanging.length, 'partition has', 'partitions have')} a transaction that no coordinator will end: read_committed consumers are blocked indefinitely`,
+        advice: `Confirm with kafka-transactions find-hanging --topic TOPIC. To abort the first transaction: ${abortCommand(hanging[0])}`
       })
     )
   ]
@@ -85,7 +85,8 @@ async function openTransactions(
 
   const { values, errors } = await admin.describeProducers(open).outcomes()
   for (const [key, { code, message }] of errors) {
-    if (code === 'TOPIC_AUTHORIZATION_FAILED') onUnchecked?.(`this user needs the right Read on the topic of ${key}`)
+    if (code === 'TOPIC_AUTHORIZATION_FAILED')
+      onUnchecked?.(`this user needs the Read permission on the topic of ${key}`)
     else if (code !== 'UNKNOWN_TOPIC_OR_PARTITION') onUnchecked?.(`${key}: ${message}`)
   }
   return [...values].flatMap(([key, producers]) =>

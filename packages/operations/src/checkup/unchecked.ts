@@ -11,7 +11,7 @@ export const askingEveryBroker = (onUnchecked: OnUnchecked): Required<MetricOpti
   onFailure(brokerId, { code, message }) {
     const isForbidden = code === 'CLUSTER_AUTHORIZATION_FAILED'
     onUnchecked(
-      isForbidden ? 'this user needs the right DescribeConfigs on the cluster' : `broker ${brokerId}: ${message}`
+      isForbidden ? 'this user needs the DescribeConfigs permission on the cluster' : `broker ${brokerId}: ${message}`
     )
   }
 })

@@ -64,7 +64,8 @@ const toUsers = (found: ReadonlyMap<string, readonly ScramCredentialInfo[]>): Us
 
 function describeError(error: unknown): string {
   const { code, message } = firstCause(error)
-  if (code === 'SECURITY_DISABLED') return 'This cluster has no authorizer: everybody may do everything.'
+  if (code === 'SECURITY_DISABLED')
+    return 'This cluster has no authorizer, so all operations are allowed for all users.'
   if (code === 'UNSUPPORTED_VERSION') return 'This cluster is too old for them.'
   return message
 }
@@ -76,7 +77,7 @@ export function parseAcl(field: (name: string) => string): Required<AclBinding> 
     throw new Refusal('USAGE', `A principal is written User:alice, not ${principal || 'empty'}`)
   const resourceType = (field('resourceType') || 'TOPIC') as AclBinding['resourceType']
   const resourceName = field('resourceName') || (resourceType === 'CLUSTER' ? 'kafka-cluster' : '')
-  if (resourceName === '') throw new Refusal('USAGE', 'The ACL names no resource: * stands for all')
+  if (resourceName === '') throw new Refusal('USAGE', 'The ACL has no resource name: use * to match all resources')
   return {
     principal,
     host: field('host') || '*',

@@ -54,8 +54,8 @@ async function encodeRecord(
       if (encode === undefined) continue
       record[part] = encode(text)
     } catch (error) {
-      const reason = `The ${part} cannot be written by the schema of ${topic}-${part}: ${errorText(error)}`
-      throw new Refusal('USAGE', `${reason}. "Without a schema" sends it as it is`)
+      const reason = `The ${part} cannot be encoded with the schema of ${topic}-${part}: ${errorText(error)}`
+      throw new Refusal('USAGE', `${reason}. Choose "Without a schema" to send it unencoded`)
     }
     // The header of a copied record names its old schema, and would win over the new id.
     record.headers = record.headers.filter(({ key }) => key !== `__${part}_schema_id`)

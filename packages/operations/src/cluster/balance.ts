@@ -67,7 +67,7 @@ export async function planMoves(cluster: Cluster, options: BalanceOptions): Prom
   if (away !== undefined)
     throw new Refusal('USAGE', `Broker ${away} is down and has replicas`, {
       command: `start it, or move them to the others with --without ${away}`,
-      page: 'start it, or remove its node on the page Nodes'
+      page: 'start it, or remove its node on the Nodes page'
     })
 
   const staying = nodes.filter(({ id }) => !isEmptied(options, id))

@@ -47,7 +47,7 @@ const UNLISTED_GROUPS: Finding = {
   check: 'groups-unlisted',
   severity: 'warning',
   what: 'The groups cannot be listed',
-  advice: 'A broker does not answer, or is still loading its groups after a start. Reload this page in a moment.',
+  advice: 'A broker is not responding, or is still loading its groups after startup. Reload this page in a moment.',
   examples: []
 }
 
@@ -117,10 +117,10 @@ async function describeHiddenTopics({ admin, catalog }: Clients, visibleCount: n
     )
     // The page does not name the topics that are closed to its visitor.
     return gap?.hidden.length
-      ? 'Other topics are hidden from this user, who lacks the right Describe on them'
+      ? 'Other topics are hidden from this user, who lacks the Describe permission on them'
       : gap?.why
   } catch {
-    return 'The cluster has not said whether it has other topics'
+    return 'The cluster did not report whether it has other topics'
   }
 }
 
@@ -193,7 +193,7 @@ export async function readBroker({ admin }: Clients, name: string): Promise<Brok
 
 function longTransactions(transactions: readonly string[]): Finding[] {
   return createFinding('transactions-long', 'warning', transactions, () => ({
-    what: `${counted(transactions.length, 'transaction has', 'transactions have')} been open for more than 15 minutes: readers of committed records wait there`,
-    advice: 'The page of transactions shows its partitions, and can abort it.'
+    what: `${counted(transactions.length, 'transaction has', 'transactions have')} been open for more than 15 minutes: read_committed consumers are blocked`,
+    advice: 'Open the Transactions page to see its partitions or to abort it.'
   }))
 }

@@ -20,7 +20,7 @@ export async function replay(
 ): Promise<SentRecord & { readonly topic: string }> {
   const letter = readDeadLetter(record)
   if (letter === undefined)
-    throw new Refusal('USAGE', 'This record is no dead letter: none of its headers names an original topic')
+    throw new Refusal('USAGE', 'This record is not a dead letter: it has no header with an original topic')
   const { topic, partition, originalOffset: offset } = letter
   await requireNoQueueTopic(clients.admin, topic)
 
@@ -42,7 +42,10 @@ export async function replay(
   if (original === undefined || (hasContent && !hasSameContent(original, record))) return send(letter.record)
   if (!hasContent && original.timestamp > record.timestamp + CLOCK_SKEW_MS) {
     const problem = `The record at offset ${offset} of ${topic} is newer than its dead letter`
-    throw new Refusal('CONFLICT', `${problem}, so it may be another one. If it is the right one, send it from its page`)
+    throw new Refusal(
+      'CONFLICT',
+      `${problem}, so it may not be the original record. If it is, resend it from its own page`
+    )
   }
   return send(original)
 }
@@ -130,7 +133,7 @@ export async function skipRecord(clients: Clients, skip: Skip, signal: AbortSign
   if (members.length > 0)
     throw new Refusal(
       'CONFLICT',
-      `Stop the members of ${groupId} first: Kafka moves only the offsets of a group without members`
+      `Stop the members of ${groupId} first: Kafka can only reset the offsets of a group without members`
     )
   const committed = offsets.find((one) => topicPartitionKey(one) === topicPartitionKey(skip))?.offset
   let record: RecordView | undefined

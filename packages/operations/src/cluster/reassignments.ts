@@ -41,7 +41,10 @@ export async function listReassignments({ admin }: Pick<Clients, 'admin'>): Prom
 /** `1, 2, 3`; the first is the preferred leader. */
 export function parseBrokers(text: string): number[] {
   if (!/^\s*\d{1,9}([\s,]+\d{1,9})*\s*$/.test(text))
-    throw new Refusal('USAGE', `Write the ids of the brokers as 1, 2, 3, not ${text || 'nothing'}`)
+    throw new Refusal(
+      'USAGE',
+      `Enter the broker ids as a comma-separated list such as 1, 2, 3, not ${text || 'nothing'}`
+    )
   return text
     .trim()
     .split(/[\s,]+/)

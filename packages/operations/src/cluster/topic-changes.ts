@@ -24,7 +24,7 @@ function refuseInternal(topic: string, change: string): void {
   if (content !== undefined)
     throw new Refusal(
       'PROTECTED',
-      `${topic} holds ${content}, which is lost if it ${change}: the console does not do that`
+      `${topic} holds ${content}, which is lost if it ${change}: the console does not allow this change`
     )
 }
 
@@ -233,7 +233,7 @@ export async function readDefaultRetention(admin: Clients['admin']): Promise<str
 
   const limits = Array.from(described.values(), ({ entries }) => {
     const found = Object.entries(BROKER_RETENTIONS).find(([name]) => entries.get(name)?.value != null)
-    if (found === undefined) throw new Refusal('NOT_FOUND', 'A broker does not tell its retention')
+    if (found === undefined) throw new Refusal('NOT_FOUND', 'A broker did not report its retention settings')
 
     const ms = Number(entries.get(found[0])?.value) * found[1]
     return ms < 0 ? Infinity : ms

@@ -83,7 +83,7 @@ export async function abortHanging({ admin }: Clients, at: Partition & { readonl
     if (topicPartitions.some((each) => topicPartitionKey(each) === topicPartitionKey(one))) {
       throw new Refusal(
         'CONFLICT',
-        `This transaction does not hang: its coordinator knows it as ${id}. Abort it as a whole under Transactions`
+        `This transaction is not hanging: its coordinator knows it as ${id}. Abort the whole transaction on the Transactions page`
       )
     }
   }

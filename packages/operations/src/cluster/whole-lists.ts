@@ -42,7 +42,7 @@ export async function findTopicGap(admin: Admin, listed: Iterable<string>): Prom
 
   const more = hidden.length > NAMED_MAX ? ` and ${hidden.length - NAMED_MAX} more` : ''
   const named = hidden.slice(0, NAMED_MAX).join(', ') + more
-  return { hidden, why: `This user does not see every topic, and needs the right Describe on ${named}` }
+  return { hidden, why: `This user does not see every topic, and needs the Describe permission on ${named}` }
 }
 
 /**
@@ -80,7 +80,7 @@ const describeSample = (name: string): string => (name === ANY_NAME ? 'all topic
 async function findGapByAcls(admin: Admin): Promise<ListGap | undefined> {
   const mayLack = (rights: string): ListGap => ({
     hidden: [],
-    why: `Topics may be hidden from this user, who needs the right ${rights}`
+    why: `Topics may be hidden from this user, who needs the permission ${rights}`
   })
 
   const samples = await sampleNames(admin)
@@ -131,21 +131,22 @@ export async function findSubjectGap(admin: Admin, registry: ProbedRegistry): Pr
   const samples = await sampleNames(admin)
   const readStatus = (error: unknown) => (error as { status?: number }).status
 
-  let doubt = samples === undefined ? 'this user needs the right Describe on the cluster to read the ACLs' : undefined
+  let doubt =
+    samples === undefined ? 'this user needs the Describe permission on the cluster to read the ACLs' : undefined
   for (const name of samples ?? [ANY_NAME]) {
     const status = await registry.versions(`${name}-value`).then(
       () => 200,
       (error) => readStatus(error) ?? Promise.reject(error)
     )
     if (status === 403) {
-      return { isRefused: true, why: `the registry's user needs the right Describe on ${describeSample(name)}` }
+      return { isRefused: true, why: `the registry's user needs the Describe permission on ${describeSample(name)}` }
     }
     if (status !== 200 && status !== 404) doubt ??= `it responds with the status ${status} when asked for one by name`
   }
 
   const id = await registry.clusterId().catch((error) => (readStatus(error) ? undefined : Promise.reject(error)))
   if (id === undefined || id !== (await admin.describeCluster()).clusterId) {
-    doubt ??= 'it does not report this cluster as its own, so its rights are unknown'
+    doubt ??= 'it does not report this cluster as its own, so its permissions are unknown'
   }
   return doubt === undefined ? undefined : { isRefused: false, why: doubt }
 }
@@ -156,14 +157,14 @@ export async function findGroupGap(admin: Admin): Promise<ListGap | undefined> {
 
   const { authorizedOperations } = await admin.describeCluster({ includeAuthorizedOperations: true })
   if (!authorizedOperations?.includes('DESCRIBE'))
-    return gap('Groups may be hidden from this user, who needs the right Describe on the cluster')
+    return gap('Groups may be hidden from this user, who needs the Describe permission on the cluster')
 
   const { values, errors } = await admin.describeTopics([OFFSETS_TOPIC]).outcomes()
   const error = errors.get(OFFSETS_TOPIC)
   if (error?.code === 'TOPIC_AUTHORIZATION_FAILED') {
     if (await areAllBrokersUp(admin)) return undefined
     return gap(
-      `Groups may be on a broker that is down; to know, this user needs the right Describe on ${OFFSETS_TOPIC}`
+      `Groups may be on a broker that is down; to know, this user needs the Describe permission on ${OFFSETS_TOPIC}`
     )
   }
   if (error !== undefined && error.code !== 'UNKNOWN_TOPIC_OR_PARTITION') throw error

@@ -84,7 +84,7 @@ export function createJsonReader(
   return (line, lineNumber) => {
     const wrong = (why: string): OdradekError => new OdradekError('INPUT_INVALID', `Line ${lineNumber}: ${why}`)
     if (!isUtf8(line))
-      throw wrong('it is not UTF-8 (but Windows-1252, perhaps): save the file as UTF-8, or pipe it through iconv')
+      throw wrong('it is not UTF-8 (it may be Windows-1252): save the file as UTF-8, or pipe it through iconv')
     const text = line.toString('utf8')
     const plain = withOwnNames(parseObject(text, wrong))
     if (
@@ -100,7 +100,7 @@ export function createJsonReader(
       const problem = `Line ${lineNumber}: a record has no field ${name}`
       const hint = meant === undefined ? '' : `; did you mean ${meant}?`
       if (report === 'refuse') throw new Refusal('USAGE', problem + hint)
-      report(`${problem}, which is left out${hint}`)
+      report(`${problem}, which is ignored${hint}`)
     }
     return {
       ...toInputRecord(plain, hasTextsOnly(plain) ? plain : withOwnNames(parseExactly(text) as Fields), wrong),
@@ -166,7 +166,7 @@ function readBytes(from: Fields, name: string, wrong: Wrong): Buffer | string | 
     return Buffer.from(text, 'base64')
   }
   if (typeof plain === 'string' && !plain.isWellFormed())
-    throw wrong(`${name} has half of a character (\\ud800 to \\udfff)`)
+    throw wrong(`${name} has an unpaired UTF-16 surrogate (\\ud800 to \\udfff)`)
   return isText(plain) ? (plain as string | null | undefined) : JSON.stringify(plain)
 }
 
@@ -182,7 +182,9 @@ function readTimestamp(
     throw wrong(`timestamp must be a whole number of ms or ISO 8601, not ${JSON.stringify(timestamp)}`)
   // A line written by `consume` contains the offset, and its timestamp is exact.
   if (offset === undefined && /^\d{10}$/.test(String(timestamp)))
-    throw wrong(`timestamp ${timestamp} is in January 1970: it is in ms, so add 000 if these are seconds`)
+    throw wrong(
+      `timestamp ${timestamp} is in January 1970: timestamps are in milliseconds, so multiply by 1000 if this value is in seconds`
+    )
   if (isNumber) return timestamp
   try {
     return parseTime(timestamp as string, 'timestamp')
@@ -195,7 +197,7 @@ function readPartition({ partition }: Fields, wrong: Wrong): number | undefined 
   if (partition === undefined || partition === null) return undefined
   const number = typeof partition === 'string' && /^\d+$/.test(partition) ? Number(partition) : partition
   if (typeof number !== 'number' || number !== (number | 0) || number < 0)
-    throw wrong(`partition must be a whole number from 0 on, not ${JSON.stringify(partition)}`)
+    throw wrong(`partition must be a whole number of at least 0, not ${JSON.stringify(partition)}`)
   return number
 }
 

@@ -8,7 +8,7 @@ const ROWS_MAX = 1_048_576
 const CELL_LENGTH_MAX = 32_767
 const BYTES_MAX = 2 ** 31
 const PIECE_LENGTH = 65_536
-const TRUNCATED = '… (truncated: JSON lines have all of it)'
+const TRUNCATED = '… (truncated: export as JSON lines for the full value)'
 const FULL = 'The sheet is full, and further records are left out: export them as CSV or JSON lines.'
 
 const SCHEMAS = 'http://schemas.openxmlformats.org'

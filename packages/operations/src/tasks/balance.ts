@@ -79,7 +79,7 @@ function describeOutcome({ brokers }: Layout, targets: readonly Target[], isIdle
   if (shared !== undefined)
     return {
       warnings,
-      result: `Some replicas share a ${shared}: the other ${shared}s are left out, down, cordoned or full.`
+      result: `Some replicas share a ${shared}: the other ${shared}s are excluded, down, cordoned or full.`
     }
   return { warnings, result: isIdle ? 'The cluster is balanced: nothing moves.' : 'The cluster is balanced.' }
 }
@@ -145,5 +145,5 @@ async function readCopiedBytes({ admin }: TaskClients, move: DiskMove): Promise<
   const [copy] = directories.find(({ path }) => path === to)?.replicas.values() ?? []
   if (copy !== undefined) return copy.isFuture ? copy.size : undefined
   if (directories.every(({ replicas, error }) => error === undefined && !replicas.has(key))) return undefined
-  throw new Refusal('CONFLICT', `Broker ${brokerId} has given up moving ${key} to ${to}; its log says why`)
+  throw new Refusal('CONFLICT', `Broker ${brokerId} has given up moving ${key} to ${to}; see its log for the cause`)
 }

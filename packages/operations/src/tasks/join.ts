@@ -65,9 +65,10 @@ export async function planJoin(clients: TaskClients, request: JoinRequest): Prom
   const id = request.id ?? next
 
   const replaced = request.isReplacing ? findNode(membership, id) : undefined
-  if (replaced?.isRunning) throw new Refusal('CONFLICT', `Node ${id} still runs at ${replaced.address}: stop it first`)
+  if (replaced?.isRunning)
+    throw new Refusal('CONFLICT', `Node ${id} is still running at ${replaced.address}: stop it first`)
   if (replaced === undefined && taken.has(id))
-    throw new Refusal('CONFLICT', `The cluster has a node ${id}. If its disk is lost for good, add --replace ${id}`)
+    throw new Refusal('CONFLICT', `The cluster has a node ${id}. If its disk is permanently lost, add --replace ${id}`)
   if (isStatic && request.isVoter && replaced?.vote === undefined)
     throw new Refusal(
       'CONFLICT',
@@ -75,7 +76,8 @@ export async function planJoin(clients: TaskClients, request: JoinRequest): Prom
     )
 
   const activeController = quorum.nodes.find(({ nodeId }) => nodeId === quorum.leaderId)?.listeners[0]
-  if (activeController === undefined) throw new Refusal('CONFLICT', 'The cluster names no active controller: try again')
+  if (activeController === undefined)
+    throw new Refusal('CONFLICT', 'The cluster reports no active controller: try again')
 
   const { inheritance, brokerSettings } = await readInheritance(clients, { id })
   const rack = (await readBrokers(clients.admin)).find((broker) => broker.id === id)?.rack
@@ -118,7 +120,7 @@ export async function readInheritance(
   const { values, errors } = await admin.describeConfigs(resources, { includeSynonyms: true, ...options }).outcomes()
   const [first] = values.values()
   if (first === undefined)
-    throw [...errors.values()][0] ?? new Refusal('CONFLICT', 'No other broker of the cluster runs')
+    throw [...errors.values()][0] ?? new Refusal('CONFLICT', 'No other broker in the cluster is running')
 
   const peers = others.map(({ id }) => {
     const entries = values.get(`BROKER:${id}`)?.entries.values()

@@ -113,7 +113,7 @@ export async function readMinimums(
   if (forbidden !== undefined)
     throw new Refusal(
       'PROTECTED',
-      `This user needs the right DescribeConfigs on ${forbidden.name}, to read its ${MIN_ISR}`
+      `This user needs the DescribeConfigs permission on ${forbidden.name}, to read its ${MIN_ISR}`
     )
 
   return new Map(

@@ -43,7 +43,8 @@ export function moveSteps(
   const text = `Reassign ${counted(moves.length, 'partition')}, with ${sizeText(bytes)} to copy`
   const run = async (options: TaskOptions): Promise<void> => {
     for (let round = 0, left = moves; left.length > 0; round++, left = (await replan?.()) ?? []) {
-      if (round === ROUNDS_MAX) throw new Refusal('CONFLICT', `Something else keeps changing ${namePartitions(left)}`)
+      if (round === ROUNDS_MAX)
+        throw new Refusal('CONFLICT', `Another tool or the controller keeps changing ${namePartitions(left)}`)
       await new Mover(clients, options, text).run(left)
     }
   }
@@ -134,9 +135,9 @@ class Mover {
     const alive = new Set((await this.#clients.admin.describeCluster()).nodes.map(({ id }) => id))
     const needed = this.#running.flatMap(({ from, to }) => to.filter((id) => isStalled || !from.includes(id)))
     const down = needed.find((id) => !alive.has(id))
-    if (down !== undefined) return `Broker ${down} is down: start it, or cancel and begin again to plan without it.`
+    if (down !== undefined) return `Broker ${down} is down: start it, or cancel and rerun the task to plan without it.`
     if (!isStalled) return undefined
-    return `The copies of ${namePartitions(this.#running)} do not advance: a throttle must be above the rate of the producers, and odradek doctor finds other causes.`
+    return `Replication of ${namePartitions(this.#running)} is not making progress. Check that any throttle is above the produce rate, and run odradek doctor to find other causes.`
   }
 
   async #cancel(): Promise<void> {

@@ -58,7 +58,7 @@ function checkSuccessor(membership: Membership, { id, successor }: Removal): voi
   if (successor === undefined) return
 
   const isUsable = findNode(membership, successor).isRunning && successor !== id
-  if (!isUsable) throw new Refusal('CONFLICT', `Node ${id} can only be replaced with another node that runs`)
+  if (!isUsable) throw new Refusal('CONFLICT', `Node ${id} can only be replaced with another running node`)
 }
 
 function orderSteps(
@@ -86,7 +86,9 @@ function voterWarnings(membership: Membership, node: ClusterNode | undefined): s
   const advice = 'add one with odradek start --join HOST:PORT --voter'
   // A voter that a recovery has given up has no vote any more.
   const areTooFew = all === 2 || (all < 2 && node.vote !== undefined)
-  return areTooFew ? [`With ${counted(all, 'voter')} left, no controller may fail: ${advice}.`] : []
+  return areTooFew
+    ? [`With ${counted(all, 'voter')} left, the quorum cannot tolerate a controller failure: ${advice}.`]
+    : []
 }
 
 async function describeSpareNodes({ admin }: TaskClients, targets: readonly Target[]): Promise<string | undefined> {
@@ -96,7 +98,8 @@ async function describeSpareNodes({ admin }: TaskClients, targets: readonly Targ
     return tolerance && `After the removal: ${tolerance}`
   } catch (error) {
     // The removal itself does not need the right to read the minimums.
-    if (error instanceof Refusal) return `How many nodes may stop afterwards is unknown. ${error.message}.`
+    if (error instanceof Refusal)
+      return `Cannot determine how many node failures the cluster will tolerate afterwards. ${error.message}.`
     throw error
   }
 }
@@ -155,7 +158,7 @@ async function planEmptying({ admin }: TaskClients, { id, successor }: Removal):
   if (crowded.length > 0)
     throw new Refusal('CONFLICT', `No other broker can take the replicas of ${namePartitions(crowded)}`, {
       command: 'add a node with odradek start --join HOST:PORT, or keep fewer replicas with odradek cluster replicas',
-      page: 'add a node or change the replication factor, on the page Nodes'
+      page: 'add a node or change the replication factor, on the Nodes page'
     })
 
   // The successor takes each partition that it has no replica of, and has enough brokers for.

@@ -28,7 +28,7 @@ const isInternal = (topic: string): boolean =>
 
 export async function planReplicationFactor(clients: TaskClients, change: ReplicationChange): Promise<Task> {
   const { factor, minIsr = 1 } = change
-  if (!(factor >= 1)) throw new Refusal('USAGE', 'The replication factor must be a whole number from 1 on')
+  if (!(factor >= 1)) throw new Refusal('USAGE', 'The replication factor must be a positive integer')
   if (!(minIsr >= 1 && minIsr <= factor))
     throw new Refusal('USAGE', `The minimum ISR must be from 1 to the replication factor ${factor}, not ${minIsr}`)
 
@@ -37,7 +37,8 @@ export async function planReplicationFactor(clients: TaskClients, change: Replic
   const { before, after, warnings, minimums } = await planSettings(clients, change, topics, usable[0].id)
 
   const fewer = moves.filter(({ from }) => from.length > factor)
-  if (fewer.length > 0) warnings.push(`Replicas of ${namePartitions(fewer)} are deleted, so fewer brokers may fail.`)
+  if (fewer.length > 0)
+    warnings.push(`Replicas of ${namePartitions(fewer)} are deleted, so fewer broker failures can be tolerated.`)
   if (countMachines(usable) < factor) warnings.push('Some replicas will share a machine, and fail together.')
   else warnings.push(...sharingWarnings(moves, brokers))
   return {
@@ -62,14 +63,14 @@ async function planCopies(clients: TaskClients, change: ReplicationChange) {
     throw new Refusal(
       'CONFLICT',
       `${factor} replicas need ${factor} brokers that run and accept replicas, and the cluster has ${usable.length}`,
-      { command: 'add one with odradek start --join', page: 'add a node, as the page Nodes shows' }
+      { command: 'add one with odradek start --join', page: 'add a node as described on the Nodes page' }
     )
   const chosen = partitions.filter(({ topic }) => topics.has(topic))
   const offline = chosen.filter(({ leader, replicas }) => leader === undefined && replicas.length !== factor)
   if (offline.length > 0)
     throw new Refusal('CONFLICT', `There is no leader for ${namePartitions(offline)}`, {
-      command: 'odradek doctor names the remedy',
-      page: 'the checkup on the page Cluster names the remedy'
+      command: 'run odradek doctor to see how to fix this',
+      page: 'the checkup on the Cluster page shows how to fix this'
     })
   const moves = withRunningMoves(planReplicaCount({ partitions, topics, count: factor, brokers }), chosen)
   return { moves, chosen, topics, brokers, usable }
@@ -106,7 +107,7 @@ async function planSettings(clients: TaskClients, change: ReplicationChange, top
       throw new Refusal(
         'CONFLICT',
         `${topic || 'The cluster'} has ${MIN_ISR}=${current}, which is more than ${counted(factor, 'replica')}`,
-        { command: 'give a lower minimum ISR too (--min-isr)', page: 'fill in a lower Minimum ISR too' }
+        { command: 'also specify a lower minimum ISR (--min-isr)', page: 'also enter a lower Minimum ISR' }
       )
 
     const step = set(topic, MIN_ISR, wanted)
@@ -133,7 +134,7 @@ async function planSettings(clients: TaskClients, change: ReplicationChange, top
 
     const extensions = await readExtensions(admin, brokerId)
     if (!extensions.has(DEFAULT_FACTOR)) {
-      warnings.push(`For new topics, set default.replication.factor=${factor} in the files of the nodes.`)
+      warnings.push(`For new topics, set default.replication.factor=${factor} in the properties file of each node.`)
     } else if (settings.get(DEFAULT_FACTOR)?.value !== String(factor)) {
       before.push(set('', DEFAULT_FACTOR, factor))
     }

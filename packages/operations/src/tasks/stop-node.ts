@@ -89,10 +89,12 @@ async function partitionObstacles(
   return Array.from(groups, ([isPassing, partitions]) => {
     const silent = new Set(partitions.flatMap(({ isr }) => others(isr))).difference(alive)
     const awaited =
-      silent.size === 0 ? 'the other replicas' : `broker ${[...silent].join(', ')}, which the controller does not hear`
+      silent.size === 0
+        ? 'the other replicas'
+        : `broker ${[...silent].join(', ')}, from which the controller receives no heartbeats`
     const remedy = isPassing ? `wait for ${awaited}` : 'add replicas with odradek cluster replicas'
     return {
-      what: `${namePartitions(partitions)} would have too few replicas in sync to be written: ${remedy}.`,
+      what: `${namePartitions(partitions)} would have too few replicas in sync to accept writes: ${remedy}.`,
       isPassing
     }
   })
@@ -132,6 +134,6 @@ export async function planDemotion(clients: TaskClients, id: number): Promise<Ta
     moves,
     steps: moves.length === 0 ? [] : [...moveSteps(clients, moves), { text: 'Elect the new leaders', run: elect }],
     warnings: kept.length === 0 ? [] : [`No other replica is in sync to lead ${namePartitions(kept)}.`],
-    result: `Node ${id} leads ${counted(kept.length, 'partition')}. odradek cluster balance gives it its share again.`
+    result: `Node ${id} leads ${counted(kept.length, 'partition')}. To move leadership back to it, run odradek cluster balance.`
   }
 }

@@ -39,7 +39,9 @@ export function restWarnings(worker: Settings): string[] {
   const hasProxy = 'rest.advertised.host.name' in worker || 'rest.advertised.port' in worker
   return [
     ...(isUnsigned
-      ? ['connect.protocol: only with sessioned are requests between workers signed; they need no password']
+      ? [
+          'connect.protocol: requests between workers need no password, and are only signed if this setting is sessioned'
+        ]
       : []),
     ...ignored
       .filter((name) => worker[name]?.trim())

@@ -51,8 +51,8 @@ class Scope {
   /** A timer that was left behind may throw forever, so only the first error is logged. */
   fail(cause: unknown): void {
     if (this.#failure !== undefined) return
-    this.log(`the connector has thrown an error that nothing catches: ${cause instanceof Error ? cause.stack : cause}`)
-    this.#failure = new Error('the connector has thrown an error that nothing catches', { cause })
+    this.log(`the connector threw an uncaught exception: ${cause instanceof Error ? cause.stack : cause}`)
+    this.#failure = new Error('the connector threw an uncaught exception', { cause })
     this.#interrupt(this.#failure)
   }
 
@@ -81,7 +81,7 @@ export class Guard {
     this.#world = world
     process.on('uncaughtException', (error) => {
       const scope = this.#scopes.getStore()
-      if (scope === undefined) world.halt('the worker has an error that nothing catches', error)
+      if (scope === undefined) world.halt('uncaught exception in the worker', error)
       else scope.fail(error)
     })
   }
@@ -145,7 +145,7 @@ export class Guard {
       })
     } catch (error) {
       if ((error as NodeJS.ErrnoException | undefined)?.code !== 'ERR_SCRIPT_EXECUTION_TIMEOUT') throw error
-      throw new ConfigError(`${name} computed for more than ${CHECK_MS_MAX} ms on its settings`)
+      throw new ConfigError(`${name} took more than ${CHECK_MS_MAX} ms to process its settings`)
     }
   }
 
@@ -189,14 +189,14 @@ export class Guard {
 /** A promise would count as true, and would let every record through. */
 function checkedVerdict({ name }: PartPlugin, result: unknown): boolean {
   if (typeof result === 'boolean') return result
-  throw new ServiceError(`The predicate ${name} must return true or false, without a promise`)
+  throw new ServiceError(`The predicate ${name} must return true or false, not a promise`)
 }
 
 function checkedRecord({ name }: PartPlugin, given: ConnectRecord, result: unknown): ConnectRecord | null {
   if (result === null) return null
   const record = result as ConnectRecord | undefined
   if (typeof record?.topic !== 'string' || !Array.isArray(record.headers))
-    throw new ServiceError(`The transform ${name} must return a whole record or null, without a promise`)
+    throw new ServiceError(`The transform ${name} must return a complete record or null, not a promise`)
   copyFloatMarks(given.key, record.key)
   copyFloatMarks(given.value, record.value)
   return record

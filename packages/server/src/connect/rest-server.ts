@@ -141,7 +141,7 @@ async function read(
   { budget, held }: { budget: Budget; held: { bytes: number } }
 ): Promise<string | RestResponse> {
   const { address = '' } = request
-  const tooLarge = refusal(413, `A request has at most ${BODY_BYTES_MAX} bytes`)
+  const tooLarge = refusal(413, `The request body exceeds the limit of ${BODY_BYTES_MAX} bytes`)
   const busy = refusal(503, 'The worker has too many requests at once; try again')
   if (Number(request.headers['content-length']) > BODY_BYTES_MAX) return tooLarge
   if (!budget.requests.hasRoom(address, 0)) return busy

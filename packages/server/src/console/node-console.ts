@@ -85,7 +85,7 @@ export async function serveNodeConsole(
   if (hasAcls && !access.hasLogin && !isLocal)
     throw new OdradekError(
       'CONSOLE_ADDRESS',
-      `A console at ${host} would bypass the ACLs of this node, because no listener has passwords for a login: use 127.0.0.1`
+      `A console at ${host} would bypass the ACLs of this node, because no listener supports password authentication: use 127.0.0.1`
     )
   const hostNames = isLocal
     ? []
@@ -122,7 +122,7 @@ function consoleAccess({ config, listeners, image }: ServingNode): Access | stri
   if (chosen === undefined || bound === undefined)
     return isOpen
       ? 'no listener for clients'
-      : 'no listener at which a password is enough; run odradek console --command-config FILE'
+      : 'no listener that accepts a password alone; run odradek console --command-config FILE'
   if (isOpen) return { brokers: clientAddressOf(bound), settings: {}, hasLogin: false }
   return { ...saslClient({ config, image }, chosen, bound), hasLogin: true }
 }

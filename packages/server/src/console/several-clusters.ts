@@ -14,7 +14,7 @@ export function severalClusters(consoles: ReadonlyMap<string, ConsoleHandler>, b
         }
       }
       if (needsCluster(url)) {
-        const message = `Begin the path with that of a cluster: ${[...consoles.keys()].join(', ')}`
+        const message = `The path must start with one of these cluster prefixes: ${[...consoles.keys()].join(', ')}`
         const headers = { 'content-type': 'application/json' }
         return { status: 404, headers, body: JSON.stringify({ code: 'NOT_FOUND', message }) }
       }

@@ -110,8 +110,8 @@ export class CoreBroker {
     this.metricsPort = undefined
     this.#onProgress?.(ended)
     if (this.#isStopped) return
-    if (!this.#hasServed) onFailed(`${ended} during its start`)
-    else if (task.isEphemeral) onFailed(`${ended}, and its data was in its memory`)
+    if (!this.#hasServed) onFailed(`${ended} during startup`)
+    else if (task.isEphemeral) onFailed(`${ended}, and its in-memory data is lost`)
     else {
       if (livedMs > RESTART_BACKOFF.maxMs) this.#recentRestarts = 0
       const delayMs = exactBackoffMs(RESTART_BACKOFF, this.#recentRestarts++)

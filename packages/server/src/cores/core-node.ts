@@ -165,7 +165,8 @@ export class CoreNode {
     const brokers = leaving.flatMap((core) => this.#further.get(core) ?? [])
     const brokerIds = brokers.map(({ nodeId }) => nodeId)
     const names = `broker ${brokerIds.join(', ')}`
-    const report = (obstacle: string) => this.#log('WARN', `The node has fewer cores, but keeps ${names}: ${obstacle}`)
+    const report = (obstacle: string) =>
+      this.#log('WARN', `The node is configured with fewer cores, but still runs ${names}: ${obstacle}`)
     const backoff = { initialMs: DRAIN_REPORT_MS, maxMs: 360 * DRAIN_REPORT_MS }
     for (let failures = 0; ; failures++) {
       if (!(await this.#drain(brokerIds, report))) return

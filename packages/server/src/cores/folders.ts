@@ -20,12 +20,14 @@ export async function checkCoreFolders(disk: Disk, node: BrokerConfig, core: num
   for (const directory of directories) {
     const path = corePath(directory, core)
     const foreign = (what: string) => new OdradekError('DATA_DIR_FOREIGN', `Core ${core} needs ${path}, which ${what}`)
-    if (directories.includes(path)) throw foreign('is a directory of the node itself: rename that one')
+    if (directories.includes(path)) throw foreign('is a directory of the node itself: rename that directory')
     const [own, meta] = await Promise.all([readMeta(disk, directory), readMeta(disk, path)])
     if (own === null || meta === null) continue
     if (meta !== undefined) {
       if (own === undefined)
-        throw foreign(`has data, while ${directory} is not formatted: mount or format the one, or move the other away`)
+        throw foreign(
+          `has data, while ${directory} is not formatted: mount or format the unformatted directory, or move the data elsewhere`
+        )
       if (meta.clusterId !== own.clusterId || meta.nodeId !== brokerId)
         throw foreign(`belongs to broker ${meta.nodeId} of cluster ${meta.clusterId}: move it away`)
     } else if (existsSync(markerPath(directory, core)))
@@ -45,8 +47,8 @@ function checkRoomBeside(directory: string, path: string): void {
   const refused = (why: string) =>
     new OdradekError(
       'STORAGE_NO_DIRECTORY',
-      `A further core needs the folder ${path}, which ${why}. Move the content of ${directory} to ${directory}/logs ` +
-        `and name that in the settings, or create ${path} yourself on a disk that lasts`
+      `An additional core needs the folder ${path}, which ${why}. Move the content of ${directory} to ${directory}/logs ` +
+        `and update the settings to that path, or create ${path} yourself on a persistent disk`
     )
   if (statSync(directory).dev !== statSync(dirname(path)).dev) throw refused(`would not be on the disk of ${directory}`)
   try {

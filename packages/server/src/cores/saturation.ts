@@ -41,8 +41,8 @@ export function watchSaturation(logger: Pick<Logger, 'log'>, measure = measureUs
     logger.log(
       'WARN',
       'kafka.server.Cores',
-      `The event loop of this broker has been saturated for ${(SAMPLES_IN_A_ROW * SAMPLE_MS) / 1000} s beside idle cores. ` +
-        'odradek.cores=all (odradek start --cores all) runs a broker on each core, at further ports'
+      `The event loop of this broker has been saturated for ${(SAMPLES_IN_A_ROW * SAMPLE_MS) / 1000} s while other cores are idle. ` +
+        'Set odradek.cores=all (odradek start --cores all) to run a broker on each core, on additional ports'
     )
   }, SAMPLE_MS).unref()
   return () => clearInterval(timer)

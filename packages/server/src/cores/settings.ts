@@ -21,7 +21,7 @@ export function countCores(node: BrokerConfig, machine: { cores: number; memoryB
   if (count === 1) return 1
   if (count > CORES_MAX) throw invalid(`a node runs at most ${CORES_MAX} brokers, not ${count}`)
   if (node.nodeId > CORES_NODE_ID_MAX)
-    throw invalid(`the ids of the brokers follow from node.id, which must be at most ${CORES_NODE_ID_MAX}`)
+    throw invalid(`broker ids are derived from node.id, which must be at most ${CORES_NODE_ID_MAX}`)
   if (count * IDLE_BROKER_BYTES > machine.memoryBytes)
     throw invalid(
       `${count} brokers do not fit into ${Math.floor(machine.memoryBytes / MIB)} MiB: allow 256 MiB for each`
@@ -55,13 +55,13 @@ export function checkCollisions(node: BrokerConfig, further: readonly number[]):
   for (const core of further) {
     const brokerId = coreBrokerId({ nodeId: node.nodeId, core })
     if (node.quorumVoters.some(({ id }) => id === brokerId))
-      throw invalid(`core ${core} needs the id ${brokerId}, which a controller has`)
+      throw invalid(`core ${core} needs the id ${brokerId}, which a controller already uses`)
     const bound = coreListeners(node, core)
     for (const endpoint of [...bound, ...shifted(node, node.advertisedListeners, core)]) {
       if (endpoint.port > 65535) throw portRefusal(endpoint, core, 'does not exist')
     }
     for (const endpoint of bound) {
-      if (users.has(endpoint.port)) throw portRefusal(endpoint, core, `is that of ${users.get(endpoint.port)}`)
+      if (users.has(endpoint.port)) throw portRefusal(endpoint, core, `is already used by ${users.get(endpoint.port)}`)
     }
     for (const { port, listenerName } of bound) users.set(port, `listener ${listenerName} of core ${core}`)
   }

@@ -102,7 +102,7 @@ async function checkOwnName({ world, print, hostToCheck: host }: JoinCommand, co
 
   const address = formatAddress({ host, port })
   const advertised = config.textOf('advertised.listeners') ?? `${listenerName}://${address}`
-  const advice = `give --host its own name. If only other machines reach it by that name, add --override advertised.listeners=${advertised}`
+  const advice = `set --host to this machine's host name. If only other machines reach it by that name, add --override advertised.listeners=${advertised}`
   if (socket) throw refused(`${address} does not lead to this machine: ${advice}`)
   print(`WARNING: This machine cannot reach itself at ${address}: ${advice}`)
 }

@@ -87,7 +87,7 @@ async function joinFirst(command: JoinCommand, clients: TaskClients, draft: Brok
   const { clusterId } = await clients.admin.describeCluster()
   if (isEmpty) await checkEmpty(command, draft)
   else if (meta.clusterId !== clusterId)
-    throw refused(`${draft.metadataLogDir} holds another cluster: name an empty folder with --data`)
+    throw refused(`${draft.metadataLogDir} holds another cluster: choose an empty directory with --data`)
 
   const named = ownSetting(command, 'node.id')
   const fixedId = meta?.nodeId ?? replaced ?? (named === undefined ? undefined : Number(named))
@@ -104,7 +104,7 @@ async function joinFirst(command: JoinCommand, clients: TaskClients, draft: Brok
   const id = fixedId ?? (isDryRun ? admission.id : await claimNodeId(clients, admission.id))
   const role = isVoter ? 'with a vote' : 'without a vote'
   print(`This machine ${isDryRun ? 'would join' : 'joins'} cluster ${clusterId} as node ${id}, ${role}.`)
-  for (const [name, text] of takenOver) print(`It takes over ${name}=${text}.`)
+  for (const [name, text] of takenOver) print(`It inherits ${name}=${text}.`)
   if (isEmpty) warnOfLostPartitions(command, admission)
   if (isDryRun) return undefined
 
@@ -165,7 +165,7 @@ async function remember({ world, print }: JoinCommand, directory: string, joined
   try {
     await writeJoined(world.disk, directory, joined)
   } catch (error) {
-    print(`WARNING: What this node knows about its cluster cannot be stored: ${errorText(error)}`)
+    print(`WARNING: This node cannot save its cluster information: ${errorText(error)}`)
   }
 }
 
@@ -183,8 +183,9 @@ export async function finishJoin(command: JoinCommand, config: BrokerConfig, sig
       )
     } catch (error) {
       if (signal.aborted || !config.isController) return
-      if (attempt === 1) print(`This node has no vote yet: ${errorText(error)}`)
-      if (attempt === ATTEMPTS_MAX) return print(`WARNING: This node runs without a vote: ${errorText(error)}`)
+      if (attempt === 1) print(`This node is not a voter yet: ${errorText(error)}`)
+      if (attempt === ATTEMPTS_MAX)
+        return print(`WARNING: This node is running, but is not a voter: ${errorText(error)}`)
       await sleep(world, RETRY_MS, signal).catch(() => {})
     }
   }
@@ -208,7 +209,7 @@ async function settle(command: JoinCommand, clients: TaskClients, config: Broker
   const becomesBroker = isRemoved && !wantsVote(command)
   if (isRemoved) {
     const remedy = becomesBroker ? 'restart it with --voter' : 'start it once without --voter, and then with it'
-    print(`WARNING: Node ${id} was removed from the voters, and runs without a vote. To give it one, ${remedy}.`)
+    print(`WARNING: Node ${id} was removed from the voters. To make it a voter again, ${remedy}.`)
   }
 
   const role = becomesBroker ? { isVoter: false, hadVote: false } : { hadVote: joined.hadVote || hasVote }
@@ -232,7 +233,7 @@ async function withCluster<T>(
     const cause = firstCause(error)
     if (!/TIMED_OUT|AUTHENTICATION|AUTHORIZATION/.test(String(cause.code))) throw cause
     throw refused(
-      `${brokers} does not admit this node: ${cause.message}\nA secured cluster needs the credentials of an administrator in --command-config FILE.`
+      `${brokers} rejected this node: ${cause.message}\nA secured cluster needs the credentials of an administrator in --command-config FILE.`
     )
   }
 }

@@ -57,7 +57,7 @@ class ChildBatchChecker {
     const { clock, timers } = this.#server.world
     if (this.#isClosed) throw new Error('the broker is stopping')
     if (this.#waiting.size >= WAITING_MAX) throw new Error('too many batches are waiting')
-    if (clock.monotonicMs() - this.#endedAtMs < RESTART_MS) throw new Error('the checking process has just ended')
+    if (clock.monotonicMs() - this.#endedAtMs < RESTART_MS) throw new Error('the validation process has just exited')
     const child = this.#supervisor.ensureStarted()
     const id = this.#nextId++
     const timer = timers.schedule(CHECK_MS, () => void this.#kill(`no verdict within ${CHECK_MS} ms`))
@@ -103,7 +103,7 @@ class ChildBatchChecker {
   #onLost(reason: string): void {
     const { clock, logger } = this.#server.world
     this.#endedAtMs = clock.monotonicMs()
-    const failure = `the checking process has ended: ${reason}`
+    const failure = `the validation process exited: ${reason}`
     if (!this.#isClosed) logger.log('WARN', 'kafka.server.SchemaValidation', `Schema validation: ${failure}`)
     for (const [id, resolve] of this.#waiting) resolve({ id, failure })
   }

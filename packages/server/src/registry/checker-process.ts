@@ -73,7 +73,7 @@ let checks: BatchChecks | undefined
 async function check(request: BatchCheck): Promise<BatchVerdict> {
   checks ??= new BatchChecks({ registry: connect(options), monotonicMs: () => performance.now(), runLimited })
   const late = Promise.withResolvers<never>()
-  const timer = setTimeout(() => late.reject(new Error('the schema registry gives no response')), CHECK_MS)
+  const timer = setTimeout(() => late.reject(new Error('the schema registry is not responding')), CHECK_MS)
   return await Promise.race([checks.check(request), late.promise]).finally(() => clearTimeout(timer))
 }
 

@@ -55,6 +55,6 @@ export class LargeSchemas {
   }
 
   #onLost(reason: string): void {
-    this.#running?.reject(new Error(`the process for large schemas has ended: ${reason}`))
+    this.#running?.reject(new Error(`the process for large schemas exited: ${reason}`))
   }
 }

@@ -42,7 +42,7 @@ export async function serveNodeRegistry(
   const needsName = typeof access === 'string' ? !plan.hasAnonymousTls : access.hasLogin
   if (typeof access === 'string' && needsName && !tokens?.length && certificates === undefined)
     return {
-      text: 'none, because no listener of this node takes a password, a token or a certificate; see schema-registry-start'
+      text: 'none, because no listener of this node accepts a password, a token or a certificate; see schema-registry-start'
     }
   const login = typeof access !== 'string' && access.hasLogin ? access : undefined
   const host = listener.host || '0.0.0.0'

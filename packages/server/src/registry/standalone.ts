@@ -93,7 +93,9 @@ export function readRegistryProperties(
     else unsupported.push(name)
   }
   if (unsupported.length > 0)
-    invalid(`The schema registry does not support ${unsupported.join(', ')}: remove what you can do without`)
+    invalid(
+      `The schema registry does not support ${unsupported.join(', ')}: remove these settings if you do not need them`
+    )
   const given = registrySettings.read({
     'schema.compatibility.level': properties.get(OLD_LEVEL),
     ...Object.fromEntries(properties)

@@ -7,7 +7,7 @@ import { VirtualWorld } from '@odradek/testkit/virtual-world'
 import { type GenerateTaskConfigs, Guard } from '../../src/connect/guard.ts'
 import { fakeProcessEvents, turn } from '../fakes.ts'
 
-const STRAY = { message: /nothing catches/, cause: 'stray' }
+const STRAY = { message: /uncaught exception/, cause: 'stray' }
 
 function setUp(t: TestContext) {
   const events = fakeProcessEvents(t)
@@ -95,12 +95,12 @@ test('stray errors of checks, transforms and converters are only logged', (t) =>
   assert.equal(logged.length, 4)
 })
 
-test('a transform must be a function that returns a whole record or null', (t) => {
+test('a transform must be a function that returns a complete record or null', (t) => {
   const { around } = setUp(t)
   assert.throws(() => around({ type: 'transformation', create: (_: object) => 1 }).create({}), /must return a function/)
   const apply = around({ type: 'transformation', create: (_: object) => (given: unknown) => given }).create({})
   for (const result of [undefined, { topic: 't' }, { headers: [] }])
-    assert.throws(() => apply(result), /whole record or null/)
+    assert.throws(() => apply(result), /complete record or null/)
 })
 
 test('task configs are generated elsewhere, and a check that fails or computes too long refuses its settings', async (t) => {
@@ -112,5 +112,5 @@ test('task configs are generated elsewhere, and a check that fails or computes t
   t.mock.method(Script.prototype, 'runInContext', (_: unknown, { timeout }: { timeout: number }) => {
     if (timeout === 5000) throw Object.assign(new Error(), { code: 'ERR_SCRIPT_EXECUTION_TIMEOUT' })
   })
-  assert.throws(() => connector.check({}), /computed for more than 5000 ms/)
+  assert.throws(() => connector.check({}), /took more than 5000 ms/)
 })

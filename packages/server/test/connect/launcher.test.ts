@@ -143,7 +143,7 @@ test("an exactly-once task uses its own offsets, and learns of each of the worke
 })
 
 for (const [name, how, expected] of [
-  ['exits by itself', 0, /has ended \(exit code 0\)$/],
+  ['exits by itself', 0, /exited \(exit code 0\)$/],
   ['is aborted', 'SIGABRT', /heap may have outgrown/],
   ['is trapped', 'SIGTRAP', /heap may have outgrown/],
   ['is aborted on Windows', 134, /heap may have outgrown/],
@@ -171,7 +171,7 @@ test('only a task that leaves a ping unanswered for the whole timeout is killed'
   assert.equal(world.lines.length, 2)
   await world.advance(1)
   await child.exit('SIGKILL')
-  assert.match(String(await task.ended), /without a pause/)
+  assert.match(String(await task.ended), /blocked the event loop/)
   assert.equal(child.isKilled, true)
   assert.equal(world.pendingTimers, 0)
 })

@@ -198,7 +198,7 @@ scenario('a join that fails to format is repeated, and a refused vote is request
   const starting = second.start({ join: first, isVoter: true })
   while (second.printed.length === 0) await operator.pass(1)
   sim.network.refuseConnections('kafka-2')
-  while (!second.printed.join().includes('no vote yet')) await operator.pass(500)
+  while (!second.printed.join().includes('not a voter yet')) await operator.pass(500)
   sim.network.refuseConnections('kafka-2', false)
 
   await starting
@@ -213,7 +213,7 @@ scenario('a node gives up a vote that stays refused, and a stop ends the wait at
 
   const stopping = new AbortController()
   const starting = second.restart({ join: first, isVoter: true, signal: stopping.signal })
-  while (!second.printed.join().includes('no vote yet')) await operator.pass(500)
+  while (!second.printed.join().includes('not a voter yet')) await operator.pass(500)
   const stoppedAtMs = operator.world.clock.monotonicMs()
   stopping.abort()
   await starting
@@ -221,7 +221,7 @@ scenario('a node gives up a vote that stays refused, and a stop ends the wait at
   assert.doesNotMatch(second.printed.join(), /WARNING/)
 
   await second.restart({ join: first, isVoter: true })
-  assert.match(second.printed.join(), /WARNING: This node runs without a vote/)
+  assert.match(second.printed.join(), /WARNING: This node is running, but is not a voter/)
 })
 
 scenario(

@@ -16,11 +16,11 @@ export const sharedOptions: Readonly<Record<string, OptionSpec>> = {
   brokers: {
     short: 'b',
     value: 'HOST:PORT',
-    help: 'the cluster (default: the profile, ODRADEK_BROKERS, localhost:9092)'
+    help: 'bootstrap servers (default: from the profile, ODRADEK_BROKERS or localhost:9092)'
   },
-  profile: { value: 'NAME', help: 'the cluster by the name of its profile' },
-  'command-config': { value: 'FILE', help: 'settings of the client in a properties file' },
-  set: { short: 'X', value: 'KEY=VALUE', isMany: true, help: 'one setting of the client' },
+  profile: { value: 'NAME', help: 'use this saved connection profile' },
+  'command-config': { value: 'FILE', help: 'read client settings from this properties file' },
+  set: { short: 'X', value: 'KEY=VALUE', isMany: true, help: 'set a client setting; can be repeated' },
   help: { short: 'h', help: 'show this help' }
 }
 
@@ -63,7 +63,7 @@ export class Arguments {
     if (text === undefined) return undefined
     const value = Number(text)
     if (!/^-?\d+$/.test(text) || !Number.isSafeInteger(value) || value < least)
-      throw usageError(`--${name} must be a whole number from ${least} on, not ${text}`)
+      throw usageError(`--${name} must be a whole number of at least ${least}, not ${text}`)
     return value
   }
 
@@ -220,7 +220,7 @@ export async function runVerb(
   if (verb === undefined) {
     const names = Object.keys(verbs)
     if (name.startsWith('-'))
-      throw usageError(`odradek ${noun} is followed by one of ${names.join(', ')}, and then by ${name}\n\n${list}`)
+      throw usageError(`odradek ${noun} needs a subcommand before ${name}. Use one of ${names.join(', ')}\n\n${list}`)
     const meant = closest(name, names)
     throw usageError(
       `odradek ${noun} has no ${name}${meant === undefined ? '' : `: did you mean ${meant}?`}\n\n${list}`

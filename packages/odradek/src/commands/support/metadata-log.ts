@@ -29,10 +29,11 @@ export function* eventsInDirectory(directory: string): Iterable<DatedEvent> {
   const names = folder?.endsWith(`${METADATA_TOPIC}-0`) ? readdirSync(folder).sort() : []
   const segments = names.filter((name) => /^\d{20}\.log$/.test(name))
   if (folder === undefined || segments.length === 0)
-    throw failure(`${directory} has no metadata log: name the first of log.dirs, or metadata.log.dir.`)
+    throw failure(`${directory} has no metadata log: specify metadata.log.dir, or the first directory in log.dirs.`)
   const startOffset = Number.parseInt(segments[0], 10)
   const name = names.find((one) => (parseSnapshotFileName(one)?.offset ?? -1) >= startOffset)
-  if (startOffset > 0 && name === undefined) throw failure(`${folder} has no snapshot from which its log goes on.`)
+  if (startOffset > 0 && name === undefined)
+    throw failure(`${folder} has no snapshot that covers the records before the start of its log.`)
   const history = new ClusterHistory(
     startOffset === 0 || name === undefined
       ? undefined
@@ -82,7 +83,7 @@ export async function* eventsAtController(access: ControllerAccess): AsyncIterab
   } catch (error) {
     throw failure(
       `The metadata log cannot be read at the controller ${address}: ${(error as Error).message}\n` +
-        'This needs a way to its listener (--controller HOST:PORT, --controller-config FILE) and the permission ClusterAction. On a node, --dir LOG_DIR needs neither.',
+        'This requires access to the controller listener (--controller HOST:PORT, --controller-config FILE) and the ClusterAction permission. Alternatively, run the command on a node with --dir LOG_DIR.',
       error
     )
   } finally {

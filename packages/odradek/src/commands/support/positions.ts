@@ -20,7 +20,7 @@ export const normalizePosition = (text: string): string => words[text] ?? text
 /** An offset with the digits of a time, far beyond the end, was probably meant as @TIME. */
 export function checkIsNoTime(offset: number, ends: Iterable<number>, option: string): void {
   if (offset >= OLDEST_TIME && [...ends].every((end) => offset > end))
-    throw usageError(`${option} ${offset} is beyond all offsets: a time is @${offset}`)
+    throw usageError(`${option} ${offset} is beyond all offsets: for a timestamp, use @${offset}`)
 }
 
 /** In ms this is 11 days after the beginning of 1970, in seconds the year 2001. */

@@ -32,14 +32,14 @@ const letters: Readonly<Record<string, (record: Shown) => string | Buffer>> = {
 const escapes: Readonly<Record<string, string>> = { n: '\n', t: '\t', r: '\r', '0': '\0', '\\': '\\' }
 
 export const formatHelp =
-  '%t topic, %p partition, %o offset, %k key, %K its length, %v value (%s), %V its length, %h headers, %H their number, %T timestamp, %d date, %e leader epoch, %% percent; \\n \\t \\0 \\xHH'
+  '%t topic, %p partition, %o offset, %k key, %K key length, %v value (%s), %V value length, %h headers, %H header count, %T timestamp, %d date, %e leader epoch, %% percent; \\n \\t \\0 \\xHH'
 
 export function parseFormat(text: string): Format {
   const parts: (Buffer | ((record: Shown) => string | Buffer))[] = []
   for (const [piece, letter, hex, escaped] of text.matchAll(/%(.)|\\x([0-9a-fA-F]{2})|\\(.)|[^%\\]+|[%\\]/gs)) {
     if (letter !== undefined) {
       const part = letters[letter]
-      if (part === undefined) throw usageError(`The format has no %${letter}. It has ${formatHelp}`)
+      if (part === undefined) throw usageError(`The format has no %${letter}. Valid placeholders: ${formatHelp}`)
       parts.push(part)
     } else if (hex !== undefined) parts.push(Buffer.from(hex, 'hex'))
     else parts.push(Buffer.from(escaped === undefined ? piece : (escapes[escaped] ?? escaped)))

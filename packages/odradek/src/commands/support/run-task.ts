@@ -46,7 +46,7 @@ export async function runWithBar(task: Task, throttle: number | undefined, io: C
   try {
     await runTask(task, { signal: io.signal, throttle, onProgress })
   } catch (error) {
-    say('What has finished stays. Run the same command again to continue.')
+    say('Completed steps are kept. Run the same command again to continue.')
     if (error !== io.signal.reason) throw error
     return 1
   }

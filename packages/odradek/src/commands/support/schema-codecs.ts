@@ -18,19 +18,19 @@ export const encodeOptions = {
   encode: {
     value: 'PART',
     choices: CHOICES,
-    help: 'value, key or both: JSON, to be written by the latest schema of its subject'
+    help: 'value, key or both: encode JSON input with the latest schema of the subject'
   },
   subject: { value: 'NAME', help: 'with --encode: the subject of the value (default: TOPIC-value)' },
   message: { value: 'NAME', help: 'with --encode: the Protobuf message of the value (default: the first)' },
   'decimal-mark': {
     value: 'SIGN',
     choices: MARKS,
-    help: 'with --encode and -i csv: . or , (default: either, where it is clear)'
+    help: 'with --encode and -i csv: . or , (default: either, if unambiguous)'
   },
   'json-form': {
     value: 'FORM',
     choices: FORMS,
-    help: 'with --encode: logical or raw, as for consume (default: a value that differs between them is refused)'
+    help: 'with --encode: logical or raw, as for consume (default: reject values that the two forms interpret differently)'
   },
   ...registryOption
 }
@@ -40,7 +40,7 @@ export const decodeOptions = {
   'json-form': {
     value: 'FORM',
     choices: FORMS,
-    help: 'with --decode: logical has decimals, times and ProtoJSON; raw has their bytes, numbers and fields (default: raw for -o json, else logical)'
+    help: 'with --decode: logical prints decimals, times and ProtoJSON; raw prints the underlying bytes, numbers and fields (default: raw for -o json, else logical)'
   },
   ...registryOption
 }
@@ -132,7 +132,7 @@ export async function recordDecoder(args: Arguments, io: CommandIo, form: Form):
         } catch (error) {
           decoder.hasFailed = true
           const where = `${record.topic}-${record.partition}, offset ${record.offset}`
-          io.err(`${where}: the bytes of the ${part} are not decoded by a schema: ${(error as Error).message}\n`)
+          io.err(`${where}: the ${part} cannot be decoded with a schema: ${(error as Error).message}\n`)
         }
       }
       return Object.create(record, decoded)

@@ -6,7 +6,7 @@ import type { InputRecord } from '@odradek/operations/record-json'
 
 const ROW_BYTES_MAX = 16 << 20
 const DELIMITERS = [',', ';', '\t', '|']
-const NOT_UTF8 = 'it is not UTF-8 (but Windows-1252, perhaps): save the file as UTF-8, or pipe it through iconv'
+const NOT_UTF8 = 'it is not UTF-8 (it may be Windows-1252): save the file as UTF-8, or pipe it through iconv'
 
 const invalid = (message: string, cause?: unknown) => new OdradekError('INPUT_INVALID', message, { cause })
 
@@ -26,7 +26,9 @@ export function objectReader(
       throw invalid(`Line ${lineNumber}: not JSON: ${(error as Error).message}`)
     }
     if (lineNumber === 1 && Array.isArray(fields) && typeof fields[0] === 'object')
-      report("Line 1 is an array, which is one record; jq -c '.[]' makes a line of each element")
+      report(
+        "Line 1 is an array, which is treated as one record; to send each element separately, pipe the input through jq -c '.[]'"
+      )
     if (keyField === undefined) return { value: line }
     if (fields === null || !Object.hasOwn(fields, keyField)) {
       const names = typeof fields === 'object' ? Object.keys(fields ?? {}) : []
@@ -36,7 +38,7 @@ export function objectReader(
     }
     const key = fields[keyField]
     if (typeof key === 'object' && key !== null)
-      throw invalid(`Record ${lineNumber}: the key ${keyField} must be a text or a number`)
+      throw invalid(`Record ${lineNumber}: the key ${keyField} must be a string or a number`)
     return { key: key === null ? null : String(key), value: line }
   }
 }

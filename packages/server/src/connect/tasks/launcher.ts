@@ -84,7 +84,7 @@ export async function requestTaskConfigs(
   try {
     return await new Promise((resolve, reject) => {
       const fail = (why: string): void => reject(new Error(`${call.name} has generated no task configs: ${why}`))
-      void child.ended.then((how) => fail(`its process has ended (${how})`))
+      void child.ended.then((how) => fail(`its process exited (${how})`))
       // A library in the connector may send messages of its own, meant for a process manager.
       child.on('message', (response: TaskConfigsResponse | null) => {
         if (response?.odradek === 'tasks') resolve(response.tasks)
@@ -151,7 +151,7 @@ class TaskProcess implements RunningTask {
     const isAborted = how === 'SIGABRT' || how === 'SIGTRAP' || how === 'exit code 134'
     const message =
       reason === ''
-        ? `the process of the task has ended (${how})${isAborted ? `; its heap may have outgrown ${limit}` : ''}`
+        ? `the task's process exited (${how})${isAborted ? `; its heap may have outgrown ${limit}` : ''}`
         : `the task used ${reason} bytes of memory, which is more than ${limit}`
     this.#outcome ??= { error: new Error(message) }
     return this.#outcome.error
@@ -169,10 +169,10 @@ class TaskProcess implements RunningTask {
       world.logger.log(
         'WARN',
         LOGGER,
-        `${connector}: task ${task} has computed for ${STALL_WARNING_MS} ms without a pause`
+        `${connector}: task ${task} has blocked the event loop for ${STALL_WARNING_MS} ms`
       )
     if (this.#stalledMs >= Math.max(timeoutMs, PING_MS))
-      this.#kill(new Error(`the task computed without a pause for longer than ${STALL} (${timeoutMs})`))
+      this.#kill(new Error(`the task blocked the event loop for longer than ${STALL} (${timeoutMs})`))
     this.#stalledMs += PING_MS
     this.#timer = world.timers.schedule(PING_MS, () => this.#watch())
   }
