@@ -29,23 +29,25 @@ export const STRATEGIES = 'TopicNameStrategy (unless set), RecordNameStrategy or
 const ofBrokers = {
   'confluent.basic.auth.user.info': secret('USER:PASSWORD for confluent.schema.registry.url.'),
   'confluent.schema.registry.url': secret(
-    'The addresses of the schema registry for topics with schema validation. Unless it is set, the broker reads the topic _schemas.'
+    'The addresses of the schema registry for topics with schema validation. If unset, the broker reads the topic _schemas.'
   ),
   'odradek.apply.fewer.replicas.enable': flag(
     false,
-    'A start gives a declared topic at most one replica for each node of the cluster, so that the files of production serve a smaller one. Otherwise the topic waits for enough brokers.'
+    'At startup, caps the replication factor of a declared topic at the number of nodes, so that production files work on a smaller cluster. Otherwise the topic waits for enough brokers.'
   ),
   'odradek.apply.files': list(
-    'Files and folders with declared topics, users and schemas, as for odradek apply. A start creates those that are missing, and reports other differences.'
+    'Files and directories that declare topics, users and schemas, as for odradek apply. At startup, the node creates missing resources and reports other differences.'
   ),
   'odradek.apply.topics': text(
-    'Further topics that a start creates, as NAME:PARTITIONS:REPLICAS[:POLICY], separated by semicolons. The image sets it from KAFKA_CREATE_TOPICS.'
+    'Additional topics to create at startup, as NAME:PARTITIONS:REPLICAS[:POLICY], separated by semicolons. The container image sets this from KAFKA_CREATE_TOPICS.'
   ),
   'odradek.audit.log': text(
-    'Audit log: a file with one line of JSON for each refusal and each administrative action; disabled unless set.'
+    'The path of the audit log, which has one JSON line for each denied request and each administrative action. Disabled unless set.'
   ),
   'odradek.backup.held': {
-    ...list('The backups that have records which the cluster has lost, for the doctor. odradek backup sets it.'),
+    ...list(
+      'The backups that contain records which the cluster has lost. Set by odradek backup, and reported by odradek doctor.'
+    ),
     dynamic: 'cluster-wide' as const
   },
   'odradek.backup.interval.ms': {
@@ -53,12 +55,15 @@ const ofBrokers = {
     dynamic: 'cluster-wide' as const
   },
   'odradek.backup.last.ms': {
-    ...long({ default: 0, min: 0 }, 'The time of the last good backup, in ms since 1970. odradek backup sets it.'),
+    ...long(
+      { default: 0, min: 0 },
+      'The time of the last successful backup, in milliseconds since the Unix epoch. Set by odradek backup.'
+    ),
     dynamic: 'cluster-wide' as const
   },
   'odradek.backup.marks': {
     ...list(
-      'The time of the newest backup in each location, by which odradek backup notices a return to older files. It sets this itself.'
+      'The timestamp of the latest backup in each location. Set by odradek backup, which uses it to detect a rollback of the data directory.'
     ),
     dynamic: 'cluster-wide' as const
   },
@@ -72,30 +77,30 @@ const ofBrokers = {
   'odradek.balance.enable': {
     ...flag(
       false,
-      'Keeps moving replicas and leaders so that brokers, and the disks of each, have about equal bytes and traffic. It fills a new broker and relieves a filling disk.'
+      'Continuously moves replicas and leaders to spread data and traffic evenly across brokers and their disks, including onto new brokers and off disks that are filling up.'
     ),
     dynamic: 'cluster-wide' as const
   },
   'odradek.client.metrics.otlp.url': secret(
-    'OTLP/HTTP address that receives the metrics that clients push, as https://collector:4318/v1/metrics; it may contain a name and a password.'
+    'The OTLP/HTTP endpoint that receives the metrics that clients push, such as https://collector:4318/v1/metrics. It may contain a user name and password.'
   ),
   'odradek.console.listener': text(
-    'HOST:PORT of the console, or off. Unless it is set, odradek start uses 127.0.0.1:9080 or a free port, and kafka-server-start has no console.'
+    'HOST:PORT of the console, or off. If unset, odradek start uses 127.0.0.1:9080 or a free port, and kafka-server-start has no console.'
   ),
-  'odradek.console.read.only': flag(false, 'The console shows the cluster and refuses every change.'),
+  'odradek.console.read.only': flag(false, 'Makes the console read-only: it rejects all changes to the cluster.'),
   'odradek.console.ssl.keystore.location': text(
     'A PEM file with a private key and its certificates, with which the console serves HTTPS.'
   ),
   'odradek.cores': text(
-    'The number of brokers that the node runs, one process each, or all for as many as its cores and memory allow; one unless set. With fewer than before, the partitions of the others move first.'
+    'The number of broker processes on this node (one if unset), or all for as many as its cores and memory allow. If you lower it, the surplus brokers are drained first.'
   ),
   'odradek.cores.port.step': int(
     { default: 10, min: 1 },
-    'The distance between the ports of one broker of odradek.cores and those of the next, in listeners and advertised.listeners.'
+    'The port offset between consecutive brokers of odradek.cores, applied to listeners and advertised.listeners.'
   ),
   'odradek.decompression.ratio.max': int(
     { default: 32, min: 1 },
-    'A batch may decompress to at most this many times max.message.bytes (1 MiB where that is less); more is refused as too large.'
+    'Limits the decompressed size of a batch to this multiple of max.message.bytes or of 1 MiB, whichever is larger. Larger batches are rejected.'
   ),
   'odradek.default.replication.factor': {
     ...int(
@@ -106,7 +111,7 @@ const ofBrokers = {
   },
   'odradek.disk.isolation.enable': flag(
     false,
-    'Keeps file operations out of the event loop on a busy node with a single log directory too, so that it still responds while its disk hangs. A small write takes about 70 µs longer.'
+    'Moves file operations off the event loop of a busy node even if it has only one log directory, so that it still responds while its disk hangs. Adds about 70 µs to a small write.'
   ),
   'odradek.disk.reserve.bytes': long(
     { default: 64 * MIB, min: 0 },
@@ -114,22 +119,22 @@ const ofBrokers = {
   ),
   'odradek.disk.stall.ms': int(
     { default: 15000, min: 0 },
-    'Time that a write may hang before other replicas lead the partitions of its log directory; 0: never.'
+    'How long a write may hang before leadership of the partitions in its log directory moves to other replicas. 0 disables this.'
   ),
   'odradek.durability': {
     ...choice(
       ['page-cache', 'sync'],
-      'When a write counts as written: page-cache (as Kafka: the operating system has it) or sync (after a grouped fdatasync, before the acknowledgement).'
+      'When a write can be acknowledged: page-cache (once the operating system has the data, as in Kafka) or sync (after a batched fdatasync).'
     ),
     importance: 'HIGH' as const
   },
   'odradek.format.standalone': flag(
     false,
-    'kafka-storage format acts as with --standalone when it gets no option for the quorum, and controller.quorum.bootstrap.servers names only this node.'
+    'Makes kafka-storage format default to --standalone if no quorum option is given and controller.quorum.bootstrap.servers lists only this node.'
   ),
   'odradek.frame.timeout.ms': int(
     { default: 30000, min: 1 },
-    'How long a client may take to send the rest of a request whose first bytes have come.'
+    'How long a client may take to finish sending a request after its first bytes have arrived.'
   ),
   'odradek.heal.after.ms': {
     ...long(
@@ -146,21 +151,21 @@ const ofBrokers = {
     dynamic: 'cluster-wide' as const
   },
   'odradek.http.listener': text(
-    'HOST:PORT of the HTTP service, which is off unless this is set. odradek.http.NAME is its setting NAME.'
+    'HOST:PORT of the HTTP service, which is disabled unless this is set. Configure the service with settings of the form odradek.http.NAME.'
   ),
   'odradek.inherited.settings': text(
-    'The settings that a joined node has from its cluster, as JSON. odradek start --join sets it, and the node keeps it current.'
+    'The settings that a joined node inherits from its cluster, as JSON. Set by odradek start --join, and kept up to date by the node.'
   ),
   'odradek.internal.topics.unsafe.enable': flag(
     false,
-    'Allows changes of internal topics that lose offsets or transactions: more partitions, deletion, another cleanup policy or retention.'
+    'Allows changes to internal topics that can lose offsets or transactions: adding partitions, deleting the topic, or changing its cleanup policy or retention.'
   ),
   'odradek.lost.directory.ids': list(
-    'Ids of log directories that are lost for good. Their logs start again empty, even when no other replica has the records.'
+    'The ids of permanently lost log directories. Their logs are recreated empty, even if no other replica has the records.'
   ),
   'odradek.lost.records': {
     ...list(
-      'Damaged records that are given up unless a copy has them, as TOPIC-PARTITION:FIRST-LAST. odradek doctor --give-up sets it for a moment.'
+      'Damaged records to skip permanently unless an intact copy exists, as TOPIC-PARTITION:FIRST-LAST. Set temporarily by odradek doctor --give-up.'
     ),
     dynamic: 'cluster-wide' as const
   },
@@ -170,7 +175,7 @@ const ofBrokers = {
   'odradek.move.bytes.per.second': {
     ...long(
       { default: 50 * MIB, min: 1 },
-      'Bytes a second that a broker sends, and that it receives, for new replicas while healing or balancing is on. A replication throttle of the topic takes its place.'
+      'Limits the bytes per second that a broker sends, and that it receives, for new replicas while healing or balancing is enabled. A replication throttle on the topic takes precedence.'
     ),
     dynamic: 'cluster-wide' as const
   },
@@ -185,7 +190,7 @@ const ofBrokers = {
   'odradek.quorum.dynamic.enable': {
     ...flag(
       false,
-      'A new cluster whose controllers start with this and controller.quorum.voters raises kraft.version to 1 as soon as all voters run. An existing cluster stays as it is.'
+      'If the controllers of a new cluster start with this and controller.quorum.voters, upgrades kraft.version to 1 (dynamic quorum) once all voters are running. Existing clusters are unaffected.'
     ),
     dynamic: 'cluster-wide' as const
   },
@@ -199,24 +204,24 @@ const ofBrokers = {
   ),
   'odradek.request.elements.max': int(
     { default: 25000, min: 2000 },
-    'Array elements that one request may have besides four for each partition that its client can see; in some requests up to five times as many for clients that may describe the cluster.'
+    'The maximum number of array elements in a request, plus four per partition that the client can see. Some requests allow up to five times as many if the client may describe the cluster.'
   ),
   'odradek.restore.state': {
     ...choice(
       ['new', 'restoring', 'used'],
-      'A used cluster gets no settings, ACLs or quotas from a restore unasked. odradek backup and odradek restore set it.'
+      'Whether the cluster is new, being restored or in use. By default, a restore adds no settings, ACLs or quotas to a cluster in use. Set by odradek backup and odradek restore.'
     ),
     dynamic: 'cluster-wide' as const
   },
   'odradek.schema.registry.listener': text(
-    'HOST:PORT of the schema registry, or off. Unless it is set, odradek start uses 127.0.0.1:8081 or a free port, and kafka-server-start has no registry.'
+    'HOST:PORT of the schema registry, or off. If unset, odradek start uses 127.0.0.1:8081 or a free port, and kafka-server-start has no registry.'
   ),
   'odradek.schema.registry.ssl.keystore.location': text(
-    'A PEM file with a private key and its certificates, with which the schema registry serves HTTPS. Unless it is set, it takes the key of a listener with TLS.'
+    'A PEM file with a private key and its certificates, with which the schema registry serves HTTPS. If unset, it uses the key of a TLS listener.'
   ),
   'odradek.scrub.bytes.per.second': long(
     { default: MIB, min: 0 },
-    'Bytes a second at which the scrubber rereads the logs; 0 disables it. Unless it is set, the scrubber reads faster where odradek.scrub.interval.ms needs that.'
+    'The rate, in bytes per second, at which the scrubber verifies logs; 0 disables it. If unset, the scrubber reads faster when necessary to meet odradek.scrub.interval.ms.'
   ),
   'odradek.scrub.interval.ms': long(
     { default: 604800000, min: 1000 },
@@ -228,13 +233,13 @@ const ofBrokers = {
   },
   'odradek.throttle.earlier.rates': {
     ...text(
-      'A command with --throttle keeps the earlier throttled rates of a broker here, as LEADER,FOLLOWER. The controller puts them back when the moves have ended.'
+      'The previous throttle rates of a broker, as LEADER,FOLLOWER, saved by a command with --throttle. The controller restores them when the reassignments finish.'
     ),
     dynamic: 'per-broker' as const
   },
   'odradek.unclean.recovery.timeout.ms': int(
     { default: 30000, min: 0 },
-    'Time that the controller waits for replicas that were out of sync, after all others have stopped uncleanly, before it elects the most complete log without them.'
+    'How long the controller waits for out-of-sync replicas, after all other replicas have shut down uncleanly, before it elects the most complete log without them.'
   ),
   'odradek.zero.copy.enable': flag(
     true,
@@ -249,7 +254,7 @@ const ofTopics = {
   'redpanda.key.subject.name.strategy': text('The same as confluent.key.subject.name.strategy.'),
   'odradek.key.schema.validation': choice(
     ['none', 'id', 'decode'],
-    'id: the same as confluent.key.schema.validation; decode: the key must also decode by that schema.'
+    'id: the same as confluent.key.schema.validation; decode: the key must also decode with that schema.'
   ),
   'confluent.value.schema.validation': flag(false, 'The value of a record must carry a schema id of its subject.'),
   'confluent.value.subject.name.strategy': text(`Names the subject of a value: ${STRATEGIES}.`),
@@ -257,11 +262,11 @@ const ofTopics = {
   'redpanda.value.subject.name.strategy': text('The same as confluent.value.subject.name.strategy.'),
   'odradek.value.schema.validation': choice(
     ['none', 'id', 'decode'],
-    'id: the same as confluent.value.schema.validation; decode: the value must also decode by that schema.'
+    'id: the same as confluent.value.schema.validation; decode: the value must also decode with that schema.'
   ),
   'odradek.deliver.at.enable': flag(
     false,
-    'Records with a header deliverAt (milliseconds since 1970) reach consumers at that time. Such a topic cannot be compacted.'
+    'Enables delayed delivery: a record with a deliverAt header (milliseconds since the Unix epoch) reaches consumers at that time. The topic cannot be compacted.'
   )
 }
 
