@@ -40,7 +40,7 @@ export interface EmbeddedBroker {
   /** Starts the broker again with its port and data. Does nothing while it runs. */
   start(): Promise<void>
   /**
-   * While true the disk accepts no more records, like a full disk whose reserve keeps the node alive. Only for brokers
+   * While true the disk rejects records, like a full disk whose reserved space keeps the node running. Only for brokers
    * in memory.
    */
   isDiskFull: boolean
@@ -79,7 +79,7 @@ export class BrokerInProcess implements EmbeddedBroker {
   /** The listeners of the first start, with the ports that were free then. */
   #listeners: string | undefined
   #server: BrokerServer | undefined
-  /** It stays while the broker is stopped, so that its address does not change. */
+  /** Keeps running while the brokers are stopped, so that its address does not change. */
   #registry: NodeRegistry | undefined
   #console: NodeConsole | undefined
   /** Starts and stops run one after the other. */

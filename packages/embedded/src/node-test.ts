@@ -1,6 +1,6 @@
 // A broker for the tests of a file or a suite of node:test.
 //
-// The `before` hooks of a file, unlike those of a suite, run side by side. The broker therefore has its port before it
+// The `before` hooks of a file, unlike those of a suite, run concurrently. The broker therefore has its port before it
 // runs, and early clients wait for it. `after` hooks run in the order of their registration, and the broker must stop
 // last.
 import { AsyncResource } from 'node:async_hooks'

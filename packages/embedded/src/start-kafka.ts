@@ -1,5 +1,5 @@
 // Kafka in this process: the same broker as in production, on a random port, without a disk unless asked. Many may run
-// side by side; each has its own world.
+// concurrently; each has its own world.
 import { randomBytes } from 'node:crypto'
 import { join, resolve } from 'node:path'
 import { OdradekError, randomUuid, SerialQueue } from '@odradek/base'
@@ -76,7 +76,7 @@ export interface StartKafkaOptions {
   readonly clock?: TestClock
 }
 
-/** All brokers of `startKafka()` together; `brokers` contains the single ones. */
+/** The whole cluster of `startKafka()`. Use `brokers` to control an individual broker. */
 export interface EmbeddedKafka extends AsyncDisposable {
   /**
    * `host:port` for any Kafka client; with several brokers a list of all, separated by commas. Does not change when
@@ -109,7 +109,7 @@ export interface EmbeddedKafka extends AsyncDisposable {
   /** Starts the broker again with its port and data. Does nothing while it runs. */
   start(): Promise<void>
   /**
-   * While true the disk accepts no more records, like a full disk whose reserve keeps the node alive. Only for brokers
+   * While true the disk rejects records, like a full disk whose reserved space keeps the node running. Only for brokers
    * in memory.
    */
   isDiskFull: boolean
@@ -215,7 +215,7 @@ class Embedded implements EmbeddedKafka {
   readonly brokers: readonly BrokerInProcess[]
   /** Starts, stops and creations run one after the other. */
   readonly #steps = new SerialQueue()
-  /** It stays while the brokers are stopped, so that its address does not change. */
+  /** Keeps running while the brokers are stopped, so that its address does not change. */
   #http: NodeConsole | undefined
   /** The first broker that starts reads them for all. */
   #reading: Promise<Declared | undefined> | undefined
@@ -294,7 +294,7 @@ class Embedded implements EmbeddedKafka {
     })
   }
 
-  /** The brokers have created the declared topics at their start. */
+  /** The brokers created the declared topics at startup. */
   async completeDeclared(): Promise<void> {
     const declared = await this.#reading
     const [{ server, schemaRegistry: registry }] = this.brokers
@@ -354,7 +354,7 @@ class Embedded implements EmbeddedKafka {
   close(): Promise<void> {
     return this.#steps.run(async () => {
       await this.#http?.close?.()
-      // The start has reported a failed read.
+      // Startup has already reported any read failure.
       await (await this.#reading?.catch(() => undefined))?.close()
       await all(this.brokers, (broker) => broker.close(PATIENCE_MS))
     })

@@ -30,7 +30,7 @@ interface Segment {
   readonly isCompacted: boolean
 }
 
-/** The damaged place of a segment. */
+/** The location of the damage in a segment. */
 interface Damage extends OffsetSpan {
   readonly segment: Segment
 }
@@ -112,7 +112,7 @@ async function examineDirectory(
   })
   const lock = names.includes('.lock') ? await lockState(disk, `${path}/.lock`) : 'free'
   const hasMark = names.includes(CLEAN_SHUTDOWN)
-  // A node that is only a controller writes no mark.
+  // A controller-only node writes no clean shutdown marker.
   const isUnclean = lock === 'free' && !hasMark && partitions.some(({ topic }) => topic !== METADATA_TOPIC)
   const why = 'a running node cannot be distinguished from a killed one without write permission on .lock'
   const unknown = lock === 'unknown' && !hasMark ? [{ part: `the last stop of ${path}`, why }] : []

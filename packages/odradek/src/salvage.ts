@@ -21,7 +21,7 @@ export interface SalvageSource {
   readonly folder: string
   readonly store?: RemoteStorage | undefined
   readonly topicId?: Uuid | undefined
-  /** Required where no file tells the start offset of the log. */
+  /** Required if no file records the log start offset. */
   readonly fromOffset?: number | undefined
   readonly signal: AbortSignal
 }
@@ -31,7 +31,7 @@ export interface SalvagedLog {
   readonly endOffset: number
   /** The lowest timestamp of a batch, as retention sees it. Infinity if none has one. */
   readonly oldestMs: number
-  /** What `records` lacks beside aborted transactions, as sentences. */
+  /** Describes what is missing from `records`, other than aborted transactions. */
   readonly leftOut: readonly string[]
   records(): AsyncGenerator<ReturnType<typeof decodeRecords>[number]>
 }
@@ -113,7 +113,7 @@ function chooseStart({ folder, fromOffset }: SalvageSource, { startOffset }: Log
 }
 
 interface EndEvidence {
-  /** The offset after all that the segments have. */
+  /** The offset after the last record in the segments. */
   readonly reachedOffset: number
   readonly lastEpoch: number
   readonly bounds: LogBounds

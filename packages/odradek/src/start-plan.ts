@@ -1,4 +1,4 @@
-// What the options of `odradek start` ask for. It starts nothing, but creates the certificates of --secure.
+// Turns the options of `odradek start` into a plan. It starts nothing, but creates the certificates for --secure.
 import { existsSync } from 'node:fs'
 import { dirname, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
@@ -77,7 +77,7 @@ function readOptions(args: readonly string[]): StartOptions {
     )
   const data = resolve(values.data ?? 'data')
   const typed = developmentProperties({ port, dataDir: data })
-  // The node needs its controller, which a user who sets the listeners for clients does not think of.
+  // The node needs a controller listener, which users tend to omit when they set the client listeners.
   const listeners = overrides.get('listeners')
   if (
     values.config === undefined &&
@@ -100,7 +100,7 @@ function readOptions(args: readonly string[]): StartOptions {
     ...readMembership(values),
     hostToCheck: overrides.has('advertised.listeners') || isWildcard(values.host ?? '') ? undefined : values.host,
     brokers,
-    // A broker on a free port is one of many, and leaves the well-known port of the console alone too.
+    // A broker on a random port may be one of many, so it does not take the console's default port either.
     defaultConsole: { ...DEFAULT_CONSOLE_ADDRESS, ...(port === 0 ? { port } : { isDefault: true }) },
     defaultRegistry: { ...DEFAULT_REGISTRY_ADDRESS, ...(port === 0 ? { port } : { isDefault: true }) },
     isEphemeral: values.ephemeral ?? false,
@@ -109,7 +109,7 @@ function readOptions(args: readonly string[]): StartOptions {
   }
 }
 
-/** `--apply a b`, which a shell makes of a pattern, is `--apply a --apply b`. */
+/** A shell glob expands to `--apply a b`, which is treated as `--apply a --apply b`. */
 function repeatApply(args: readonly string[]): string[] {
   let option = ''
   return args.flatMap((arg, index) => {

@@ -1,4 +1,4 @@
-// Cuts long lists into pages.
+// Paginates long lists.
 import { Refusal } from './refusal.ts'
 
 export interface Paging {

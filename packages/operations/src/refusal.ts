@@ -2,13 +2,13 @@ import { OdradekError } from '@odradek/base'
 
 export type RefusalCode = 'USAGE' | 'PROTECTED' | 'NOT_FOUND' | 'CONFLICT' | 'TIMED_OUT'
 
-/** What to do about a refusal, in the words of the commands and in those of the console's pages. */
+/** How to resolve a rejected operation, worded once for the command line and once for the console. */
 export interface Remedy {
   readonly command: string
   readonly page: string
 }
 
-/** An operation's own verdict, with a message for the person who asked. Errors of the cluster keep Kafka's codes. */
+/** An operation's own rejection, with a message for the user. Errors from the cluster keep Kafka's codes. */
 export class Refusal extends OdradekError {
   declare readonly code: RefusalCode
   /** The message for a page of the console, whose reader has buttons instead of flags. */

@@ -17,7 +17,7 @@ export function readProperties(file: string): Map<string, string> {
   }
 }
 
-/** Books name the samples of Kafka's own folder, which a project has in the installed package. */
+/** Tutorials refer to the sample files of Kafka's distribution, which a project has in the installed package. */
 export function sampleHint(file: string): string {
   const sample = /(?:^|\/)(config\/.+)$/.exec(file.replaceAll('\\', '/'))?.[1]
   const hasSample = sample !== undefined && existsSync(join('node_modules/odradek', sample))

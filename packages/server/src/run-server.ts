@@ -242,7 +242,7 @@ async function runCores(
   }
 }
 
-/** Starts the node. Returns undefined when a signal stops it during its start. */
+/** Starts the node. Returns undefined when a signal stops it during startup. */
 async function startUnlessInterrupted(
   interrupted: Promise<unknown>,
   options: BrokerServerOptions

@@ -9,7 +9,7 @@ import { adminSettings, withKafka } from './support/connect.ts'
 import type { CommandIo } from './support/io.ts'
 import { type Form, print } from './support/output.ts'
 
-/** The other commands call their forms for people table and wide. */
+/** `table` and `wide` are accepted because the other commands use those names for human-readable output. */
 const FORMS = ['text', 'table', 'wide', 'json', 'yaml'] as const
 
 export const spec: CommandSpec = {
@@ -65,7 +65,7 @@ export async function doctor(argv: readonly string[], io: CommandIo): Promise<nu
 
   if (found.findings.length > 0) return WRONG
   if (ignored.has('incomplete')) return 0
-  // Of a folder, only the kind of its last stop can be unknown, which is no fault.
+  // For a directory, the only possible unknown is whether the last shutdown was clean, which is not a failure.
   return found.unknown.length > 0 && args.rest.length === 0 ? INCOMPLETE : 0
 }
 

@@ -174,7 +174,7 @@ async function sendAll(
     if (!io.signal.aborted && !(error instanceof OdradekError)) throw error
     if (!io.signal.aborted) failure ??= error as Error
   }
-  // After the user's interrupt the records get the time of a shutdown, not delivery.timeout.ms.
+  // After an interrupt, pending records get the shutdown timeout instead of delivery.timeout.ms.
   await producer.flush({ signal: io.signal }).catch(() => producer.close())
   if (shownAt > 0) io.err('\r')
   if (failure !== undefined) {

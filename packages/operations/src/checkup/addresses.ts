@@ -1,4 +1,4 @@
-// Checks for advertised addresses that cannot lead clients or other nodes to their node.
+// Checks for advertised addresses that clients or other nodes cannot use.
 import { formatAddress, isLocalOnly, isWildcard, splitAddress, withUnusableAddress } from '@odradek/base'
 import type { Node } from '@odradek/client'
 import type { Clients } from '../cluster/clients.ts'
@@ -21,7 +21,7 @@ export async function addressFindings(
     followerAddresses(clients).catch(() => [])
   ])
   const forClients = brokers.map(({ id, host, port }) => ({ node: `broker ${id}`, host, port }))
-  // Controllers with names show that the cluster has several machines, also when all brokers advertise localhost.
+  // Controllers with names show that the cluster has several machines, even if all brokers advertise localhost.
   const named = followers.filter(({ host }) => !isLocalOnly(host))
   const unusable = [forClients, followers, [...forBrokers, ...named]].flatMap(withUnusableAddress)
   const examples = [...new Set(unusable.map((one) => `${one.node} at ${formatAddress(one)}`))]

@@ -101,7 +101,7 @@ function reportGap(find: () => Promise<ListGap | undefined>): Check {
   }
 }
 
-/** Runs the checks side by side. Of each, it keeps the first reason for which it has not seen everything. */
+/** Runs the checks concurrently, and keeps the first reason why each one is incomplete. */
 async function runChecks(checks: Readonly<Record<string, Check>>): Promise<Checkup> {
   const results = await Promise.all(
     Object.entries(checks).map(async ([part, check]) => {

@@ -120,7 +120,7 @@ export async function untilRejoined({ metadata }: Clients, brokers: readonly num
   }
 }
 
-/** Refuses ranges that no broker reports as having no copy, so that a typing error gives up nothing. */
+/** Rejects ranges that no broker reports as unrecoverable, so that a typo cannot discard records. */
 export async function giveUpRecords(admin: Admin, ranges: readonly string[], pause: Pause): Promise<void> {
   const brokers = await brokerIds(admin)
   const lost = (await readUnreadable(admin, brokers)).filter(({ hasNoCopy }) => hasNoCopy)

@@ -25,7 +25,7 @@ export function createFinding(
 export const counted = (count: number, one: string, many: string): string => `${count} ${count === 1 ? one : many}`
 export const listed = (ids: Iterable<number>): string => [...new Set(ids)].sort((a, b) => a - b).join(', ')
 
-/** The examples for people: programs get the bare ids of nodes. */
+/** Formats the examples for display. Machine-readable output has the plain node ids. */
 export const namedExamples = ({ check, examples }: Finding): readonly string[] =>
   examples.map((one) =>
     check.startsWith('brokers-') ? `broker ${one}` : check.startsWith('voters-') ? `controller ${one}` : one

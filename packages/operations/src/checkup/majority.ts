@@ -16,12 +16,12 @@ interface QuorumContact {
 
 /** A leader responds to a fetch twice a second. */
 const SUSPECT_MS = 1000
-/** An election takes less. */
+/** Longer than an election takes. */
 const LOST_MS = 10_000
 const LOOK_MS = 1000
 const TIMEOUT_MS = 5000
 
-/** Empty if one of the brokers has a leader or is of Apache Kafka. It waits for the outcome of an election. */
+/** Empty if any broker knows a leader or runs Apache Kafka. Waits for an election in progress. */
 export async function majorityFindings(
   { admin, world }: QuorumClients,
   brokers: readonly number[]

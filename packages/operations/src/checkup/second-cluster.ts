@@ -1,5 +1,5 @@
-// Finds the nodes of this cluster that run in another generation of it. The two halves do not reach each other, or the
-// older one would end, but this machine may reach both. Each half has the other's nodes as brokers that are down.
+// Detects a split brain: nodes that run in another generation of this cluster. The halves cannot reach each other, or
+// the older one would exit, but this machine may reach both. Each half sees the other's brokers as down.
 import { formatAddress, splitAddress } from '@odradek/base'
 import type { Node } from '@odradek/client'
 import type { Clients } from '../cluster/clients.ts'
@@ -16,7 +16,7 @@ export interface Suspects {
   /** All brokers, also the fenced ones. */
   readonly nodes: readonly (Node & { readonly isFenced?: boolean })[]
   readonly reachable: readonly number[]
-  /** The addresses that the user has named. One of a replaced node is in no metadata. */
+  /** The bootstrap addresses. The address of a replaced node does not appear in any metadata. */
   readonly bootstrapAddresses: readonly string[]
 }
 
@@ -52,7 +52,7 @@ async function askAt(
   clients: Clients,
   { address, clusterId }: { address: string; clusterId: string }
 ): Promise<Half[]> {
-  // Try a connection first, because the client would retry a broker that is down until its time is over.
+  // Try a connection first, because the client would retry a broker that is down until it times out.
   const socket = await clients.world.network.connect({ ...splitAddress(address), timeoutMs: TIMEOUT_MS })
   socket.destroy()
 

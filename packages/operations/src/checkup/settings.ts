@@ -41,7 +41,7 @@ export async function settingFindings(
   ]
 }
 
-/** Compares values and not texts, so that 168 hours equal 604800000 ms. */
+/** Compares parsed values instead of strings, so that 168 hours equal 604800000 ms. */
 function findDifferences(described: readonly ResourceConfig[]): string[] {
   const brokers = described.map(({ name, entries }) => {
     const texts = entries.values().flatMap(({ name, value }) => (value === null ? [] : [[name, value] as const]))

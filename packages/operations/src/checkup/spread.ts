@@ -19,7 +19,7 @@ export async function spreadFindings(
   const onMachine = partitions.filter(({ replicas }) => countMachines(replicas) < replicas.length)
   const inRack = partitions.filter((one) => findNeedless(one) === 'rack')
 
-  // Partitions that move are left out: they have their old and their new replicas for a while.
+  // Skips partitions that are being reassigned, because they temporarily have both old and new replicas.
   const moving = onMachine.length + inRack.length === 0 ? undefined : await admin.listPartitionReassignments()
   const isSettled = (one: PartitionInfo): boolean => !moving?.has(topicPartitionKey(one))
 

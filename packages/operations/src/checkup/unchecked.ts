@@ -1,4 +1,4 @@
-// How a check reports what it could not see, and goes on with the rest.
+// Lets a check report what it could not inspect, and continue with the rest.
 import type { MetricOptions } from '../cluster/broker-metrics.ts'
 
 export type OnUnchecked = (why: string) => void

@@ -1,4 +1,4 @@
-// Foresees what a list of ACLs would allow, by the rules of the brokers' authorizer.
+// Predicts what a list of ACLs would allow, using the rules of the brokers' authorizer.
 import type { AclBinding } from '@odradek/client'
 import { AclOperation, AclPermissionType, PatternType, ResourceType } from '@odradek/protocol'
 import { type Decision, Identity, parsePrincipal, StandardAuthorizer } from '@odradek/security'

@@ -14,7 +14,7 @@ export interface RecordToSend {
   readonly value: string | Buffer | null
   readonly headers: readonly { readonly key: string; readonly value: string | Buffer | null }[]
   readonly partition?: number
-  /** A text is JSON where the topic has a subject, and is written by its schema. */
+  /** If the topic has a subject, a string is parsed as JSON and encoded with the subject's schema. */
   readonly usesSchemas?: boolean
   /** The Protobuf message of the value. Default: the first. */
   readonly message?: string | undefined

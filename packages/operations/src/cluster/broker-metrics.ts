@@ -5,12 +5,12 @@ import type { OdradekError } from '@odradek/base'
 import type { Admin } from '@odradek/client'
 import { type ClusterMetric, METRIC_ENTRY_PREFIX } from '@odradek/protocol'
 
-/** A page does without the metrics of a broker that is slower than this. */
+/** A page omits the metrics of a broker that is slower than this. */
 const PAGE_TIMEOUT_MS = 2000
 
 export interface MetricOptions {
   readonly timeoutMs?: number
-  /** Gets each broker that has refused or has not responded. */
+  /** Called for each broker that rejects the request or does not respond. */
   readonly onFailure?: (brokerId: number, error: OdradekError) => void
 }
 

@@ -27,7 +27,7 @@ export interface Clients {
   readonly findEncoder?: (subject: string, message?: string) => Promise<((text: string) => Buffer) | undefined>
   /** A record of that schema as JSON. */
   readonly findExample?: (subject: string) => Promise<(SchemaVersion & { readonly example: string }) | undefined>
-  /** The registry does not get the visitor's login, so it cannot check the visitor's rights. */
+  /** The registry does not get the visitor's login, so it cannot check the visitor's permissions. */
   readonly isRegistryShared?: boolean
   /** The pages about schemas need it. */
   readonly schemaRegistry?: () => Promise<SchemaSource>

@@ -115,7 +115,7 @@ async function describeHiddenTopics({ admin, catalog }: Clients, visibleCount: n
       admin,
       topics.map(({ name }) => name)
     )
-    // The page does not name the topics that are closed to its visitor.
+    // The page must not reveal topics that its visitor is not authorized to see.
     return gap?.hidden.length
       ? 'Other topics are hidden from this user, who lacks the Describe permission on them'
       : gap?.why
@@ -147,7 +147,7 @@ async function clusterCounts(
   if (overview?.isHealthy)
     return { ...overview, leaders: new Map(overview.leaders), replicas: new Map(overview.replicas), problems: [] }
   const kept = await catalog.read(options)
-  // An earlier listing must not call the cluster healthy against the broker's word.
+  // A cached listing must not report a healthy cluster when the broker reports a problem.
   const isWrong = overview !== undefined && kept.listedAtMs !== undefined && kept.problems.length === 0
   const { topics, ...summary } = isWrong ? await catalog.read({ isFresh: true }) : kept
   return {

@@ -61,7 +61,7 @@ function hasSameContent(a: RecordView, b: RecordView): boolean {
 export interface Replayed {
   /** The number of letters that were sent back, or would be. */
   readonly letters: number
-  /** The number of records that are no dead letters. */
+  /** The number of records that are not dead letters. */
   readonly others: number
   /** The topics that they return to. */
   readonly topics: readonly string[]
@@ -69,7 +69,7 @@ export interface Replayed {
 
 /**
  * Sends back the committed letters that the topic has now and that no earlier call has sent. A group keeps the
- * progress, so that a second call, also after a failure, goes on and repeats at most the letters of the last moment.
+ * progress, so that a second call, even after a failure, resumes and repeats at most the letters of the last moment.
  */
 export async function replayAll(
   clients: Clients,

@@ -1,5 +1,5 @@
 // Asks a broker what it is, and which of Odradek's additions to the protocol it knows (protocol/src/extensions.ts).
-// Only a response counts: a broker that is slow, down or refuses is an error, and never passes for Apache Kafka.
+// Only a response counts: a broker that is slow, down or refuses is an error, and is never mistaken for Apache Kafka.
 import type { Admin, ResourceConfig } from '@odradek/client'
 import {
   ClusterMetric,

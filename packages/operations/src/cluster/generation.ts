@@ -1,5 +1,5 @@
 // A cluster keeps its id through a recovery of its quorum, and gets a higher generation. Old voters that return and
-// reach no recovered node go on in theirs.
+// cannot reach a recovered node continue in the old generation.
 import type { Admin } from '@odradek/client'
 import { readClusterMetric } from './broker-metrics.ts'
 

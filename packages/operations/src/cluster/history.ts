@@ -85,7 +85,7 @@ export async function busiestTopics(
   const byBroker = [...(await readClusterMetric<[string, number][]>(admin, brokers, 'busiest')).values()].filter(
     (part) => part !== undefined
   )
-  // The samples would show a user the names of topics that are closed to that user.
+  // The samples would reveal the names of topics that this user is not authorized to see.
   const rates =
     byBroker.length === 0 && user === undefined
       ? (samples?.rates() ?? new Map<string, number>())

@@ -1,5 +1,5 @@
-// The lag of all groups, with a few requests for all of them together. Trend and standstill come from comparing two
-// looks.
+// The lag of all groups, read with a few batched requests. Trends and stalls are detected by comparing two
+// samples.
 import { topicPartitionKey } from '@odradek/base'
 import type { GroupListing } from '@odradek/client'
 import { BRIEFLY, type Clients, type Partition } from './clients.ts'
@@ -11,7 +11,7 @@ export interface GroupLag extends GroupListing {
   readonly hasOffsets: boolean
   /** The oldest unread record is older than this; 0 for less than a minute. */
   readonly ageMs: number
-  /** Undefined at the first look. */
+  /** Undefined for the first sample. */
   readonly trend: 'rising' | 'falling' | 'steady' | undefined
   /**
    * The partitions in which a record has waited for 5 minutes although the group has members, and the offset does not
@@ -36,7 +36,7 @@ interface LagSample {
 }
 
 export class LagWatch {
-  /** The last look that is at least COMMIT_MS old, and a younger one. */
+  /** The latest sample that is at least COMMIT_MS old, and a newer one. */
   #older: LagSample | undefined
   #newer: LagSample | undefined
 

@@ -83,7 +83,7 @@ export class Logins<Clients extends object> implements AsyncDisposable {
       if (Math.abs(this.#clock.now() - known.checkedAtMs) < TRUST_MS) return known.clients
     }
     if (!this.#checks.has(key)) {
-      // A visitor who is logged in does not compete with strangers.
+      // A logged-in visitor does not compete with unauthenticated requests.
       const take = () => this.#takeShare(credentials, visitor.address ?? '')
       const release = known === undefined ? (take() ?? (await this.#awaitShare(take, visitor))) : () => {}
       // Another request with these credentials may have had its turn earlier.

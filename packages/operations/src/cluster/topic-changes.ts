@@ -212,7 +212,7 @@ export async function countRemoteOnly({ admin }: Pick<Clients, 'admin'>, topic: 
   return start === undefined || localStart === undefined ? undefined : Math.max(0, localStart - start)
 }
 
-/** Undefined if the entry does not tell. */
+/** Undefined if the entry does not contain the value. */
 export function findInherited(entry: ConfigEntry | undefined): string | undefined {
   if (entry?.source !== 'DYNAMIC_TOPIC_CONFIG') return entry?.value ?? undefined
   return (

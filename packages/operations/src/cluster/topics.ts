@@ -59,7 +59,7 @@ type SummaryPage = Paging & { readonly items: readonly TopicSummary[]; readonly 
 const NAME_LENGTH_MAX = 249
 const SORTED = ['name', 'partitions', 'replicas', 'records', 'bytes'] as const
 
-/** A broker of Odradek cuts the page itself; other clusters have to be listed whole. */
+/** An Odradek broker paginates the list itself. Other clusters have to be listed in full. */
 async function listTopicSummaries(
   { catalog, admin }: Clients,
   { search, page, hasInternal, isFresh, sort }: TopicQuery

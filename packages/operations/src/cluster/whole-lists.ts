@@ -1,4 +1,4 @@
-// Finds out whether a list of topics, groups or subjects is whole. A broker or registry leaves out what the user may not
+// Checks whether a list of topics, groups or subjects is complete. A broker or registry omits what the user may not
 // describe, and a broker the groups of a coordinator that is down, without any error. Only requests that Apache Kafka
 // and other registries know too are used.
 import type { Admin } from '@odradek/client'
@@ -8,7 +8,7 @@ import { Refusal } from '../refusal.ts'
 export interface ListGap {
   /** The topics that are known to be missing. Empty when the cluster does not name them. */
   readonly hidden: readonly string[]
-  /** A sentence without a full stop, which names the missing right or broker. */
+  /** A sentence without a full stop, which names the missing permission or broker. */
   readonly why: string
 }
 
@@ -97,7 +97,7 @@ async function findForbidden(admin: Admin, names: readonly string[]): Promise<st
   return (await lookUpTopics(admin, names)).forbidden
 }
 
-/** Asks by name, which tells a hidden topic from an absent one. A broker checks the right before it looks for a topic. */
+/** Asks by name, which tells a hidden topic from an absent one. A broker checks the permission before it looks for a topic. */
 export async function lookUpTopics(admin: Admin, names: readonly string[]) {
   const forbidden: string[] = []
   if (names.length === 0) return { existing: [], forbidden }
@@ -119,7 +119,7 @@ export interface ProbedRegistry {
 export interface SubjectGap {
   /** False when the registry has refused nothing, and its list only cannot be proven whole. */
   readonly isRefused: boolean
-  /** A clause, such as `the registry's user needs the right Describe on orders`. */
+  /** A clause, such as `the registry's user needs the Describe permission on orders`. */
   readonly why: string
 }
 
@@ -151,7 +151,7 @@ export async function findSubjectGap(admin: Admin, registry: ProbedRegistry): Pr
   return doubt === undefined ? undefined : { isRefused: false, why: doubt }
 }
 
-/** Undefined when `listGroups` gives this user all groups. To describe one, the user still needs the right on it. */
+/** Undefined when `listGroups` gives this user all groups. To describe one, the user still needs the permission on it. */
 export async function findGroupGap(admin: Admin): Promise<ListGap | undefined> {
   const gap = (why: string): ListGap => ({ hidden: [], why })
 

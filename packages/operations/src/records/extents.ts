@@ -3,7 +3,7 @@
 import { topicPartitionKey } from '@odradek/base'
 import { BRIEFLY, type Clients } from '../cluster/clients.ts'
 
-/** What a partition does not tell is undefined. */
+/** Values that a partition does not report are undefined. */
 export interface Extent {
   readonly partition: number
   readonly start: number | undefined

@@ -55,7 +55,7 @@ export function compileFilter(search: string | undefined): Test {
   return (record) => choices.some((tests) => tests.every((test) => test(record)))
 }
 
-/** A search that looks like a condition, and is none, would silently find nothing. */
+/** A search that resembles a condition but is not one would silently find nothing. */
 export function searchHint(search: string | undefined): string | undefined {
   const text = search?.trim() ?? ''
   const [, open, field, rest] = /^(\(*)\s*([\w.[\]*-]+)\s*((?:[=<>~]|!=).*)$/s.exec(text) ?? []
@@ -75,7 +75,7 @@ function parserOfLast(): Parse {
     try {
       if (/^\s*[[{]/.test(text)) json = LONG_NUMBER.test(text) ? parseExactly(text) : JSON.parse(text)
     } catch {
-      // A value that is no JSON has no fields.
+      // A value that is not JSON has no fields.
     }
     last = [{ bytes, json }, ...last.slice(0, 1)]
     return json

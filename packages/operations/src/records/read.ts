@@ -138,7 +138,7 @@ export async function* readRanges(
 export const encodeCursor = (positions: Iterable<readonly [number, number]>): string =>
   Array.from(positions, (position) => position.join(':')).join(',')
 
-/** `0:12,1:7`: the next offset of each partition. The id of a live event goes on after an `@` (live.ts). */
+/** `0:12,1:7`: the next offset of each partition. The id of a live event continues after an `@` (live.ts). */
 export function parseCursor(after = ''): [partition: number, offset: number][] {
   if (after === '') return []
   if (!/^\d{1,9}:\d{1,15}(,\d{1,9}:\d{1,15})*(@[\w-]{22}(@-?\d{1,9}(,-?\d{1,9})*)?)?$/.test(after))

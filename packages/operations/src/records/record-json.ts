@@ -133,7 +133,7 @@ function parseObject(text: string, wrong: Wrong): Fields {
 
 const isText = (value: unknown): boolean => value === undefined || value === null || typeof value === 'string'
 
-/** Keys and values are texts, so JavaScript cannot change numbers in them. */
+/** Keys and values are strings, so JavaScript cannot change numbers in them. */
 function hasTextsOnly({ key, value, headers }: Fields): boolean {
   if (!isText(key) || !isText(value)) return false
   if (Array.isArray(headers)) return headers.every((header: Fields | null) => isText(header?.value))

@@ -1,5 +1,5 @@
 // One page of the records of a topic: the newest ones, or those from a position on. The id of the next page lets a
-// reader go through the whole topic. A search goes on for a limited time, and says how much is left.
+// reader go through the whole topic. A search runs for a limited time, and reports how much is left.
 import type { Consumer } from '@odradek/client'
 import type { Clients } from '../cluster/clients.ts'
 import type { RecordView } from './contents.ts'
@@ -42,7 +42,7 @@ const QUICK_ROUND_MS = 150
 /** A search begins no further round after this time. */
 const SEARCH_MS = 1000
 const PAGE_MS = 10_000
-/** Other requests get their turn after this time. */
+/** Yields to other requests after this time. */
 const SLICE_MS = 20
 
 /** The offsets of a partition that one round reads. */

@@ -9,7 +9,7 @@ import { ignoring, type TaskClients } from './task.ts'
 export interface Cordon {
   readonly brokerIds: readonly number[]
   set(): Promise<void>
-  /** Gives the brokers the setting that they had before. */
+  /** Restores the brokers' previous setting. */
   lift(): Promise<void>
 }
 
@@ -24,7 +24,7 @@ interface Emptying {
   isLeaving(brokerId: number): boolean
   /** All partitions after the task. Healing also spreads those that the task does not move. */
   readonly targets: readonly Target[]
-  /** The brokers go on running after the task. */
+  /** The brokers keep running after the task. */
   readonly isLasting: boolean
 }
 

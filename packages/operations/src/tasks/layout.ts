@@ -76,7 +76,7 @@ export async function readLayout(admin: Admin, topics?: readonly string[]): Prom
   const { nodes } = await admin.describeCluster()
   const ids = nodes.map(({ id }) => id)
   const { values, errors } = await admin.describeLogDirs(ids, BRIEFLY).outcomes()
-  // Missing rights must not look like a cluster without usable brokers.
+  // Missing permissions must not look like a cluster without usable brokers.
   if (values.size === 0) {
     for (const error of errors.values()) {
       if (error.fatal) throw error

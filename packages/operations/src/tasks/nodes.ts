@@ -74,7 +74,7 @@ export function unknownNodeError({ nodes }: Membership, id: number): Refusal {
   return new Refusal('NOT_FOUND', `The cluster has no node ${id}, only ${nodes.map((one) => one.id).join(', ')}`)
 }
 
-/** The voters beside a node, and how many of them follow the leader. */
+/** The voters other than the given node, and how many of them follow the leader. */
 export function otherVoters({ nodes }: Membership, id: number): { readonly all: number; readonly present: number } {
   const others = nodes.filter((one) => one.id !== id && one.vote !== undefined)
   return { all: others.length, present: others.filter(({ vote }) => vote?.isPresent).length }

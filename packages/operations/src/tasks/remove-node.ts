@@ -74,7 +74,7 @@ function orderSteps(
   const awaitStop = stopStep(clients, removal)
   const last = { text: `Unregister node ${id}`, run: () => unregister(clients, node) }
 
-  // A dead voter goes first, because it makes the majority larger for as long as the copies take.
+  // Remove a dead voter first, because it would raise the required majority while replicas are being copied.
   if (!node.isRunning) return [...dropVote, ...copies, last]
   return canDropVote ? [...copies, ...dropVote, awaitStop, last] : [...copies, awaitStop, ...dropVote, last]
 }
@@ -84,7 +84,7 @@ function voterWarnings(membership: Membership, node: ClusterNode | undefined): s
 
   const { all } = otherVoters(membership, node.id)
   const advice = 'add one with odradek start --join HOST:PORT --voter'
-  // A voter that a recovery has given up has no vote any more.
+  // A voter that was dropped by a quorum recovery is no longer a voter.
   const areTooFew = all === 2 || (all < 2 && node.vote !== undefined)
   return areTooFew
     ? [`With ${counted(all, 'voter')} left, the quorum cannot tolerate a controller failure: ${advice}.`]
@@ -97,14 +97,14 @@ async function describeSpareNodes({ admin }: TaskClients, targets: readonly Targ
     const tolerance = describeTolerance(targets, (topic) => minimums.get(topic)?.minIsr)
     return tolerance && `After the removal: ${tolerance}`
   } catch (error) {
-    // The removal itself does not need the right to read the minimums.
+    // The removal itself does not need the permission to read the minimums.
     if (error instanceof Refusal)
       return `Cannot determine how many node failures the cluster will tolerate afterwards. ${error.message}.`
     throw error
   }
 }
 
-/** False when the node would take its vote back for as long as it runs. */
+/** False if the node would rejoin the voters automatically while it is running. */
 async function checkVote({ admin }: TaskClients, membership: Membership, node: ClusterNode): Promise<boolean> {
   const { id, isRunning, brokers } = node
   if (membership.isStatic)

@@ -92,7 +92,7 @@ function describeSpareNodes(
   return describeTolerance(targets, (topic) => minimums.get(topic))
 }
 
-/** A minimum falls before the replicas go and rises after they have come, so that producers are not refused. */
+/** Lower the minimum ISR before removing replicas, and raise it after adding them, so that writes keep working. */
 async function planSettings(clients: TaskClients, change: ReplicationChange, topics: Set<string>, brokerId: number) {
   const { admin } = clients
   const { factor, minIsr } = change

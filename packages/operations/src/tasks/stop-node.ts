@@ -1,4 +1,4 @@
-// Whether a node may stop now, and the task that takes its leaderships away beforehand.
+// Checks whether a node can safely stop, and plans the task that first moves leadership away from it.
 import { counted } from '@odradek/base'
 import type { QuorumReplicaState } from '@odradek/client'
 import { machineId } from '@odradek/placement'
@@ -22,7 +22,7 @@ const LOOK_MS = 1000
 const FETCH_LOOK_MS = 250
 const FETCH_LOOKS_MAX = 13
 
-/** Empty when the node may stop. It waits only for obstacles that can pass. */
+/** Empty if the node can safely stop. Waits only for transient obstacles. */
 export async function findStopObstacles(
   clients: TaskClients,
   { id, waitMs = 0, signal }: { readonly id: number; readonly waitMs?: number; readonly signal?: AbortSignal }

@@ -22,7 +22,7 @@ export interface TaskProgress {
 }
 
 export interface TaskOptions {
-  /** Cancels the running moves. Those that have finished stay. */
+  /** Cancels the reassignments in progress. Completed ones are kept. */
   readonly signal: AbortSignal
   /** The bytes that a broker may copy in a second. */
   readonly throttle?: number | undefined
@@ -40,7 +40,7 @@ export interface Task {
   readonly warnings: readonly string[]
   /** What the operator should know about the outcome before the task runs. */
   readonly note?: string | undefined
-  /** What holds after the last step. */
+  /** Describes the state after the last step. */
   readonly result: string
   /** Runs after the last step, also after a failed or cancelled one. */
   cleanUp?(options: TaskOptions): Promise<void>

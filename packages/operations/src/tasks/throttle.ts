@@ -2,7 +2,7 @@
 // a throttled replica counts even when it is in sync, so the lists of replicas are derived from the running
 // reassignments.
 //
-// A broker of Odradek keeps its earlier rates in a setting. By that the controller ends the throttle of a killed task.
+// An Odradek broker saves its previous rates in a setting, so the controller can remove the throttle of a killed task.
 
 import { topicPartitionKey } from '@odradek/base'
 import type { Admin } from '@odradek/client'
@@ -34,7 +34,7 @@ export class Throttle {
     if (this.#rate === undefined || changed.length === 0) return
     this.#moves = [...moves]
 
-    // The controller finds the lists of a killed task only by the earlier rates, so those are noted first.
+    // The controller finds a killed task's replica lists only through the saved rates, so save those first.
     if (moves.length > 0 && this.#earlierRates.size === 0) await this.#setRates(String(this.#rate))
     await this.#setLists(new Set(changed.map(({ topic }) => topic)))
     if (moves.length > 0) await this.#setRates(String(this.#rate))

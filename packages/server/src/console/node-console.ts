@@ -25,7 +25,7 @@ export interface ConsolePlan {
   readonly registry: RegistryPlan
   /** The value of odradek.http.listener, and the other settings of the HTTP service without their prefix. */
   readonly http: { readonly listener: HostPort | undefined; readonly properties: Readonly<Record<string, string>> }
-  /** The way of the console to the node, or the reason why there is none. */
+  /** How the console connects to the node, or the reason why it cannot. */
   readonly access: Access | string
   readonly hasAcls: boolean
   readonly isReadOnly?: boolean
@@ -81,7 +81,7 @@ export async function serveNodeConsole(
   if (typeof access === 'string') return { text: `none, because this node has ${access}` }
   const host = listener.host || '0.0.0.0'
   const isLocal = isLoopback(host)
-  // ACLs tell clients without a name apart by their host, and all visitors would have the host of the console.
+  // ACLs distinguish anonymous clients by host, and all visitors would have the console's host.
   if (hasAcls && !access.hasLogin && !isLocal)
     throw new OdradekError(
       'CONSOLE_ADDRESS',
@@ -136,7 +136,7 @@ function tokenListeners(server: ServingNode): TokenListener[] {
   })
 }
 
-/** The way to a listener, without credentials. */
+/** The connection settings for a listener, without credentials. */
 function saslClient(
   { config, image }: Omit<ServingNode, 'listeners'>,
   chosen: Endpoint,

@@ -1,4 +1,4 @@
-// Keeps the broker of one core running. Once it has served, it is started again after every end.
+// Supervises the broker of one core. Once it has served clients, it is restarted whenever it exits.
 import type { AuditEvent } from '@odradek/broker'
 import { exactBackoffMs, type Logger } from '@odradek/world'
 import { type FromBroker, type NodeTask, startBrokerProcess, type ToBroker } from '../broker-process.ts'
@@ -16,7 +16,7 @@ interface CoreBrokerOptions {
   readonly writeLog: ((lines: string) => void) | undefined
   /** The broker serves when this has resolved. It is called at the first registration only. */
   readonly onRegistered?: (clusterId: string, voters: readonly string[]) => Promise<unknown>
-  /** The broker has ended and cannot be started again. */
+  /** The broker has exited and cannot be restarted. */
   readonly onFailed: (reason: string) => void
 }
 

@@ -55,7 +55,7 @@ export class CoreNode {
   #metrics: Listener | undefined
   #isStopping = false
 
-  /** Refuses every collision that this machine shows. Writes nothing. */
+  /** Rejects any conflict that can be detected on this machine. Writes nothing. */
   static async plan(options: CoreNodeOptions): Promise<CoreNode> {
     const further = [...Array.from({ length: options.count - 1 }, (_, index) => index + 2), ...options.leaving]
     const config = await withFixedPorts(options.config, Math.max(...further))

@@ -41,7 +41,7 @@ export async function checkCoreFolders(disk: Disk, node: BrokerConfig, core: num
   }
 }
 
-/** Beside the volume of a container, the records would end with the container. */
+/** Records stored outside a container's volume would be lost with the container. */
 function checkRoomBeside(directory: string, path: string): void {
   if (!existsSync(directory)) return
   const refused = (why: string) =>
@@ -58,7 +58,7 @@ function checkRoomBeside(directory: string, path: string): void {
   }
 }
 
-/** The marker follows the folder, so that an interrupted start is not taken for a lost disk. */
+/** Write the marker after the directory, so that an interrupted startup is not mistaken for a lost disk. */
 export async function formatCoreFolders(world: World, node: BrokerConfig, core: number): Promise<void> {
   for (const directory of storageDirectories(node)) {
     const own = await readMeta(world.disk, directory)
@@ -84,7 +84,7 @@ export async function removeCoreFolders(disk: Disk, node: BrokerConfig, core: nu
     try {
       await rm(markerPath(directory, core), { force: true })
       await disk.syncDir(directory)
-      // A log that was set aside has not moved, and only the operator knows whether it is needed.
+      // A stray log was not reassigned, and only the operator knows whether it is needed.
       if ((await readdir(path)).some((name) => parsePartitionDirectory(name)?.kind === 'stray')) kept.push(path)
       else await rm(path, { recursive: true })
     } catch {

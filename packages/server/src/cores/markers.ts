@@ -16,7 +16,7 @@ export function markedCores(directory: string): number[] {
   try {
     return parseMarkers(readdirSync(directory))
   } catch {
-    // The start of the broker says what is wrong with the directory.
+    // The broker reports the problem with the directory at startup.
     return []
   }
 }

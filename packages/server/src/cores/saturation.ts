@@ -1,4 +1,4 @@
-// Tells the operator of a single broker about odradek.cores, once, when its event loop stays busy beside idle cores.
+// Suggests odradek.cores, once, when a single broker's event loop stays saturated while other cores are idle.
 import { availableParallelism, cpus } from 'node:os'
 import { performance } from 'node:perf_hooks'
 import type { Logger } from '@odradek/world'

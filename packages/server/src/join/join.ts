@@ -38,7 +38,7 @@ import {
 } from './node-settings.ts'
 
 const CALL_MS = 15_000
-/** A restart waits no longer for a response: the quorum may need this very node. */
+/** The longest that a restart waits for a response, because the quorum may depend on this node. */
 const RENEWAL_MS = 2000
 const ATTEMPTS_MAX = 30
 const RETRY_MS = 1000
@@ -72,7 +72,7 @@ export async function prepareJoin(command: JoinCommand): Promise<NodeSettings | 
   const renewed = await renew(command, stored, meta?.clusterId).catch(() => stored)
   const joined = { ...renewed, isVoter: renewed.isVoter || wantsVote(command) }
 
-  // Check the settings before they are stored: a wish for a vote in a static quorum must not spoil later starts.
+  // Validate the settings before storing them, so that --voter with a static quorum does not break later startups.
   const { metadataLogDir } = configFor(command, joined)
   await remember(command, metadataLogDir, joined)
   return nodeSettings(command, joined)
@@ -134,7 +134,7 @@ function settingsOfReplaced(command: JoinCommand, { replaced }: Admission): [nam
 
 /** Reads the voters and the settings again. Rejects when the cluster does not respond at once. */
 async function renew(command: JoinCommand, stored: Joined, clusterId: string | undefined): Promise<Joined> {
-  // Try a connection first, because the client would retry a broker that is down until its time is over.
+  // Try a connection first, because the client would retry a broker that is down until it times out.
   const dial = async (address: { host: string; port: number }) =>
     (await command.world.network.connect({ ...address, timeoutMs: RENEWAL_MS })).destroy()
   await Promise.any(parseBootstrapServers('--join', command.join.address.split(',')).map(dial))

@@ -17,7 +17,7 @@ export interface Joined {
   readonly id: number
   /** The node has the role of a controller. */
   readonly isVoter: boolean
-  /** The node has had its vote. If it has none now, an operator has removed it. */
+  /** The node has been a voter. If it is not one now, an operator has removed it. */
   readonly hadVote: boolean
   /** The quorum's addresses, and the rack and cores of a node that this one has replaced. */
   readonly properties: SettingTexts

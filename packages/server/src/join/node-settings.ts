@@ -1,4 +1,4 @@
-// The settings of a joined node: its own, over what it has from its cluster.
+// The settings of a joined node: its own settings override those inherited from the cluster.
 import { INHERITED_SETTING, settingsFromEnvironment } from '@odradek/config'
 import type { World } from '@odradek/world'
 import { isLocalAddress } from '../client-listener.ts'

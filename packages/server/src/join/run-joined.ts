@@ -5,7 +5,7 @@ import type { JoinOptions, StartOptions } from '../start-options.ts'
 import { finishJoin, prepareJoin } from './join.ts'
 import { copyInheritedUntil } from './joined-files.ts'
 
-/** The start is reported when the node has its vote. */
+/** Startup is reported once the node has become a voter. */
 export async function runJoined(
   options: StartOptions & { readonly join: JoinOptions },
   server: RunServerOptions

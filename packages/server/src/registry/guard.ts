@@ -1,4 +1,4 @@
-// The door of a secured node's registry: a request is parsed only after its user is known, and it gets the rights
+// Guards a secured node's registry: a request is parsed only after its user is known, and it gets the permissions
 // that the cluster's ACLs give to its user at its address.
 import { SerialQueue } from '@odradek/base'
 import type { Admin, Kafka } from '@odradek/client'

@@ -28,7 +28,7 @@ export interface RegistryPlan {
   readonly keyStore?: string
   /** The `ssl.*` settings of the listener whose users the registry has, if that has TLS. */
   readonly listenerTls?: Readonly<Record<string, string>>
-  /** A listener lets clients in with TLS and without a name. */
+  /** A TLS listener accepts anonymous clients. */
   readonly hasAnonymousTls?: boolean
   readonly tokens?: readonly TokenListener[]
   /** The `ssl.*` settings and the mapping rules of the listener that names clients by their certificates. */

@@ -1,4 +1,4 @@
-// Who calls a node's registry: the user of a password or a token that a listener accepts, or of a client certificate.
+// Authenticates callers of a node's registry by a password or token that a listener accepts, or a client certificate.
 import { type JsonObject, tryParseJson } from '@odradek/base'
 import { Logins } from '@odradek/operations/logins'
 import { ANONYMOUS, distinguishedName, Identity, type Proof, principalMapper } from '@odradek/security'

@@ -57,7 +57,7 @@ export class Arguments {
     return Array.isArray(value) ? value : []
   }
 
-  /** A whole number from `least` on. */
+  /** An integer of at least `least`. */
   number(name: string, least = 0): number | undefined {
     const text = this.text(name)
     if (text === undefined) return undefined
@@ -76,7 +76,7 @@ export class Arguments {
     return found
   }
 
-  /** `key=value` texts in their order, with repeated keys. */
+  /** The `key=value` arguments in order, including repeated keys. */
   entries(name: string): [key: string, value: string][] {
     return this.texts(name).map((text) => {
       const at = text.indexOf('=')
@@ -85,7 +85,7 @@ export class Arguments {
     })
   }
 
-  /** `key=value` texts; the last value of a key applies. */
+  /** The `key=value` arguments as an object. The last value of a key wins. */
   pairs(name: string): Record<string, string> {
     return Object.fromEntries(this.entries(name))
   }

@@ -4,7 +4,7 @@ import { processIo as toolIo } from '@odradek/cli/tool'
 
 export interface CommandIo extends ToolIo {
   readonly env: Readonly<Record<string, string | undefined>>
-  /** Colours and progress are for people only. */
+  /** Colours and progress bars are only shown on a terminal. */
   readonly isOutputTerminal: boolean
   readonly isErrorTerminal: boolean
   readonly isInputTerminal: boolean

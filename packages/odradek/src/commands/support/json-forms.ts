@@ -1,4 +1,4 @@
-// Decoded records have two forms of JSON, and a few texts are valid in both: the decimal "1234" is a number or base64,
+// Decoded records have two forms of JSON, and a few strings are valid in both: the decimal "1234" is a number or base64,
 // and the null of a Protobuf Value is set or unset. Input of an unknown form is read both ways, and must agree.
 import { errorText, isJsonObject, parseExactJson } from '@odradek/base'
 import type { ResolvedSchema } from '@odradek/schema-registry'
@@ -39,7 +39,7 @@ export async function createEncoder(
     const form = printed ?? options.form
     if (form !== undefined) return form === 'raw' ? raw(text) : logical(text)
     const [asLogical, asRaw] = [logical, raw].map((encode) => attempt(() => encode(text)))
-    // Any word of four letters is base64, so a text that only fits the raw form may be a mistake.
+    // Any four-letter word is valid base64, so a string that only fits the raw form may be a mistake.
     if (typeof asLogical === 'string')
       throw new Error(
         typeof asRaw === 'string' ? asLogical : `${asLogical}; for base64 and fields, add --json-form raw`

@@ -1,4 +1,4 @@
-// Rows for people (table, wide) and for programs (json, yaml).
+// Prints rows in human-readable (table, wide) and machine-readable (json, yaml) formats.
 import { setTimeout } from 'node:timers/promises'
 import type { Arguments } from './arguments.ts'
 import type { CommandIo } from './io.ts'
@@ -72,7 +72,7 @@ function cell(value: unknown): string {
 }
 
 /**
- * The part of YAML that rows need. Texts that YAML would read as something else are quoted as JSON quotes them, which
+ * The part of YAML that rows need. Strings that YAML would read as something else are quoted as JSON quotes them, which
  * is YAML too.
  */
 function yaml(value: unknown, indent: string): string {

@@ -4,9 +4,7 @@ import type { CommandIo } from './io.ts'
 
 /** The key of a partition in the client's results. */
 
-/**
- * A number from 0 on that consists of digits; NaN for everything else, including an empty text (`--offset "$UNSET"`).
- */
+/** Parses a non-negative integer. Returns NaN for anything else, including an empty string (`--offset "$UNSET"`). */
 export function wholeNumber(text: string): number {
   const value = Number(text)
   return /^\d+$/.test(text) && Number.isSafeInteger(value) ? value : Number.NaN
@@ -56,9 +54,7 @@ export function parseTime(text: string, option: string, report: (message: string
   return time
 }
 
-/**
- * Undefined for a number without doubt. With 11 or 12 digits, which are ms before 2002, a digit has probably been lost.
- */
+/** Undefined if the number is unambiguous. 11 or 12 digits (ms before 2002) suggest that a digit is missing. */
 function guessUnit(digits: string): string | undefined {
   if (areSeconds(digits)) return 'seconds'
   return digits.length === 11 || digits.length === 12 ? 'ms' : undefined

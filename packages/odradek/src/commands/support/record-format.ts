@@ -1,4 +1,4 @@
-// The format texts of `odradek consume -f`, with the letters of kcat and rpk.
+// The format strings of `odradek consume -f`, with the letters of kcat and rpk.
 import type { ConsumerRecord } from '@odradek/client'
 import { usageError } from './arguments.ts'
 
@@ -53,7 +53,7 @@ export function parseFormat(text: string): Format {
     )
 }
 
-/** The bytes of a text with the escapes of a format. */
+/** Converts a format string's escape sequences to bytes. */
 export const unescaped = (text: string): Buffer =>
   Buffer.concat(
     Array.from(text.matchAll(/\\x([0-9a-fA-F]{2})|\\(.)|[^\\]+|\\/gs), ([piece, hex, escaped]) =>

@@ -82,7 +82,7 @@ export async function recordEncoder(args: Arguments, io: CommandIo): Promise<Rec
       return { part, subject, encode, row: isRow ? jsonMapping(schema, { message, form }) : undefined }
     })
   )
-  // A row of names, or indentation, puts a record on another line than its number.
+  // A header row or indented JSON makes the record number differ from the line number.
   const unit = ['csv', 'objects'].includes(args.text('input') ?? '') ? 'Record' : 'Line'
   const encodeRecord: RecordEncoder['encode'] = (given, lineNumber, printed) => {
     const record = { ...given, key: given.key ?? args.text('key') ?? null }

@@ -102,7 +102,7 @@ export class Channel<Own extends Calls<Own>, Other extends Calls<Other>> {
     this.#send({ odradek: 'call', id: undefined, name, args })
   }
 
-  /** A closed channel shows in the end of the other process. */
+  /** A closed channel is detected when the other process exits. */
   #send(message: Message): void {
     this.#port.send?.(message, () => undefined)
   }
