@@ -68,7 +68,7 @@ scenario('without the unfiltered list of topics, the ACLs decide', WITH_ACLS, as
   await assert.rejects(listAllTopics(admin), /Describe permission on pay\*/)
 
   await deny(site, { ...CLUSTER, operation: 'DESCRIBE' })
-  await assert.rejects(listAllTopics(admin), /permission Describe on the cluster/)
+  await assert.rejects(listAllTopics(admin), /Describe permission on the cluster/)
   assert.match(String((await findGroupGap(admin))?.why), /Describe permission on the cluster/)
 })
 

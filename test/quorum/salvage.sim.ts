@@ -132,7 +132,7 @@ scenario('deleted records do not return from the store', async (site) => {
   const store = site.store.connect(site.world.timers)
   const stray = await makeStray(site)
   assert.deepEqual(await salvage(site, stray, { store }), { values: 'bc', leftOut: '' })
-  await assert.rejects(salvage(site, stray), /from offset 1 are wanted.*--tier/)
+  await assert.rejects(salvage(site, stray), /from offset 1 were requested.*--tier/)
 
   await assert.rejects(salvage(site, '/gone/orders-0', { store, topicId }), /deleted records would return/)
   const fromStore = await salvage(site, '/gone/orders-0', { store, topicId, fromOffset: 1 })

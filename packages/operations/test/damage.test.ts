@@ -35,7 +35,7 @@ test('a request to the scrubbers is withdrawn when the wait for it fails', async
 test('a scrub names the brokers that have not checked all their logs', async () => {
   for (const [served, expected] of [
     [{ request: 'now', failures: 0 }, /^$/],
-    [{ request: 'now', failures: 2 }, /2 logs were left out/],
+    [{ request: 'now', failures: 2 }, /2 logs were skipped/],
     [{ request: 'earlier', failures: 0 }, /another request has replaced/]
   ] as const) {
     const { unchecked } = await scrubCluster(damagedCluster(new Set(), served), 'now', async () => {})

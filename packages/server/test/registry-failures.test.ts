@@ -18,7 +18,7 @@ test('a large schema whose process ends or hangs fails alone, and gives its plac
   const outcomes = Array.from({ length: 1001 }, run)
   assert.match(await outcomes[1000], /too many/)
   const steps: [() => unknown, RegExp][] = [
-    [() => started[0].kill(), /has ended: exit code 1/],
+    [() => started[0].kill(), /exited: exit code 1/],
     [() => t.mock.timers.tick(30_000), /no result within/],
     [() => started[2].emit('message', 'parsed'), /^parsed$/],
     [() => schemas.close(), /is stopping/]

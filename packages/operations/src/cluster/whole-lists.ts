@@ -78,18 +78,18 @@ async function sampleNames(admin: Admin): Promise<string[] | undefined> {
 const describeSample = (name: string): string => (name === ANY_NAME ? 'all topics' : name.replace(ANY_NAME, '*'))
 
 async function findGapByAcls(admin: Admin): Promise<ListGap | undefined> {
-  const mayLack = (rights: string): ListGap => ({
+  const mayLack = (resources: string): ListGap => ({
     hidden: [],
-    why: `Topics may be hidden from this user, who needs the permission ${rights}`
+    why: `Topics may be hidden from this user, who needs the Describe permission on ${resources}`
   })
 
   const samples = await sampleNames(admin)
-  if (samples === undefined) return mayLack('Describe on the cluster and on all topics')
+  if (samples === undefined) return mayLack('the cluster and on all topics')
 
   const names = samples.filter((name) => /^[\w.-]+$/.test(name)).map((name) => name.slice(0, TOPIC_NAME_LENGTH_MAX))
   const forbidden = await findForbidden(admin, [...new Set(names)])
   if (forbidden.length === 0) return undefined
-  return mayLack(`Describe on ${describeSample(forbidden.includes(ANY_NAME) ? ANY_NAME : forbidden[0])}`)
+  return mayLack(describeSample(forbidden.includes(ANY_NAME) ? ANY_NAME : forbidden[0]))
 }
 
 /** The names that this user may not describe, sorted. */
