@@ -178,7 +178,7 @@ test(
     const page = await own.page('/')
     for (const expected of [
       /1 broker does not answer.*?<small>broker 2</,
-      /is away.*?<small>controller 2</,
+      /is unreachable.*?<small>controller 2</,
       /Lag of all groups: <strong>unknown<\/strong> while broker 2 does not answer/,
       /killed:1 <span class="tag error">does not answer/,
       /"tag error">away</
