@@ -195,7 +195,7 @@ describe('odradek.cores', { skip: process.platform !== 'linux', timeout: 480_000
     assert.equal(await node.stop(), 0)
 
     const fewer = await start('1')
-    await fewer.printed(/keeps broker 1001002: twice-0 has 2 replicas/)
+    await fewer.printed(/still runs broker 1001002: twice-0 has 2 replicas/)
     {
       await using kafka = new Kafka(fewer.access)
       await kafka.admin().deleteTopics(['twice'])
