@@ -55,7 +55,7 @@ export const optionsPage = (): string =>
       'run of a share consumer': options('client/src/share/options.ts ShareRunOptions'),
       queue: options('client/src/queue/options.ts QueueOptions'),
       'add of a queue': options('client/src/queue/options.ts JobOptions', 'client/src/queue/options.ts AddManyOptions'),
-      'work of a queue': options('client/src/queue/options.ts WorkOptions'),
+      'work of a queue': options('client/src/queue/work-options.ts WorkOptions'),
       SchemaRegistry: options(
         'schema-registry/src/registry-connection.ts ConnectionOptions',
         'schema-registry/src/schema-registry.ts SchemaRegistryOptions'
