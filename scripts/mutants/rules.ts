@@ -5,16 +5,11 @@ export const ruleMutants: readonly Mutant[] = [
   {
     name: 'rules: one later backup is enough to prune a backup',
     breaks: '--keep',
-    file: 'packages/backup/src/backup/prune.ts',
-    edits: [
-      [
-        'kept.filter((later) => replaces(later, manifest)).length >= count',
-        'kept.some((later) => replaces(later, manifest))'
-      ]
-    ],
+    file: 'packages/backup/src/prune/plan.ts',
+    edits: [['replacements >= count', 'replacements >= 1']],
     killedBy: {
-      file: 'test/backup/writing/pruning.sim.ts',
-      title: '--keep 2 keeps two backups of all topics when a backup of one topic lies between them'
+      file: 'packages/backup/test/prune-plan.test.ts',
+      title: 'a backup of one topic does not count against a backup of the cluster'
     }
   },
   {

@@ -24,6 +24,7 @@ export class BackupFixture {
   readonly admin: Admin
   readonly tool: SimNode
   readonly warnings: string[] = []
+  readonly notes: string[] = []
   onProgress: (step: string) => void = () => {}
   readonly #brokers: string[]
   readonly #clients: SimNode
@@ -82,6 +83,7 @@ export class BackupFixture {
     const archive = openArchive(world, FOLDER, new AbortController().signal)
     const reporter = {
       warn: (text: string) => this.warnings.push(text),
+      note: (text: string) => this.notes.push(text),
       progress: (step: string) => this.onProgress(step)
     }
     return await work({ cluster, admin, archive, reporter })

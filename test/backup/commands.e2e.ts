@@ -118,6 +118,11 @@ test(
     await kafka.admin().incrementalAlterConfigs([{ type: 'BROKER', name: '', ops: unmark }])
     const list = await shell('odradek backup private; odradek backup private --list -o table', broker)
     assert.match(list, /STATE +HELD +LOST\n1 .* (no|false).*\n2 .* (yes|true) +orders\n3 /)
+
+    const offline = { bootstrapServers: `127.0.0.1:${await freePort()}` }
+    const pruning = 'odradek backup private --prune --keep 1'
+    const [advice] = /odradek backup \S+ --release 2/.exec(await shell(pruning, offline)) ?? assert.fail('no advice')
+    assert.match(await shell(`${advice} && ${pruning}`, offline), /Pruned 1 backup: 2\./)
   }
 )
 
@@ -174,7 +179,7 @@ test('the ACLs of the guide move a secured cluster, with its settings, ACLs and 
   await source.grant('GROUP', 'DESCRIBE', 'DESCRIBE_CONFIGS')
   await assert.rejects(source.run('backup secured'), /orders is not backed up.*Backup 1 is partial/s)
   await source.grant('TOPIC', 'READ', 'DESCRIBE_CONFIGS')
-  assert.match(await source.run('backup secured'), /needs the right AlterConfigs.*Backup 2 is finished/s)
+  assert.match(await source.run('backup secured'), /needs the AlterConfigs permission.*Backup 2 is finished/s)
 
   await target.grant('TOPIC', 'CREATE', 'WRITE', 'READ', 'DELETE', 'ALTER_CONFIGS')
   await target.grant('GROUP', 'READ', 'ALTER_CONFIGS')

@@ -2,6 +2,7 @@ import type { BufferPool } from '@odradek/base'
 import type { Admin, Cluster } from '@odradek/client/admin'
 import type { Archive } from './archive/archive.ts'
 import type { Lease } from './archive/leases.ts'
+import type { NextBackup } from './catalog/history.ts'
 import type { Reporter } from './steps.ts'
 
 /** What a backup or a restore works with. Closing the cluster and aborting the archive's signal cancels it. */
@@ -13,9 +14,7 @@ export interface Job {
 }
 
 export interface BackupJob extends Job {
-  readonly number: number
-  /** The time of its last good backup that the cluster had stored when this one began. */
-  readonly lastBackupMs: number | undefined
+  readonly next: NextBackup
   /** A dry run has none. */
   readonly lease: Lease | undefined
   readonly isFull: boolean

@@ -2,6 +2,8 @@
 
 /** In alphabetical order, each with the fields of `error.details`. A released reason or field is never renamed. */
 export interface ErrorReasons {
+  /** `odradek backup` cannot continue. Each of the `findings` has a `code` and the fields of that code. */
+  BACKUP_BLOCKED: { readonly findings: readonly { readonly code: string }[] }
   /** A producer was called from outside the function of its running `transaction()`. */
   CALL_OUTSIDE_TRANSACTION: Record<never, never>
   /** A config provider cannot resolve the reference in `setting`. `problem` explains why. */

@@ -46,8 +46,8 @@ async function assertFails(line: string, reason: RegExp, options?: Parameters<ty
 }
 
 for (const [line, reason] of Object.entries({
-  'backup a --verify --dry-run': /go neither/,
-  'backup a --verify --topic b': /go neither/,
+  'backup a --verify --dry-run': /cannot be combined/,
+  'backup a --verify --topic b': /cannot be combined/,
   'backup ': /The location/,
   'restore a --with-deleted': /needs --as-of/,
   'table orders': /Name the place/,

@@ -1,7 +1,7 @@
 // An increment has evidence for its base, or copies again.
 import assert from 'node:assert/strict'
 import { posix } from 'node:path'
-import { backUp, openArchive, verify } from '@odradek/backup'
+import { backUp, openArchive, release, verify } from '@odradek/backup'
 import type { Disk } from '@odradek/world'
 import { type BackupFixture, FOLDER } from '../backup-fixture.ts'
 import {
@@ -494,7 +494,7 @@ for (const isTruncated of [false, true]) {
 }
 
 for (const isFull of [false, true]) {
-  scenario(`the last backup of lost records stays until it is given up (full: ${isFull})`, async (fixture) => {
+  scenario(`the last backup of lost records stays until it is released (full: ${isFull})`, async (fixture) => {
     const keep = { count: 1 }
     await create(fixture)
     await write(fixture, 'a=1')
@@ -508,8 +508,12 @@ for (const isFull of [false, true]) {
     assert.deepEqual((await fixture.backUp({ keep, isFull })).pruned, [2])
     assert.equal(await restored(fixture, { backup: 1 }), 'a=1 b=2')
 
-    const [done] = /backups\/\S+\.done/.exec(fixture.warnings.join(' ')) ?? assert.fail('a warning names the object')
-    await fixture.run(({ archive }) => archive.objects.delete(done))
+    assert.match(fixture.warnings.join(), /odradek backup \/backups --release 1/)
+    await assert.rejects(
+      fixture.run((job) => release(job, 3)),
+      { reason: 'BACKUP_BLOCKED' }
+    )
+    await fixture.run((job) => release(job, 1))
     await fixture.backUp({ keep })
     const names = await fixture.run(({ archive }) => archive.objects.list('backups'))
     assert.deepEqual(

@@ -25,13 +25,13 @@ scenario('offsets that are deleted during a backup, or before the next one, are 
   await create(fixture)
   await write(fixture, 'a=1 b=2 c=3 d=4 e=5')
   await paused(fixture, () => fixture.backUp(), { meanwhile: () => deleteBefore(4) })
-  assert.match(fixture.warnings.join(), /orders-0 has deleted its offsets \d to 3 before a backup had them/)
+  assert.match(fixture.notes.join(), /orders: [23] offsets expired/)
   assert.equal(await restored(fixture), 'e=5')
 
   await write(fixture, 'f=6 g=7')
   await deleteBefore(6)
   await fixture.backUp()
-  assert.match(fixture.warnings.join(), /its offsets 5 to 5 before/)
+  assert.match(fixture.notes.join(), /orders: 1 offset expired/)
   assert.equal(await restored(fixture), 'g=7')
 })
 

@@ -1,6 +1,6 @@
 // --keep, and commands that overlap or are killed.
 import assert from 'node:assert/strict'
-import { type BackupOptions, backUp, openArchive, verify } from '@odradek/backup'
+import { type BackupOptions, backUp, openArchive, prune, release, verify } from '@odradek/backup'
 import { Admin, Cluster } from '@odradek/client/admin'
 import { hostOf, PORT } from '../../cluster/sim-cluster.ts'
 import { type BackupFixture, FOLDER } from '../backup-fixture.ts'
@@ -75,15 +75,77 @@ scenario('selections push out each other, but no backup that has more', async (f
   assert.equal(await restored(fixture), 'a=1')
 })
 
-scenario('a damaged manifest stops pruning, until its backup is given up', async (fixture) => {
+/** Three backups that share no chunk, on a disk without a free byte. */
+async function fillDisk(fixture: BackupFixture): Promise<void> {
+  await create(fixture)
+  for (const record of ['a=1', 'b=2', 'c=3']) {
+    await replaceRecords(fixture, record)
+    await fixture.backUp()
+  }
+  const { storage } = fixture.tool
+  storage.conditions.capacityBytes = storage.image.usedBytes()
+}
+
+const pruneToOne = (fixture: BackupFixture) => fixture.run((job) => prune(job, KEEP_ONE))
+
+for (const canCreateFiles of [true, false]) {
+  scenario(`a full disk is pruned without a cluster (empty files possible: ${canCreateFiles})`, async (fixture) => {
+    await fillDisk(fixture)
+    fixture.cluster.brokers[0].node.kill()
+    if (!canCreateFiles) fixture.tool.storage.failNext({ operation: 'open', path: /leases/, code: 'ENOSPC', times: 2 })
+
+    assert.deepEqual((await pruneToOne(fixture)).pruned, [1, 2])
+    assert.equal((await chunkFiles(fixture)).length, 1)
+    assert.partialDeepStrictEqual(await fixture.run(verify), { backups: 1 })
+    assert.deepEqual((await fixture.run(verify)).problems, [])
+  })
+}
+
+scenario('a backup to a full disk prunes first, but only what --keep allows', async (fixture) => {
+  await fillDisk(fixture)
+  await replaceRecords(fixture, 'd=4')
+  const details = { findings: [{ code: 'LOCATION_FULL', location: FOLDER }] }
+  await assert.rejects(fixture.backUp({ keep: { count: 3 } }), { reason: 'BACKUP_BLOCKED', details })
+  assert.deepEqual(await numbers(fixture), [1, 2, 3])
+
+  assert.deepEqual((await fixture.backUp(KEEP_ONE)).pruned, [1, 2, 3])
+  assert.equal(await restored(fixture), 'd=4')
+})
+
+scenario('a long restore from a full disk defers pruning', async (fixture) => {
+  await fillDisk(fixture)
+  fixture.cluster.brokers[0].node.kill()
+  await fixture.run(async ({ archive }) => {
+    await using _lease = await archive.protect(assert.fail)
+    fixture.tool.clockOffsetMs += 3_600_000
+    await fixture.sleep(61_000)
+    assert.equal((await pruneToOne(fixture)).isDeferred, true)
+  })
+  assert.deepEqual((await pruneToOne(fixture)).pruned, [1, 2])
+})
+
+scenario('pruning is refused while a backup is running', async (fixture) => {
+  await create(fixture)
+  await fixture.backUp()
+  await write(fixture, 'a=1 b=2')
+  fixture.tool.storage.stall(5000, `${FOLDER}/topics`)
+  const running = fixture.backUp()
+
+  await fixture.sleep(1000)
+  await assert.rejects(pruneToOne(fixture), { reason: 'BACKUP_BLOCKED' })
+  await running
+  assert.equal(await restored(fixture), 'a=1 b=2')
+})
+
+scenario('a damaged manifest stops pruning, until its backup is released', async (fixture) => {
   const { disk } = fixture.tool.world
   await fixture.backUp()
-  const [done, manifest] = await listFiles(disk, `${FOLDER}/backups`)
+  const [, manifest] = await listFiles(disk, `${FOLDER}/backups`)
   await disk.writeFileAtomic(manifest, Buffer.from('rot'))
 
-  await assert.rejects(fixture.backUp(KEEP_ONE), /Backup 2 is stored, but pruning has failed.*deleting .*\.done/)
-  await disk.unlink(done)
-  assert.deepEqual((await fixture.backUp(KEEP_ONE)).pruned, [2])
+  await assert.rejects(fixture.backUp(KEEP_ONE), /Backup 2 is stored, but pruning has failed.*--release 1/)
+  await fixture.run((job) => release(job, 1))
+  assert.deepEqual((await fixture.backUp(KEEP_ONE)).pruned, [1, 2])
 })
 
 scenario('nothing is pruned under a reader, or under a restore that was interrupted', async (fixture) => {
@@ -213,7 +275,7 @@ scenario(
 
     fixture.tool.storage.failNext({ operation: 'open', path: /leases/, code: 'EROFS', times: 100 })
     assert.equal(await restored(fixture), 'a=1')
-    assert.match(fixture.warnings.join(), /Run no backup with --keep until/)
+    assert.match(fixture.warnings.join(), /Do not prune this location until/)
   }
 )
 
@@ -353,7 +415,7 @@ scenario(
 
     assert.deepEqual((await fixture.backUp(KEEP_ONE)).pruned, [1])
     assert.deepEqual((await fixture.backUp(KEEP_ONE)).pruned, [3])
-    assert.match(fixture.warnings.join(), /Backup 2 stays, because nothing proves that orders was deleted/)
+    assert.match(fixture.warnings.join(), /Backup 2 is not pruned, because it has data that no newer backup has/)
 
     await fixture.restore({ skipsAcls: true })
     assert.match(fixture.warnings.join(), /orders is not restored.*--backup 2 --topic NAME/)

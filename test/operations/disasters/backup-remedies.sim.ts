@@ -1,6 +1,6 @@
 // The doctor's remedies for a backup that is missing or too old, and for an unfinished restore.
 import assert from 'node:assert/strict'
-import { backUp, type Job, openArchive, restore } from '@odradek/backup'
+import { backUp, type Job, openArchive, prune, release, restore } from '@odradek/backup'
 import { Admin, Cluster } from '@odradek/client/admin'
 import { examineCluster } from '@odradek/operations/checkup'
 import { hostOf, PORT, TOPIC } from '../../cluster/sim-cluster.ts'
@@ -79,16 +79,17 @@ scenario('the remedy for a held backup', { brokers: 1, isCombined: true }, async
   await site.fill(5, 'late')
   await backUp(job)
 
-  // The metadata lacks the topic and the backup's mark, as after a return to older files.
+  // The metadata lacks the topic and the backup timestamp, as after a rollback of the data directory.
   await job.admin.deleteTopics(['late'])
   const ops = [{ name: 'odradek.backup.marks', op: 'DELETE' as const }]
   await job.admin.incrementalAlterConfigs([{ type: 'BROKER', name: '', ops }])
   await site.pass(1000)
   await backUp(job)
 
-  await follow(site, 'backup-held', /delete this object.*\n(backups\/0+1-\w+\.done)$/, async (key) => {
+  await follow(site, 'backup-held', /odradek backup LOCATION --release (\d+)/, async (number) => {
     await restore(job, { backup: 1, topics: ['late'], newName: 'found' })
-    await job.archive.objects.delete(key)
-    await backUp(job, { keep: { count: 1 } })
+    await release(job, Number(number))
+    assert.deepEqual((await prune(job, { keep: { count: 1 } })).pruned, [1])
+    await backUp(job)
   })
 })

@@ -1,7 +1,7 @@
 // The manifests and chunks of all backups in one location (docs/reference/backup-format.md).
 //
-// Neither is ever changed, and each has its checksum in its name. A write that a crash tears therefore harms nothing:
-// a manifest counts once its empty `.done` object exists, and a reader takes any whole chunk that has its offset.
+// Neither is ever changed, and each has its checksum in its name. A torn write is therefore harmless:
+// a manifest counts once its empty `.done` object exists, and a reader takes any intact chunk that has its offset.
 import { createHash } from 'node:crypto'
 import { crc32 } from 'node:zlib'
 import { errorText, OdradekError } from '@odradek/base'
@@ -28,7 +28,7 @@ type Series = Pick<SavedLog, 'topicId' | 'partition' | 'series'>
 export interface ListedBackup {
   readonly number: number
   readonly sha256: string
-  /** It has what the cluster has lost, and is not pruned. */
+  /** It has records that the cluster has lost, and is not pruned. */
   readonly isHeld?: boolean
   /** The operator has released it, so only the count and the age of --keep retain it. */
   readonly isReleased?: boolean
@@ -38,8 +38,9 @@ const digits = (value: number, count: number): string => String(value).padStart(
 const digest = (bytes: Buffer): string => createHash('sha256').update(bytes).digest('hex')
 export const manifestName = ({ number, sha256 }: ListedBackup): string => `backups/${digits(number, 8)}-${sha256}`
 /** The id is in hexadecimal, because some disks ignore the case of names. */
+export const topicFolder = (topicId: string): string => `topics/${Buffer.from(topicId, 'base64url').toString('hex')}`
 export const seriesFolder = ({ topicId, partition, series }: Series): string =>
-  `topics/${Buffer.from(topicId, 'base64url').toString('hex')}/${partition}-${series}`
+  `${topicFolder(topicId)}/${partition}-${series}`
 
 function reusedBuffer(): Allocate {
   let buffer = Buffer.alloc(0)
@@ -58,18 +59,18 @@ export function openArchive(world: World, location: string, signal: AbortSignal)
 export class Archive {
   readonly location: string
   readonly objects: Objects
-  readonly #world: World
+  readonly world: World
   readonly #spool: Spool | undefined
 
   constructor(world: World, objects: Objects, spool?: Spool) {
     this.location = objects.location
     this.objects = objects
-    this.#world = world
+    this.world = world
     this.#spool = spool
   }
 
   withSpool(spool: Spool | undefined): Archive {
-    return new Archive(this.#world, this.objects, spool)
+    return new Archive(this.world, this.objects, spool)
   }
 
   /** Keeps all backups from being pruned until the result is disposed. A reader calls it before it lists them. */
@@ -78,11 +79,11 @@ export class Archive {
     if ((await this.list()).finished.length === 0) return undefined
 
     try {
-      return await Lease.take(this.#world, this.objects, 'read')
+      return await Lease.take(this.world, this.objects, 'read')
     } catch (error) {
       this.objects.signal.throwIfAborted()
       warn(
-        `Run no backup with --keep until this command has ended, because it cannot write a lease: ${errorText(error)}`
+        `Do not prune this location until the command has finished, because it cannot write a lease: ${errorText(error)}`
       )
       return undefined
     }
@@ -91,12 +92,15 @@ export class Archive {
   /** The finished backups, oldest first, and the number of a later one that has only begun. */
   async list(): Promise<{ finished: ListedBackup[]; unfinished: number | undefined }> {
     const names = await this.objects.list('backups')
-    const holds = new Set(names.filter((name) => name.endsWith('.hold')))
+    const all = new Set(names)
     const finished = names.flatMap((name) => {
       const [, number, sha256] = /^(\d{8})-([0-9a-f]{64})\.done$/.exec(name) ?? []
-      return number === undefined
-        ? []
-        : [{ number: Number(number), sha256, isHeld: holds.has(`${number}-${sha256}.hold`) }]
+      if (number === undefined) return []
+
+      const isReleased = all.has(`${number}-${sha256}.released`)
+      return [
+        { number: Number(number), sha256, isReleased, isHeld: !isReleased && all.has(`${number}-${sha256}.hold`) }
+      ]
     })
     const newest = Number(names.findLast((name) => /^\d{8}[-.]/.test(name))?.slice(0, 8))
     return { finished, unfinished: newest > (finished.at(-1)?.number ?? 0) ? newest : undefined }
@@ -132,6 +136,11 @@ export class Archive {
   async hold(listed: ListedBackup, topics: readonly string[]): Promise<void> {
     const all = new Set([...(await this.readLostTopics(listed)), ...topics])
     await this.objects.put(`${manifestName(listed)}.hold`, Buffer.from([...all].join('\n')))
+    if (listed.isReleased) await this.objects.delete(`${manifestName(listed)}.released`)
+  }
+
+  async release(listed: ListedBackup): Promise<void> {
+    await this.objects.put(`${manifestName(listed)}.released`)
   }
 
   /** The topics for which a backup is held. */
@@ -140,14 +149,14 @@ export class Archive {
     return bytes?.length ? String(bytes).split('\n') : []
   }
 
-  /** The names of the held backups, without the folder. Those that were given up stay listed until the next pruning. */
-  async listHolds(): Promise<{ held: string[]; givenUp: string[] }> {
+  /** The names of the backups that have a `.hold` object, without the folder. */
+  async listHolds(): Promise<{ held: string[]; released: string[] }> {
     const names = await this.objects.list('backups')
     const all = names.filter((name) => name.endsWith('.hold')).map((name) => name.slice(0, -'.hold'.length))
-    const { held = [], givenUp = [] } = Object.groupBy(all, (name) =>
-      names.includes(`${name}.done`) ? 'held' : 'givenUp'
+    const { held = [], released = [] } = Object.groupBy(all, (name) =>
+      names.includes(`${name}.done`) && !names.includes(`${name}.released`) ? 'held' : 'released'
     )
-    return { held, givenUp }
+    return { held, released }
   }
 
   async finish(manifest: Manifest): Promise<void> {
@@ -193,7 +202,7 @@ export class Archive {
     return undefined
   }
 
-  /** A whole chunk that has the offset, or the reason why there is none. */
+  /** An intact chunk that has the offset, or the reason why there is none. */
   async readChunk(
     chunks: readonly Chunk[],
     offset: number,

@@ -1,19 +1,20 @@
-// Commands that use one location at the same time find each other by leases: small objects that their owners rewrite.
+// Concurrent commands detect each other through leases: small objects that their owners rewrite periodically.
 //
-// Each command writes its own lease first and then lists the others, so of two commands at least one sees the other.
-//  - One backup writes at a time. The next one watches a lease that it finds, and ends it if it stays unchanged. That
-//    needs no common clock. An owner that was only paused finds its lease ended before it writes again.
-//  - Restores and verifications wait for nobody. Nothing is pruned while one of them has a lease.
-import { OdradekError } from '@odradek/base'
+// Each command writes its own lease before it lists the others, so at least one of two commands sees the other.
+//  - One writer (a backup or a prune) runs at a time. The next one watches an existing lease, and revokes it if it does
+//    not change, which needs no shared clock. An owner that was only paused notices that before it writes again.
+//  - Readers (restores and verifications) never wait. Nothing is pruned while a reader has a lease.
+//  - On a full disk, a lease is an empty file, which needs no data block.
 import { sleep, type TimerHandle, unlessAborted, type World } from '@odradek/world'
-import type { Objects } from './objects.ts'
+import { backupRefusal } from '../findings/backup-refusal.ts'
+import { isDiskFull, type Objects } from './objects.ts'
 
 type Kind = 'write' | 'read'
 
 const RENEW_MS: Record<Kind, number> = { write: 1500, read: 60_000 }
 /** A writer relies on a renewal for this long. It is well below SILENT_MS. */
 const TRUSTED_MS = 3000
-/** A writer whose lease stays unchanged for this long is taken for dead. */
+/** A writer whose lease stays unchanged for this long is considered dead. */
 const SILENT_MS = 6000
 const WATCH_MS = 250
 const WATCHED_MS_MAX = 60_000
@@ -25,6 +26,25 @@ const RELEASE_MS = 3000
 const LEASE_NAME = /^(write|read)-(\d+)-[0-9a-f]+(\.ended)?$/
 const takenMs = (name: string): number => Number(LEASE_NAME.exec(name)?.[2])
 
+async function listOpenLeases(objects: Objects, kind: Kind): Promise<string[]> {
+  const names = new Set(await objects.list('leases'))
+  const isOpen = (name: string) => !name.endsWith('.ended') && !names.has(`${name}.ended`)
+  return [...names].filter((name) => LEASE_NAME.exec(name)?.[1] === kind && isOpen(name))
+}
+
+/** Whether a restore or a verification is running. Deletes the leases of readers that died. */
+export async function hasReaders({ clock }: World, objects: Objects): Promise<boolean> {
+  for (const name of await listOpenLeases(objects, 'read')) {
+    const content = await objects.get(`leases/${name}`)
+    if (content === undefined) continue
+
+    const renewedMs = Number.parseInt(String(content), 10) || takenMs(name)
+    if (clock.now() - renewedMs < READ_LEASE_MS) return true
+    await objects.delete(`leases/${name}`)
+  }
+  return false
+}
+
 export class Lease {
   readonly #world: World
   readonly #objects: Objects
@@ -32,18 +52,20 @@ export class Lease {
   readonly #name: string
   #state: 'waiting' | 'holding' | 'ended' = 'waiting'
   #renewals = 0
+  /** The empty leases by which a reader on a full disk has last renewed this one, oldest first. */
+  readonly #substitutes: string[] = []
   #trustedUntilMs = -Infinity
   #renewing: Promise<void> | undefined
   #timer: TimerHandle | undefined
 
-  /** Throws when another backup is running and this is one too. */
+  /** Throws for a writer if another writer is running. */
   static async take(world: World, objects: Objects, kind: Kind): Promise<Lease> {
     const lease = new Lease(world, objects, kind)
     try {
       await lease.renew()
       lease.#renewRegularly()
-      const rivals = kind === 'write' ? await lease.#listOthers('write') : []
-      for (const rival of rivals) await lease.#outlast(rival)
+      const rivals = kind === 'write' ? await listOpenLeases(objects, 'write') : []
+      for (const rival of rivals.filter((name) => name !== lease.#name)) await lease.#outlast(rival)
     } catch (error) {
       await lease[Symbol.asyncDispose]()
       throw error
@@ -57,13 +79,13 @@ export class Lease {
     this.#world = world
     this.#objects = objects
     this.#kind = kind
-    this.#name = `${kind}-${Math.floor(world.clock.now())}-${world.random.bytes(8).toString('hex')}`
+    this.#name = this.#createName()
   }
 
   /** Throws unless the lease still holds. It costs no request while the regular renewals succeed. */
   async confirm(): Promise<void> {
     const isTrusted = () => this.#state !== 'ended' && this.#world.clock.monotonicMs() < this.#trustedUntilMs
-    // A renewal that is on its way may have begun before a pause of this process.
+    // A renewal in flight may have begun before a pause of this process.
     if (!isTrusted()) await this.#renewing
     if (!isTrusted()) await this.renew()
   }
@@ -76,27 +98,17 @@ export class Lease {
     return this.#renewing
   }
 
-  /** Whether a restore or a verification is running. Deletes the leases of commands that ended long ago. */
-  async hasReaders(): Promise<boolean> {
+  /** Deletes the leases that were revoked long ago. */
+  async removeExpired(): Promise<void> {
     const nowMs = this.#world.clock.now()
-    for (const name of await this.#listOthers('read')) {
-      const content = await this.#read(name)
-      if (content === undefined) continue
-      // A lease in a folder is empty for a moment after its creation.
-      const renewedMs = Number.parseInt(content, 10) || takenMs(name)
-      if (nowMs - renewedMs < READ_LEASE_MS) return true
-      await this.#objects.delete(`leases/${name}`)
-    }
-
     for (const name of await this.#objects.list('leases')) {
       if (!name.endsWith('.ended') || !(nowMs - takenMs(name) > ENDED_KEPT_MS)) continue
       await this.#objects.delete(`leases/${name.replace('.ended', '')}`)
       await this.#objects.delete(`leases/${name}`)
     }
-    return false
   }
 
-  /** Gives the lease up, also after Ctrl-C. It never throws, because a lease that stays behind expires. */
+  /** Releases the lease, even after Ctrl-C. It never throws, because a lease that stays behind expires. */
   async [Symbol.asyncDispose](): Promise<void> {
     this.#state = 'ended'
     this.#timer?.cancel()
@@ -111,6 +123,7 @@ export class Lease {
       .delete(key)
       .catch(() => objects.put(`${key}.ended`))
       .catch(() => undefined)
+    await Promise.allSettled(this.#substitutes.map((each) => objects.delete(each)))
     timer.cancel()
   }
 
@@ -120,15 +133,28 @@ export class Lease {
     if (this.#state !== 'ended') {
       this.#renewals++
       const content = `${Math.floor(clock.now())} ${this.#renewals} ${this.#state}\n`
-      await this.#objects.put(`leases/${this.#name}`, Buffer.from(content))
+      await this.#objects.put(`leases/${this.#name}`, Buffer.from(content)).catch((error: unknown) => {
+        if (!isDiskFull(error)) throw error
+        return this.#renewWithoutSpace()
+      })
       if ((await this.#read(`${this.#name}.ended`)) !== undefined) this.#state = 'ended'
     }
 
-    if (this.#state === 'ended') {
-      const message = `This backup stood still, and another one has taken over ${this.#objects.location}.`
-      throw new OdradekError('BACKUP_REFUSED', message)
-    }
+    if (this.#state === 'ended') throw backupRefusal({ code: 'LOCATION_TAKEN_OVER', location: this.#objects.location })
     this.#trustedUntilMs = startMs + TRUSTED_MS
+  }
+
+  /** An empty lease has its time only in its name, so a reader adds a new one. */
+  async #renewWithoutSpace(): Promise<void> {
+    const key = `leases/${this.#kind === 'write' ? this.#name : this.#createName()}`
+    await this.#objects.put(key)
+    if (this.#kind === 'read') this.#substitutes.push(key)
+    // The previous one remains for a writer that has just listed the leases.
+    if (this.#substitutes.length > 2) await this.#objects.delete(this.#substitutes.shift()!)
+  }
+
+  #createName(): string {
+    return `${this.#kind}-${Math.floor(this.#world.clock.now())}-${this.#world.random.bytes(8).toString('hex')}`
   }
 
   #renewRegularly(): void {
@@ -139,7 +165,7 @@ export class Lease {
   }
 
   /**
-   * Waits until another writer has left or has fallen silent. Of two that wait, the one with the lower name goes on.
+   * Waits until another writer has left or has fallen silent. Of two that wait, the one with the lower name wins.
    */
   async #outlast(rival: string): Promise<void> {
     const { clock } = this.#world
@@ -153,27 +179,17 @@ export class Lease {
       if (content === seen) continue
 
       const rivalGoesFirst = content.includes('holding') || rival < this.#name
-      if (rivalGoesFirst || clock.monotonicMs() > deadlineMs) throw this.#busy(rival)
+      if (rivalGoesFirst || clock.monotonicMs() > deadlineMs) {
+        throw backupRefusal({ code: 'LOCATION_BUSY', location: this.#objects.location, sinceMs: takenMs(rival) })
+      }
       seen = content
       changedMs = clock.monotonicMs()
     }
     if (seen === undefined) return
 
     await this.#objects.put(`leases/${rival}.ended`)
-    // The rival may have woken up and renewed its lease just before that, and relies on it for a while.
-    if ((await this.#read(rival)) !== seen) await sleep(this.#world, SILENT_MS, this.#objects.signal)
-  }
-
-  #busy(rival: string): OdradekError {
-    const since = new Date(takenMs(rival)).toISOString()
-    const what = `Another backup has been writing to ${this.#objects.location} since ${since}`
-    return new OdradekError('BACKUP_REFUSED', `${what}. Run this one when it has ended.`)
-  }
-
-  async #listOthers(kind: Kind): Promise<string[]> {
-    const names = new Set(await this.#objects.list('leases'))
-    const isOpen = (name: string) => !name.endsWith('.ended') && !names.has(`${name}.ended`)
-    return [...names].filter((name) => LEASE_NAME.exec(name)?.[1] === kind && isOpen(name) && name !== this.#name)
+    // The rival trusts its last renewal for a while. It may have renewed just now, or invisibly on a full disk.
+    if (seen === '' || (await this.#read(rival)) !== seen) await sleep(this.#world, SILENT_MS, this.#objects.signal)
   }
 
   async #read(name: string): Promise<string | undefined> {

@@ -8,7 +8,7 @@ export const FORMAT_VERSION = 2
 export type Configs = Readonly<Record<string, string>>
 
 export interface SavedPartition {
-  /** Rises when the partition has to be copied from its start again. */
+  /** Increases when the partition has to be copied from its start again. */
   readonly series: number
   readonly startOffset: number
   /** A transaction that was decided below this offset has its markers below `endOffset` in all partitions. */
@@ -24,7 +24,7 @@ export interface SavedPartition {
   readonly divergedAt?: number
   /** The partition's leader epoch before this copy was read. */
   readonly listedEpoch?: number
-  /** When a compacted log reaches this offset, a backup looks how much of the series the cluster still has. */
+  /** When a compacted log reaches this offset, a backup checks how much of the series the cluster still has. */
   readonly compareAtOffset?: number
   /** Set when the partition could not be read. The offsets are those of its last good copy, or all 0 without one. */
   readonly failure?: { readonly reason: string; readonly lastGoodMs?: number }
@@ -40,7 +40,7 @@ export interface SavedTopic {
   readonly name: string
   readonly topicId: Uuid
   readonly replicationFactor: number
-  /** Every partition had its replicas on at least so many machines. */
+  /** Every partition had its replicas on at least this many machines. */
   readonly machines?: number
   readonly configs: Configs
   /** The values that the topic had from the brokers' settings. Kafka's own defaults are not among them. */
@@ -83,7 +83,7 @@ export interface LeftOut {
   readonly topics: readonly LeftOutTopic[]
   /** Whether ACLs hid wanted topics. With `some` they are among `topics`; with `unknown` the cluster names none. */
   readonly hiddenTopics: 'none' | 'some' | 'unknown'
-  /** Groups whose positions could not be read. Without `group`, the list of groups was incomplete. */
+  /** Groups whose offsets could not be read. Without `group`, the list of groups was incomplete. */
   readonly groups: readonly { readonly group?: string; readonly reason: string }[]
 }
 
@@ -91,18 +91,18 @@ export interface Manifest {
   readonly version: number
   readonly number: number
   readonly clusterId: string
-  /** Rises with each recovery of the quorum. Absent before the first. */
+  /** Increases with each recovery of the quorum. Absent before the first. */
   readonly generation?: number | undefined
-  /** The mark that the cluster has for the location: this backup's time, or an earlier one's if it could not be set. */
+  /** The backup timestamp that the cluster stores: this backup's time, or an earlier one's if it could not be set. */
   readonly markMs?: number | undefined
-  /** The first backup after the metadata last went back. Absent when that is not known to have happened. */
+  /** The first backup after the last known rollback or quorum recovery. */
   readonly metadataSince?: number | undefined
   /** The oldest backup whose metadata the cluster is proven to continue. Absent without such a proof. */
   readonly continuesSince?: number | undefined
   readonly timeMs: number
   readonly topics: readonly SavedTopic[]
   readonly sharePositions: readonly Position[]
-  /** The positions of the other groups just before the cut. Present only when __consumer_offsets is left out. */
+  /** The committed offsets of the other groups just before the cut. Present only when __consumer_offsets is left out. */
   readonly groupPositions?: readonly Position[]
   readonly settings: SavedSettings
   /** Version 1 does not say whether it has all topics. */

@@ -1,7 +1,7 @@
 // The objects of one location: a folder, or a prefix of a bucket.
 import { isRemoteNotFound } from '@odradek/remote'
 import { FolderStore, S3Store } from '@odradek/remote/stores'
-import type { Disk, World } from '@odradek/world'
+import { type Disk, systemErrorCode, type World } from '@odradek/world'
 
 export type Allocate = (length: number) => Buffer
 
@@ -9,6 +9,11 @@ const S3_PART_BYTES = 16 * 1024 * 1024
 const S3_ATTEMPT_MS = 120_000
 const GROUP_READ = 0o040
 const OTHERS_READ = 0o004
+
+/** Whether a write to a folder has failed for lack of space. */
+export function isDiskFull(error: unknown): boolean {
+  return error instanceof Error && ['ENOSPC', 'EDQUOT'].includes(systemErrorCode(error.cause) ?? '')
+}
 
 export function openObjects(world: World, location: string, signal: AbortSignal): Objects {
   const [, bucket, path] = /^s3:\/\/([^/]+)\/*(.*?)\/*$/.exec(location) ?? []
@@ -100,7 +105,7 @@ export class Objects {
     return (await listing).filter((name) => pattern.test(name)).map((name) => `${folder}/${name}`)
   }
 
-  /** The folders of a bucket vanish by themselves. */
+  /** A bucket has no empty folders. */
   async removeIfEmpty(folder: string): Promise<void> {
     if (this.#store instanceof FolderStore) await this.#store.removeIfEmpty(folder, this.signal)
   }

@@ -1,14 +1,13 @@
-// Reads all that any finished backup needs, and marks damaged chunks so that the next backup copies their records
-// again.
+// Reads every chunk that a backup refers to, and flags the damaged ones, so that the next backup copies them again.
 import { errorText } from '@odradek/base'
 import type { Job } from '../job.ts'
-import { hasCode, runStep } from '../steps.ts'
+import { hasCode, report, runStep } from '../steps.ts'
 import { offsetCount, type SavedLog } from './manifest.ts'
 import { NeededRanges, overlaps } from './ranges.ts'
 
 type Stored = Pick<Job, 'archive' | 'reporter'>
 
-/** Only the first damage of a range of offsets is named among the problems. */
+/** Only the first damage of a range of offsets is reported. */
 export async function verify(stored: Stored): Promise<{ backups: number; bytes: number; problems: string[] }> {
   const { archive, reporter } = stored
   await using _lease = await archive.protect(reporter.warn)
@@ -43,7 +42,7 @@ async function markDamagedChunks({ archive, reporter }: Stored, log: SavedLog): 
     }
   } catch (error) {
     archive.objects.signal.throwIfAborted()
-    const what = `The damage of ${log.topic}-${log.partition} cannot be marked, so make the next backup with --full`
-    reporter.warn(`${what}: ${errorText(error)}`)
+    const { topic, partition } = log
+    report(reporter, [{ code: 'DAMAGE_NOT_RECORDED', topic, partition, problem: errorText(error) }])
   }
 }

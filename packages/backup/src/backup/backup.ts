@@ -1,22 +1,30 @@
-// A backup of a running cluster, through requests that any Kafka answers: the lease, the copy, the manifest, pruning.
-import { BufferPool, formatAddress, OdradekError } from '@odradek/base'
+// A backup of a running cluster, using only standard Kafka requests: read, plan, store, and then prune.
+import { BufferPool, errorText, formatAddress } from '@odradek/base'
+import { queueLayout } from '@odradek/client'
 import { readGeneration } from '@odradek/operations/generation'
+import { listQueueNames } from '@odradek/operations/queues'
 import { Lease } from '../archive/leases.ts'
 import { COORDINATOR_TOPICS, FORMAT_VERSION, type Manifest } from '../archive/manifest.ts'
+import { isDiskFull } from '../archive/objects.ts'
+import { Catalog, loadCatalog } from '../catalog/catalog.ts'
+import { coversChoice, isComplete, type TopicChoice } from '../catalog/coverage.ts'
+import { NextBackup } from '../catalog/history.ts'
+import { backupRefusal } from '../findings/backup-refusal.ts'
+import { describeFinding, hasSeverity } from '../findings/findings.ts'
 import type { BackupJob, Job } from '../job.ts'
+import { checkKeep, type Keep } from '../prune/plan.ts'
+import { applyPolicy, prune } from '../prune/prune.ts'
+import { report } from '../steps.ts'
 import { ClusterCopy, type TopicSummary } from './cluster-copy.ts'
 import { readSettings } from './cluster-settings.ts'
-import { addMark, removeMarks, reportGoodBackup, reportHolds, reportUse } from './cluster-traces.ts'
-import { EarlierBackups } from './earlier-backups.ts'
-import { findLosses, type Loss, traceMetadata } from './losses.ts'
-import { isGood, listProblems, listWarnings } from './omissions.ts'
-import { checkKeep, type Keep, planPruning, prune } from './prune.ts'
-import type { TopicChoice } from './topics.ts'
+import { addTimestamp, publishStatus } from './cluster-status.ts'
+import { type Hold, planBackup } from './plan.ts'
+import { findUnfinishedRestores } from './topics.ts'
 
 export interface BackupOptions extends TopicChoice {
   /** Default: no backup is pruned. */
   readonly keep?: Keep
-  /** Copies all again, and relies on no earlier backup. */
+  /** Copies everything again instead of extending an earlier backup. */
   readonly isFull?: boolean
   readonly isDryRun?: boolean
 }
@@ -24,9 +32,9 @@ export interface BackupOptions extends TopicChoice {
 interface BackupResult {
   readonly number: number
   readonly topics: readonly TopicSummary[]
-  /** What this run has copied. */
+  /** The bytes that this run has copied. */
   readonly bytes: number
-  /** What the backup should have and lacks. With any of them it is partial, and the command fails. */
+  /** What the backup should have and lacks. Any problem makes it partial. */
   readonly problems: readonly string[]
   /** The numbers of the backups that were removed, or that a dry run would remove. */
   readonly pruned: readonly number[]
@@ -34,94 +42,113 @@ interface BackupResult {
 
 const POOL_BYTES = 48 * 1024 * 1024
 
-export async function backUp(given: Job, options: BackupOptions = {}): Promise<BackupResult> {
-  const { archive, cluster } = given
-  const { keep, isDryRun = false, isFull = false } = options
+/** If the disk is full, this applies `keep` to the existing backups, and tries once more. */
+export async function backUp(job: Job, options: BackupOptions = {}): Promise<BackupResult> {
+  const { keep, topics } = options
   if (keep !== undefined) checkKeep(keep)
 
-  // Find out where the location and the cluster stand.
-  await using lease = isDryRun ? undefined : await Lease.take(cluster.world, archive.objects, 'write')
-  const earlier = new EarlierBackups(given, (await archive.list()).finished)
-  const number = earlier.nextNumber
-  const previous = await earlier.readNewest()
-  const { clusterId, generation } = await checkCluster(given, previous)
-  const { settings, lastBackupMs, marks, holds, isNew } = await readSettings(given)
-  const identity = { clusterId, generation, ...traceMetadata(previous, { number, generation, marks }) }
+  for (let pruned: readonly number[] = []; ; ) {
+    try {
+      const result = await attempt(job, options)
+      return { ...result, pruned: [...pruned, ...result.pruned] }
+    } catch (error) {
+      if (!isDiskFull(error)) throw error
+      const refusal = backupRefusal({ code: 'LOCATION_FULL', location: job.archive.location }, error)
+      if (keep === undefined || pruned.length > 0) throw refusal
 
-  // Copy the records, and compare them with what the earlier backups have.
-  const job: BackupJob = { ...given, number, lastBackupMs, lease, isFull, buffers: new BufferPool(POOL_BYTES) }
-  const copy = new ClusterCopy(job, options, earlier)
-  const content = isDryRun ? await copy.plan() : await copy.run()
-  const manifest: Manifest = { version: FORMAT_VERSION, number, ...identity, ...content, settings }
-  for (const warning of listWarnings(content.leftOut)) job.reporter.warn(warning)
-
-  const losses = await findLosses(earlier, { manifest, divergedIds: copy.divergedIds })
-  for (const loss of losses) job.reporter.warn(describeLoss(loss))
-
-  const topics = copy.summary.filter(({ topic }) => !COORDINATOR_TOPICS.includes(topic))
-  const result = { number, topics, bytes: copy.bytes, problems: listProblems(manifest) }
-  if (lease === undefined) return { ...result, pruned: await previewPruning(job, manifest, { keep, losses }) }
-
-  await store({ ...job, lease }, manifest, { previous, marks, losses })
-  if (isGood(manifest)) await reportGoodBackup(job, manifest, previous)
-  if (isNew) await reportUse(job, manifest)
-  await reportHolds(job, holds)
-  return { ...result, pruned: keep === undefined ? [] : await prune({ ...job, lease }, manifest, keep) }
+      // The attempt may have failed before it checked that the location belongs to this cluster.
+      const { next } = await readState(job, options)
+      if (next.previous !== undefined && (await mayPrune(job))) pruned = (await prune(job, { keep, topics })).pruned
+      if (pruned.length === 0) throw refusal
+      report(job.reporter, [{ code: 'PRUNED_FOR_SPACE', backups: pruned }])
+    }
+  }
 }
 
-function describeLoss({ backup, topics }: Loss): string {
-  return `The cluster may have lost records of ${topics.join(', ')}. Backup ${backup.number} has them, and is held.`
+async function attempt(given: Job, options: BackupOptions): Promise<BackupResult> {
+  const { archive, admin, reporter } = given
+  const { isDryRun = false, isFull = false } = options
+  await using lease = isDryRun ? undefined : await Lease.take(archive.world, archive.objects, 'write')
+
+  // Read. Chunks are stored as they arrive, but belong to no backup until the manifest is stored.
+  const { catalog, next, clusterId, settings, status } = await readState(given, options)
+  const job: BackupJob = { ...given, next, lease, isFull, buffers: new BufferPool(POOL_BYTES) }
+  const copy = new ClusterCopy(job, options)
+  const content = isDryRun ? await copy.preview() : await copy.run()
+  const manifest: Manifest = { version: FORMAT_VERSION, clusterId, ...next.manifestFields(), ...content, settings }
+  const { outcomes } = copy
+  // The queues only suppress a note, so a failure to list them must not fail the backup.
+  const queues = outcomes.some((at) => at.missedOffsets > 0) ? await listQueueNames(admin).catch(() => []) : []
+  const queueTopics = queues.map(queueLayout).flatMap(({ topic, failedTopic }) => [topic, failedTopic])
+
+  const { holds, findings } = planBackup(catalog, { manifest, outcomes, queueTopics })
+  report(reporter, findings)
+
+  if (lease !== undefined) {
+    // The timestamp and the holds precede the manifest. Otherwise, after a crash, the next backup would mistake the
+    // missing timestamp for a rollback, or compare the cluster with this backup and see no loss.
+    const hasTimestamp = await addTimestamp(job, manifest.timeMs)
+    await lease.renew()
+    for (const { backup, topics } of holds) await archive.hold(backup, topics)
+    await archive.finish({ ...manifest, ...next.manifestFields(hasTimestamp ? manifest.timeMs : undefined) })
+    await publishStatus(job, manifest, { status, hasTimestamp, isComplete: isComplete(manifest) })
+  }
+
+  return {
+    number: next.number,
+    topics: copy.summary.filter(({ topic }) => !COORDINATOR_TOPICS.includes(topic)),
+    bytes: copy.bytes,
+    problems: findings.filter((finding) => hasSeverity(finding, 'gap')).map(describeFinding),
+    pruned: await pruneAfterBackup(job, options, { manifest, holds })
+  }
 }
 
-/** The numbers of the backups that a real run would remove. */
-async function previewPruning(
-  job: Job,
-  manifest: Manifest,
-  { keep, losses }: { keep: Keep | undefined; losses: readonly Loss[] }
-): Promise<number[]> {
-  if (keep === undefined) return []
-
-  const plan = await planPruning(job, manifest, { ...keep, held: losses.map(({ backup }) => backup.number) })
-  return plan?.removed.map(({ number }) => number) ?? []
-}
-
-/**
- * Finishes the backup. Its mark is added before that, and the previous one removed after it, so that no crash leaves
- * the cluster without the mark which the next run looks for.
- */
-async function store(
-  job: Job & { readonly lease: Lease },
-  manifest: Manifest,
-  { previous, marks, losses }: { previous: Manifest | undefined; marks: readonly number[]; losses: readonly Loss[] }
-): Promise<void> {
-  const { archive, lease } = job
-  const isMarked = await addMark(job, manifest.timeMs)
-  // A cluster that does not take the new mark keeps the previous one, which then stands for this backup.
-  const markMs = isMarked ? manifest.timeMs : marks.find((timeMs) => timeMs === previous?.markMs)
-
-  // The holds come first, because the next run compares the cluster with this backup, and sees no loss.
-  await lease.renew()
-  for (const { backup, topics } of losses) await archive.hold(backup, topics)
-  await archive.finish({ ...manifest, markMs })
-
-  if (isMarked) await removeMarks(job, marks, previous)
-}
-
-/** Returns who the cluster is, unless the location belongs to another one. */
-async function checkCluster({ admin, archive }: Job, newest: Manifest | undefined) {
+/** Throws unless the location belongs to this cluster. */
+async function readState(job: Job, choice: TopicChoice) {
+  const { admin, archive } = job
+  const catalog = await loadCatalog(archive, { until: (manifest) => coversChoice(manifest, choice) })
   const { clusterId, nodes } = await admin.describeCluster()
-  if (newest !== undefined && newest.clusterId !== clusterId) {
-    const owner = `${archive.location} has the backups of cluster ${newest.clusterId}, and this is ${clusterId}`
-    throw new OdradekError('BACKUP_REFUSED', `${owner}. Give each cluster its own location.`)
+  const ownerId = catalog.backups.at(-1)?.manifest.clusterId ?? clusterId
+  if (ownerId !== clusterId) {
+    throw backupRefusal({ code: 'LOCATION_OF_OTHER_CLUSTER', location: archive.location, ownerId, clusterId })
   }
 
   const brokerIds = nodes.map(({ id }) => id)
-  const generation = (await readGeneration(admin, brokerIds)) ?? newest?.generation ?? 0
-  if (generation < (newest?.generation ?? 0)) {
-    const problem = `Backup ${newest?.number} is from after a recovery of the quorum that ${nodes.map(formatAddress).join(', ')} have missed`
-    const advice =
-      'If they are old nodes that have returned, stop them. If they are all that is left, use a new location'
-    throw new OdradekError('BACKUP_REFUSED', `${problem}.\n${advice}.`)
+  const generation = await readGeneration(admin, brokerIds)
+  const { settings, status } = await readSettings(job)
+  const next = new NextBackup(catalog, { generation, backupTimestamps: status.backupTimestamps })
+  if (next.isClusterSuperseded) throw backupRefusal({ code: 'SOURCE_SUPERSEDED', brokers: nodes.map(formatAddress) })
+  return { catalog, next, clusterId, settings, status }
+}
+
+/** An interrupted restore has no lease, but needs its backup to resume. */
+async function mayPrune(job: Job): Promise<boolean> {
+  const topics = await findUnfinishedRestores(job)
+  if (topics.length > 0) report(job.reporter, [{ code: 'PRUNE_AWAITS_RESTORE', topics }])
+  return topics.length === 0
+}
+
+async function pruneAfterBackup(
+  job: BackupJob,
+  { keep, topics }: BackupOptions,
+  { manifest, holds }: { manifest: Manifest; holds: readonly Hold[] }
+): Promise<readonly number[]> {
+  const { number, timeMs } = manifest
+  const { lease } = job
+  if (keep === undefined) return []
+
+  try {
+    if (!(await mayPrune(job))) return []
+    let catalog = await loadCatalog(job.archive)
+    if (lease === undefined) {
+      // A dry run has stored neither its manifest nor its holds.
+      const held = holds.map(({ backup }) => backup.number)
+      const backups = catalog.backups.map((each) => (held.includes(each.number) ? { ...each, isHeld: true } : each))
+      catalog = new Catalog([...backups, { number, sha256: '', manifest, lostTopics: [] }], catalog.damaged)
+    }
+    return (await applyPolicy({ ...job, hasPublishedHolds: true }, catalog, { ...keep, topics, nowMs: timeMs })).pruned
+  } catch (cause) {
+    if (lease === undefined) throw cause
+    throw backupRefusal({ code: 'PRUNE_FAILED', backup: number, problem: errorText(cause) }, cause)
   }
-  return { clusterId, generation: generation > 0 ? generation : undefined }
 }

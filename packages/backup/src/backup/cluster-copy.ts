@@ -1,15 +1,17 @@
 // Copies all wanted partitions up to one cut. When the cluster changes under the cut, it takes another one and copies
 // only what is new since then.
-import { OdradekError, TRANSACTION_STATE_TOPIC } from '@odradek/base'
+import { TRANSACTION_STATE_TOPIC } from '@odradek/base'
 import type { LeftOut, Manifest } from '../archive/manifest.ts'
+import type { TopicChoice } from '../catalog/coverage.ts'
+import { backupRefusal } from '../findings/backup-refusal.ts'
 import type { BackupJob } from '../job.ts'
 import { runStep } from '../steps.ts'
 import { askOffsets, takeCut, updateListed, withoutFailed } from './cut.ts'
-import type { EarlierBackups } from './earlier-backups.ts'
 import { readGroups } from './groups.ts'
 import { PartitionCopy } from './partition-copy.ts'
+import type { TopicOutcome } from './plan.ts'
 import { SourceLog } from './source-log.ts'
-import { type FoundTopics, findTopics, type SourceTopic, type TopicChoice } from './topics.ts'
+import { type FoundTopics, findTopics, type SourceTopic } from './topics.ts'
 
 export interface TopicSummary {
   readonly topic: string
@@ -26,16 +28,14 @@ const LEADERLESS_MS = 5000
 export class ClusterCopy {
   readonly #job: BackupJob
   readonly #choice: TopicChoice
-  readonly #earlier: EarlierBackups
   /** By topic id, for all attempts. */
   readonly #copies = new Map<string, PartitionCopy[]>()
-  /** Those of the present attempt. */
+  /** The topics of the current attempt. */
   #topics: readonly SourceTopic[] = []
 
-  constructor(job: BackupJob, choice: TopicChoice, earlier: EarlierBackups) {
+  constructor(job: BackupJob, choice: TopicChoice) {
     this.#job = job
     this.#choice = choice
-    this.#earlier = earlier
   }
 
   get bytes(): number {
@@ -50,13 +50,22 @@ export class ClusterCopy {
     }))
   }
 
-  get divergedIds(): Set<string> {
-    return new Set(this.#all.filter(({ hasDiverged }) => hasDiverged).map(({ source }) => source.name.topicId))
+  get outcomes(): TopicOutcome[] {
+    return this.#topics.map((topic) => {
+      const copies = this.#copiesOf(topic)
+      return {
+        topic: topic.saved.name,
+        missedOffsets: copies.reduce((sum, { missedOffsets }) => sum + missedOffsets, 0),
+        divergedPartitions: copies.flatMap(({ hasDiverged }, partition) => (hasDiverged ? partition : [])),
+        repairedPartitions: copies.flatMap(({ wasRepaired }, partition) => (wasRepaired ? partition : []))
+      }
+    })
   }
 
   /** Finds what a backup would have and lack, without reading records. */
-  async plan(): Promise<Content> {
+  async preview(): Promise<Content> {
     const found = await this.#prepare()
+    for (const copy of withoutFailed(this.#all)) await copy.preview()
     return this.#content(found, await readGroups(this.#job, found), this.#job.cluster.world.clock.now())
   }
 
@@ -66,8 +75,7 @@ export class ClusterCopy {
       if (content !== undefined) return content
     }
 
-    const what = `Topics were created or deleted during each of ${ATTEMPTS_MAX} attempts`
-    throw new OdradekError('BACKUP_REFUSED', `${what}. Run the backup again, or leave them out with --exclude.`)
+    throw backupRefusal({ code: 'SOURCE_UNSTABLE', attempts: ATTEMPTS_MAX })
   }
 
   /** Undefined when the cut has to be taken again. */
@@ -75,7 +83,7 @@ export class ClusterCopy {
     const job = this.#job
     const found = await this.#prepare()
     const copies = this.#all
-    await job.archive.begin(job.number)
+    await job.archive.begin(job.next.number)
 
     // These logs drop a record when a later one replaces it, so little of them may be left to copy at the cut.
     const rewritten = copies.filter(({ source }) => source.isCompacted || source.traits.movesRecords)
@@ -94,10 +102,7 @@ export class ClusterCopy {
     for (const copy of overtaken) copy.failure = 'Its newest records were compacted or deleted before they were read'
 
     await this.#copy('Copying', copies)
-    if (withoutFailed(copies).length < copies.length && (await this.#findChange()) === 'deleted') {
-      job.reporter.warn('A topic was deleted during the backup, which continues without it.')
-      return undefined
-    }
+    if (withoutFailed(copies).length < copies.length && (await this.#findChange()) === 'deleted') return undefined
     return this.#content(found, groups, timeMs)
   }
 
@@ -105,7 +110,6 @@ export class ClusterCopy {
   async #prepare(): Promise<FoundTopics> {
     const job = this.#job
     const found = await findTopics(job, this.#choice)
-    const bases = await this.#earlier.findBases(found.topics.map(({ saved }) => saved))
     this.#topics = found.topics
 
     const leaderless: PartitionCopy[] = []
@@ -115,7 +119,7 @@ export class ClusterCopy {
       this.#copies.set(topicId, copies)
       for (const { partition, leader } of partitions) {
         const source = new SourceLog(job, { topic, topicId, partition }, traits)
-        copies[partition] ??= new PartitionCopy(job, source, bases.get(topicId)?.at(partition))
+        copies[partition] ??= new PartitionCopy(job, source)
         if (leader === undefined) leaderless.push(copies[partition])
       }
     }
@@ -128,7 +132,7 @@ export class ClusterCopy {
 
   async #copy(step: string, copies: readonly PartitionCopy[]): Promise<void> {
     const waiting = new Set(withoutFailed(copies))
-    const work = { step, items: [...waiting], size: (copy: PartitionCopy) => copy.missingOffsets }
+    const work = { step, items: [...waiting], size: (copy: PartitionCopy) => copy.remainingOffsets }
     await runStep(this.#job.reporter, work, async (copy, advance) => {
       waiting.delete(copy)
       if (copy.failure !== undefined) return

@@ -8,24 +8,25 @@ import type { Configs, SavedSettings, SavedTopic } from '../archive/manifest.ts'
 import { TOPIC_DEFAULTS } from '../inheritance.ts'
 import type { Job } from '../job.ts'
 import { hasCode } from '../steps.ts'
+import type { ClusterStatus } from './cluster-status.ts'
 
 export type ConfigEntries = ReadonlyMap<string, ConfigEntry>
 
 const DEFAULTS = ['default.replication.factor', 'offsets.topic.replication.factor', 'odradek.durability']
 const CLUSTER = { type: 'BROKER', name: '' } as const
 const BROKER_TIMEOUT_MS = 5000
-const OF_BACKUPS: readonly string[] = [
+const STATUS_SETTINGS: readonly string[] = [
   LAST_BACKUP_SETTING,
   BACKUP_MARKS_SETTING,
   HELD_BACKUPS_SETTING,
   CommandSetting.BACKUP_INTERVAL,
   CommandSetting.RESTORE_STATE
 ]
-const REQUESTS_OF_DOCTOR: readonly string[] = [CommandSetting.GIVE_UP, CommandSetting.SCRUB]
+const DOCTOR_REQUESTS: readonly string[] = [CommandSetting.GIVE_UP, CommandSetting.SCRUB]
 
-/** Throttles of moves, traces of backups and restores, and the doctor's requests do not apply to another cluster. */
+/** Replication throttles, the status of backups and restores, and the doctor's requests do not apply to another cluster. */
 export const isOfThisCluster = (name: string): boolean =>
-  name.includes('.replication.throttled.') || OF_BACKUPS.includes(name) || REQUESTS_OF_DOCTOR.includes(name)
+  name.includes('.replication.throttled.') || STATUS_SETTINGS.includes(name) || DOCTOR_REQUESTS.includes(name)
 
 function pick(entries: ConfigEntries, isWanted: (entry: ConfigEntry) => boolean): Configs {
   const wanted = [...entries.values()].filter((entry) => isWanted(entry) && !isOfThisCluster(entry.name))
@@ -45,16 +46,7 @@ function ignoreUnsupported(error: unknown): undefined {
   if (!hasCode(error, 'UNSUPPORTED_VERSION', 'SECURITY_DISABLED')) throw error
 }
 
-/** What earlier backups and restores have left in the cluster. */
-interface Traces {
-  readonly lastBackupMs: number | undefined
-  readonly marks: readonly number[]
-  readonly holds: readonly string[]
-  /** No backup has seen it with topics, and no restore has written to it. */
-  readonly isNew: boolean
-}
-
-export async function readSettings(job: Job): Promise<Traces & { settings: SavedSettings }> {
+export async function readSettings(job: Job): Promise<{ settings: SavedSettings; status: ClusterStatus }> {
   const { admin } = job
   const acls = (await admin.describeAcls().catch(ignoreUnsupported)) ?? []
   const quotas = await admin.describeClientQuotas()
@@ -77,13 +69,13 @@ export async function readSettings(job: Job): Promise<Traces & { settings: Saved
   const marks = ofCluster?.get(CommandSetting.BACKUP_MARKS)?.value
   const holds = ofCluster?.get(CommandSetting.HELD_BACKUPS)?.value
   const state = ofCluster?.get(CommandSetting.RESTORE_STATE)?.value ?? 'new'
-  return {
+  const status = {
     isNew: state === 'new',
     holds: holds ? holds.split(',') : [],
-    marks: marks ? marks.split(',').map(Number) : [],
-    settings: { configs, acls, quotas, secrets, defaults: await readDefaults(job) },
+    backupTimestamps: marks ? marks.split(',').map(Number) : [],
     lastBackupMs: lastBackup ? Number(lastBackup) : undefined
   }
+  return { status, settings: { configs, acls, quotas, secrets, defaults: await readDefaults(job) } }
 }
 
 /** From the first broker that responds. */

@@ -1,4 +1,4 @@
-// Fixes the offsets of a backup.
+// Determines the offsets of a backup.
 //
 // No request lists all offsets at one instant. So the backup lists the ends twice: the first list, the cut, decides
 // which transactions belong to it. The second follows when those have written all their markers, and is copied.
@@ -60,7 +60,7 @@ export async function takeCut(job: Job, copies: Copies, { mayReadTransactions = 
 
   // The starts are listed before the ends: delayed records are moved to the end before the start passes them.
   await updateListed(job, copies, 'start')
-  // Positions come first, so that no group is ahead of the records.
+  // Committed offsets come first, so that no group is ahead of the records.
   await updateListed(job, only(GROUP_METADATA_TOPIC, SHARE_STATE_TOPIC), 'cut')
   await updateListed(job, without(GROUP_METADATA_TOPIC, SHARE_STATE_TOPIC), 'cut')
 
@@ -89,17 +89,17 @@ async function awaitCommits(job: Job, transactionLogs: Copies, otherLogs: Copies
 async function followCommits({ cluster: { world } }: Job, { source, continued }: PartitionCopy, deadlineMs: number) {
   const committing = new Map<string, TransactionLogValue>()
   let range = { startOffset: Math.max(source.listed.start, continued?.cutOffset ?? 0), endOffset: source.listed.end }
-  for (let isLastLook = false; ; ) {
+  for (let isLastPoll = false; ; ) {
     for await (const { batches } of source.read(range)) {
       for (const { key, offset, commit } of transactionChanges(batches)) {
         if (commit === undefined) committing.delete(key)
         else if (offset < source.listed.end) committing.set(key, commit)
       }
     }
-    if (committing.size === 0 || isLastLook) return [...committing.values()]
+    if (committing.size === 0 || isLastPoll) return [...committing.values()]
 
     await sleep(world, POLL_MS)
-    isLastLook = world.clock.monotonicMs() > deadlineMs
+    isLastPoll = world.clock.monotonicMs() > deadlineMs
     range = { startOffset: range.endOffset, endOffset: await source.listOffset('latest') }
   }
 }
@@ -115,13 +115,13 @@ async function failUnmarked({ admin }: Job, commit: TransactionLogValue, copies:
     const producers = values.get(copy.source.key)
     const producer = producers?.find(({ producerId }) => producerId === commit.producerId)
     if (producers === undefined || producer?.currentTransactionStartOffset !== undefined)
-      copy.failure = 'A transaction does not finish its commit there'
+      copy.failure = 'A committed transaction has not written its marker to this partition'
   }
 }
 
 /**
- * Without the coordinators' logs, a commit on its way looks like any open transaction. So this waits for all that are
- * open now, and takes one that stays open for undecided.
+ * Without the coordinators' logs, a commit in progress looks like any open transaction. So this waits for all that are
+ * open now, and treats one that stays open as undecided.
  */
 async function awaitOpenTransactions(job: Job, copies: Copies): Promise<void> {
   const { world } = job.cluster

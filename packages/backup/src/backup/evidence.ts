@@ -1,6 +1,6 @@
 // Evidence that saved chunks are still the beginning of the cluster's log.
 //
-// Offsets and leader epochs prove nothing: both repeat after a node has returned to a copy of its files. Nor do
+// Offsets and leader epochs prove nothing: both repeat after a rollback of the data directory. Nor do
 // settings, because they may have been different between two backups. Only records count:
 //  - The tail: the last saved batches are still there, unchanged. It costs one small fetch.
 //  - A comparison of all records. Compaction may have removed some, but no key without a tombstone that the backup has.
@@ -13,9 +13,9 @@ import type { SourceLog } from './source-log.ts'
 type LogRecord = ReturnType<typeof decodeRecords>[number]
 
 export type Comparison =
-  /** An offset has another record in the cluster. */
+  /** An offset has a different record in the cluster. */
   | { readonly verdict: 'diverged' }
-  /** The chunks may restore another table than the cluster has. */
+  /** The chunks may restore different values than the cluster has. */
   | { readonly verdict: 'unproven' }
   | {
       readonly verdict: 'same'
@@ -98,7 +98,7 @@ export async function compare(
     }
   }
 
-  // The cleaner goes on during a backup, so the record that has replaced a value may lie after the range.
+  // The cleaner keeps running during a backup, so the record that has replaced a value may lie after the range.
   if (!lostKeys.isEmpty && source.isCompacted) {
     const later = { startOffset: range.endOffset, endOffset: await source.listOffset('latest') }
     for await (const { batches } of source.read(later)) {

@@ -1,4 +1,4 @@
-// Asks the coordinators for the positions of share groups, and of all groups when __consumer_offsets may not be read.
+// Asks the coordinators for the offsets of share groups, and of all groups when __consumer_offsets may not be read.
 import { GROUP_METADATA_TOPIC } from '@odradek/base'
 import { KafkaError } from '@odradek/client'
 import { findGroupGap } from '@odradek/operations/whole-lists'

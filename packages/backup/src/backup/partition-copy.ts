@@ -1,36 +1,31 @@
 // One partition of a backup: it continues the series of the last backup, begins another one, or fails by itself.
 import { KafkaError } from '@odradek/client'
 import type { SavedPartition } from '../archive/manifest.ts'
+import { type Base, findEpochToCheck } from '../catalog/history.ts'
 import type { BackupJob } from '../job.ts'
 import { findEndOfEpoch } from '../leaders.ts'
 import { type Advance, hasCode } from '../steps.ts'
-import type { Base } from './earlier-backups.ts'
 import { type Flaw, Series } from './series.ts'
 import type { SourceLog } from './source-log.ts'
 
 const WASTED_COPIES_MAX = 4
 const NO_COPY: SavedPartition = { series: 0, startOffset: 0, cutOffset: 0, endOffset: 0, leaderEpoch: -1 }
 
-/** The other flaws are the ordinary results of compaction. */
-const WARNINGS: Partial<Record<Flaw, string>> = {
-  diverged: 'has lost records that an earlier backup has',
-  damaged: 'has missing or damaged chunks in the backup'
-}
-
 export class PartitionCopy {
   readonly source: SourceLog
-  /** Why the partition cannot be read. The backup goes on without it. */
+  /** Why the partition cannot be read. The backup continues without it. */
   failure: string | undefined
   /** Records were removed before the last `run` had read them, and those that replace them may lie after the cut. */
   wasOvertaken = false
   readonly #job: BackupJob
   readonly #base: Base | undefined
   #series: Series
-  #hasDiverged = false
-  /** The series that this run has written to and given up. */
-  readonly #wasted: Series[] = []
+  #epochEndOffset = -1
+  /** The series that this run has abandoned. */
+  readonly #abandoned: { series: Series; flaw: Flaw }[] = []
 
-  constructor(job: BackupJob, source: SourceLog, base: Base | undefined) {
+  constructor(job: BackupJob, source: SourceLog) {
+    const base = job.next.findBase(source.name)
     this.source = source
     this.#job = job
     this.#base = base
@@ -39,7 +34,7 @@ export class PartitionCopy {
 
   /** What this run has written. */
   get bytes(): number {
-    return this.#wasted.reduce((sum, { bytes }) => sum + bytes, this.#series.bytes)
+    return this.#abandoned.reduce((sum, { series }) => sum + series.bytes, this.#series.bytes)
   }
 
   /** What the last backup had, unless the partition is copied from its start again. */
@@ -48,35 +43,56 @@ export class PartitionCopy {
     return saved?.series === this.#series.number && !this.#job.isFull ? saved : undefined
   }
 
-  /** The log has other records than an earlier copy. */
+  /** The log has different records than an earlier copy. */
   get hasDiverged(): boolean {
-    return this.#hasDiverged
+    return this.#abandoned.some(({ flaw }) => flaw === 'diverged')
+  }
+
+  get wasRepaired(): boolean {
+    return this.#series.wasRefilled || this.#abandoned.some(({ flaw }) => flaw === 'damaged')
+  }
+
+  get missedOffsets(): number {
+    return this.#abandoned.reduce((sum, { series }) => sum + series.missedOffsets, this.#series.missedOffsets)
   }
 
   get newOffsets(): number {
     return this.failure === undefined ? this.#offsetsFrom(this.continued?.endOffset ?? 0) : 0
   }
 
-  get missingOffsets(): number {
+  get remainingOffsets(): number {
     return this.#offsetsFrom(this.#series.saved.endOffset)
   }
 
   get saved(): SavedPartition {
-    if (this.failure !== undefined) {
-      return { ...(this.#base?.saved ?? NO_COPY), failure: { reason: this.failure, lastGoodMs: this.#base?.timeMs } }
-    }
+    const { listed, epoch } = this.source
+    const sharesEnd = this.#series.sharesEndOfBase || this.#abandoned.at(0)?.series.sharesEndOfBase
+    const history = this.#job.next.partitionFields(this.#base, {
+      records: this.hasDiverged ? 'diverged' : sharesEnd ? 'continues' : 'unknown',
+      logStartOffset: listed.start,
+      leaderEpoch: epoch.first,
+      hasLeaderChangedDuringCopy: epoch.hasChanged ?? false,
+      epochEndOffset: this.#epochEndOffset
+    })
+    if (this.failure === undefined) return { ...this.#series.saved, ...history }
 
-    const provenSince = this.#continuesHistory() ? this.#base?.saved.provenSince : this.#job.number
-    return { ...this.#series.saved, provenSince, listedEpoch: this.source.epoch.first }
+    const failure = { reason: this.failure, lastGoodMs: this.#base?.timeMs }
+    return { ...(this.#base?.saved ?? NO_COPY), divergedAt: history.divergedAt, failure }
+  }
+
+  /** Collects the evidence that needs no records, for a dry run. */
+  async preview(): Promise<void> {
+    this.#series.skipDeleted()
+    await this.unlessUnavailable(() => this.#readEpochEnd())
   }
 
   /** Copies up to the listed end. */
   async run(advance: Advance): Promise<void> {
     this.wasOvertaken = false
     await this.unlessUnavailable(async () => {
-      this.#hasDiverged ||= await this.#wasTruncated()
+      await this.#readEpochEnd()
 
-      // The loop ends: a new series has no flaw until it is written to, and only a few written ones are given up.
+      // The loop ends: a new series has no flaw until it is written to, and only a few written ones are abandoned.
       while (this.failure === undefined) {
         const flaw = await this.#update(advance)
         if (flaw === undefined) return
@@ -85,7 +101,7 @@ export class PartitionCopy {
     })
   }
 
-  /** An error of the cluster fails this partition. Any other, as one of the location, fails the backup. */
+  /** An error of the cluster fails this partition. Any other error, such as a failed write, fails the backup. */
   async unlessUnavailable(work: () => Promise<void>): Promise<void> {
     try {
       await work()
@@ -95,29 +111,15 @@ export class PartitionCopy {
     }
   }
 
-  /**
-   * Whether a later leader has begun below the end of the base. Unlike records, epochs show that after compaction too.
-   */
-  async #wasTruncated(): Promise<boolean> {
-    const saved = this.#base?.saved
-    if (saved === undefined || saved.leaderEpoch < 0 || saved.listedEpoch === this.source.epoch.first) return false
+  /** Unlike records, leader epochs reveal a truncation even after compaction. */
+  async #readEpochEnd(): Promise<void> {
+    const epoch = this.#base && findEpochToCheck(this.#base, this.source.epoch.first)
+    if (epoch === undefined) return
 
-    const endOffset = await findEndOfEpoch(this.#job.cluster, this.source.name, saved.leaderEpoch)
-    return endOffset >= 0 && endOffset < saved.endOffset
-  }
-
-  /**
-   * Whether the log has been one history since its base. Where the base's last records are gone, the metadata can show
-   * it: a cluster that has the time of that backup has not returned to older metadata, so its epochs have not repeated,
-   * and a leader that lost records would have got a new one.
-   */
-  #continuesHistory(): boolean {
-    if (this.#base === undefined || this.#hasDiverged) return false
-    if (this.#base.saved.endOffset === 0 || this.#series.sharesEndOfBase) return true
-
-    const { first, hasChanged } = this.source.epoch
-    const hasSameLeader = first !== undefined && first === this.#base.saved.listedEpoch && !hasChanged
-    return hasSameLeader && this.#job.lastBackupMs === this.#base.timeMs
+    // Retention raises the reported offset, so the lowest response counts.
+    const endOffset = await findEndOfEpoch(this.#job.cluster, this.source.name, epoch)
+    const isLower = endOffset >= 0 && endOffset < this.#epochEndOffset
+    if (this.#epochEndOffset < 0 || isLower) this.#epochEndOffset = endOffset
   }
 
   /** Updates the series, and follows the log's start while retention moves it towards the listed end. */
@@ -141,14 +143,8 @@ export class PartitionCopy {
   }
 
   #beginNextSeries(flaw: Flaw): void {
-    this.#hasDiverged ||= flaw === 'diverged'
-
-    const warning = WARNINGS[flaw]
-    if (warning !== undefined)
-      this.#job.reporter.warn(`${this.source.key} ${warning}, and is copied from its start again.`)
-
-    if (this.#series.bytes > 0) this.#wasted.push(this.#series)
-    if (this.#wasted.length >= WASTED_COPIES_MAX)
+    this.#abandoned.push({ series: this.#series, flaw })
+    if (this.#abandoned.filter(({ series }) => series.bytes > 0).length >= WASTED_COPIES_MAX)
       this.failure = `Its records changed during each of ${WASTED_COPIES_MAX} copies. Raise its delete.retention.ms.`
     this.#series = new Series(this.#job, this.source, this.#series.number + 1)
   }

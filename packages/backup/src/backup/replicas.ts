@@ -6,6 +6,7 @@ import { partitionKey } from '@odradek/client/admin'
 import { countMachines } from '@odradek/placement'
 import type { SavedTopic } from '../archive/manifest.ts'
 import type { Job } from '../job.ts'
+import { report } from '../steps.ts'
 
 /** By the key of each partition. */
 export type Moves = ReadonlyMap<string, PartitionReassignment>
@@ -20,15 +21,14 @@ export async function withMoves<T>(job: Job, describe: () => Promise<T>): Promis
   return { described, moves: new Map([...(before ?? []), ...(after ?? [])]) }
 }
 
-/** Undefined without an answer: a cluster that has lost its controller needs a backup most. */
+/** Undefined without a response: a cluster that has lost its controller needs a backup most. */
 async function listMoves({ admin, reporter }: Job): Promise<Moves | undefined> {
   try {
     return await admin.listPartitionReassignments(undefined, { timeoutMs: CONTROLLER_TIMEOUT_MS })
   } catch (error) {
     if (!(error instanceof KafkaError)) throw error
 
-    const cost = 'A topic that is being moved may be saved with too many replicas'
-    reporter.warn(`${cost}, because the controller does not list the moves: ${errorText(error)}`)
+    report(reporter, [{ code: 'SOURCE_REASSIGNMENTS_UNKNOWN', problem: errorText(error) }])
     return undefined
   }
 }

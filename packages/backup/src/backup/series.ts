@@ -2,7 +2,6 @@
 //
 // A series is continued only with evidence (evidence.ts). Without it `update` returns a flaw, and the partition is
 // copied into the next series. Earlier backups keep theirs.
-import { SHARE_STATE_TOPIC } from '@odradek/base'
 import type { Chunk } from '../archive/archive.ts'
 import type { SavedLog, SavedPartition, Tail } from '../archive/manifest.ts'
 import { findMissingRanges, type OffsetRange } from '../archive/ranges.ts'
@@ -12,7 +11,7 @@ import { compare, hasTail, takeTail } from './evidence.ts'
 import { hasGaps, type Piece, recordCount, type SourceLog } from './source-log.ts'
 
 export type Flaw =
-  /** The cluster has other records at the saved offsets. */
+  /** The cluster has different records at the saved offsets. */
   | 'diverged'
   /** Chunks are missing or damaged, and the cluster no longer has just what they had. */
   | 'damaged'
@@ -23,7 +22,7 @@ export type Flaw =
 
 /** A series with fewer removed records is not worth a new copy. */
 const OUTGROWN_RECORDS_MIN = 10_000
-/** After such a pause between two fetches, the leader may have been restarted with other files. */
+/** After such a pause between two fetches, the leader may have been restarted with a rolled-back log. */
 const PAUSE_MS = 250
 
 export class Series {
@@ -32,10 +31,10 @@ export class Series {
   bytes = 0
   /** Counts the fetches of this run that had offsets without a record. */
   gaps = 0
-  /**
-   * The cluster still has the last batch of the base. Without it, a table can be right and its past be of another
-   * history.
-   */
+  /** The offsets that the cluster deleted before this series had them. */
+  missedOffsets = 0
+  wasRefilled = false
+  /** The cluster still has the last batch of the base, which proves that both have the same history. */
   sharesEndOfBase = false
   readonly #job: BackupJob
   readonly #source: SourceLog
@@ -85,14 +84,14 @@ export class Series {
     return this.#startOffset === this.#endOffset
   }
 
-  /** Brings the series to the listed offsets. It can be called again, also after it has thrown. */
+  /** Brings the series to the listed offsets. It can be called again, even after it has thrown. */
   async update(advance: Advance): Promise<Flaw | undefined> {
     const { listed, isCompacted } = this.#source
     if (this.#endOffset > Math.max(listed.start, listed.end)) return 'diverged'
-    // Deleted records are back, as after a return to older files.
+    // Deleted records are back, as after a rollback of the data directory.
     if (listed.start < this.#startOffset) return await this.#abandon()
 
-    this.#dropDeleted()
+    this.skipDeleted()
     if (listed.start >= listed.end) return undefined
 
     const flaw = (await this.#open()) ?? (await this.#copyNew(advance))
@@ -102,16 +101,13 @@ export class Series {
     return this.#needsComparison || isComparisonDue ? await this.#compare() : undefined
   }
 
-  #dropDeleted(): void {
-    const { key, name, listed } = this.#source
+  /** Advances the series to the log start offset. */
+  skipDeleted(): void {
+    const { listed } = this.#source
     this.#startOffset = listed.start
     if (listed.start <= this.#endOffset) return
 
-    // The share coordinator deletes only records that later ones replace.
-    if ((this.#base !== undefined || this.#isOpen) && name.topic !== SHARE_STATE_TOPIC) {
-      const offsets = `${this.#endOffset} to ${listed.start - 1}`
-      this.#job.reporter.warn(`${key} has deleted its offsets ${offsets} before a backup had them.`)
-    }
+    if (this.#base !== undefined || this.#isOpen) this.missedOffsets += listed.start - this.#endOffset
     this.#endOffset = listed.start
     this.#leaderEpoch = -1
     this.#tail = undefined
@@ -169,14 +165,12 @@ export class Series {
         if (this.#mayLackTombstones(piece)) return 'damaged'
         await this.#write(piece)
       }
-
-      const offsets = `The offsets ${range.startOffset} to ${range.endOffset - 1} of ${this.#source.key}`
-      this.#job.reporter.warn(`${offsets} were missing or damaged in the backup, and are copied again.`)
+      this.wasRefilled = true
     }
     return undefined
   }
 
-  /** Takes over the chunks of interrupted runs. */
+  /** Reuses the chunks of interrupted runs. */
   async #adopt(chunks: readonly Chunk[]): Promise<Flaw | undefined> {
     const baseEndOffset = this.#endOffset
     for (const chunk of chunks.toSorted((a, b) => a.startOffset - b.startOffset)) {

@@ -1,29 +1,17 @@
-// Decides which topics a backup has, and names those that it leaves out.
+// Describes the topics that a backup copies, and lists those that it omits.
 
-import {
-  holdsBrokerState,
-  OdradekError,
-  SCHEMAS_TOPIC,
-  SHARE_STATE_TOPIC,
-  setAsideTopic,
-  ZERO_UUID
-} from '@odradek/base'
+import { holdsBrokerState, OdradekError, SHARE_STATE_TOPIC, ZERO_UUID } from '@odradek/base'
 import { KafkaError, type TopicDescription } from '@odradek/client'
 import { configResourceKey } from '@odradek/client/admin'
 import { findTopicGap } from '@odradek/operations/whole-lists'
 import { isRestoreMark } from '@odradek/protocol'
 import { COORDINATOR_TOPICS, type LeftOut, type LeftOutTopic, type SavedTopic } from '../archive/manifest.ts'
+import { type TopicChoice, whyUnwanted } from '../catalog/coverage.ts'
+import { backupRefusal } from '../findings/backup-refusal.ts'
 import type { Job } from '../job.ts'
 import { type ConfigEntries, topicSettings } from './cluster-settings.ts'
 import { countReplicas, type Moves, withMoves } from './replicas.ts'
 import type { LogTraits } from './source-log.ts'
-
-export interface TopicChoice {
-  /** Default: all. */
-  readonly topics?: readonly string[]
-  /** Names in which `*` stands for any characters. */
-  readonly excluded?: readonly string[]
-}
 
 export interface SourceTopic {
   readonly saved: Omit<SavedTopic, 'partitions'>
@@ -36,25 +24,14 @@ export interface FoundTopics {
   readonly leftOut: Omit<LeftOut, 'groups'>
 }
 
-export function matchesPattern(name: string, pattern: string): boolean {
-  const literals = pattern.split(/\*+/).map((literal) => literal.replace(/\W/g, '\\$&'))
-  return new RegExp(`^${literals.join('.*')}$`).test(name)
-}
-
-export function whyUnwanted(name: string, { topics, excluded = [] }: TopicChoice): LeftOutTopic['reason'] | undefined {
-  if (excluded.some((pattern) => matchesPattern(name, pattern))) return 'excluded'
-
-  const isSelected = topics?.some((topic) => name === topic || name === setAsideTopic(topic)) ?? true
-  return isSelected || name === SCHEMAS_TOPIC ? undefined : 'notSelected'
-}
-
 export async function findTopics(job: Job, choice: TopicChoice): Promise<FoundTopics> {
   const visible = await job.admin.listTopics({ listInternal: true })
   const gap = await findTopicGap(job.admin, visible.keys())
   const hidden = gap?.hidden ?? []
   const names = [...visible.keys(), ...hidden].filter((name) => !holdsBrokerState(name)).sort()
+  const unknown = choice.topics?.filter((name) => !names.includes(name)) ?? []
+  if (unknown.length > 0) throw backupRefusal({ code: 'SOURCE_TOPIC_UNKNOWN', topics: unknown })
   for (const name of choice.topics ?? []) {
-    if (!names.includes(name)) throw new OdradekError('BACKUP_REFUSED', `There is no topic ${name} to back up.`)
     if (whyUnwanted(name, choice)) throw new OdradekError('USAGE', `${name} is named by both --topic and --exclude.`)
   }
 
@@ -78,6 +55,19 @@ export async function findTopics(job: Job, choice: TopicChoice): Promise<FoundTo
   }
 }
 
+export async function findUnfinishedRestores({ admin }: Job): Promise<string[]> {
+  const resources = Array.from((await admin.listTopics()).keys(), (name) => ({ type: 'TOPIC' as const, name }))
+  const { values, errors } = await admin.describeConfigs(resources, { names: ['retention.ms'] }).outcomes()
+  for (const error of errors.values()) {
+    if (!isAbsentOrDenied(error.code)) throw error
+  }
+  return [...values.values()].filter(({ entries }) => isBeingRestored(entries)).map(({ name }) => name)
+}
+
+const isBeingRestored = (entries: ConfigEntries): boolean => isRestoreMark(Number(entries.get('retention.ms')?.value))
+const isAbsentOrDenied = (code: string): boolean =>
+  code === 'UNKNOWN_TOPIC_OR_PARTITION' || code === 'TOPIC_AUTHORIZATION_FAILED'
+
 /** A topic that does not exist is in neither list. */
 async function describeWanted(job: Job, names: readonly string[]) {
   const { admin } = job
@@ -87,8 +77,7 @@ async function describeWanted(job: Job, names: readonly string[]) {
   )
   const configs = await admin.describeConfigs(resources).outcomes()
   for (const [name, { code, errorCode, message }] of [...described.errors, ...configs.errors]) {
-    const isExpected = code === 'UNKNOWN_TOPIC_OR_PARTITION' || code === 'TOPIC_AUTHORIZATION_FAILED'
-    if (!isExpected) throw new KafkaError(errorCode, { message: `${name}: ${message}` })
+    if (!isAbsentOrDenied(code)) throw new KafkaError(errorCode, { message: `${name}: ${message}` })
   }
 
   const topics: SourceTopic[] = []
@@ -102,8 +91,7 @@ async function describeWanted(job: Job, names: readonly string[]) {
     const entries = configs.values.get(configResourceKey(resource))?.entries
     const mayRead = topic?.authorizedOperations?.includes('READ') ?? true
     if (topic === undefined || entries === undefined || !mayRead) unreadable.push({ name, reason: 'noRight' })
-    else if (isRestoreMark(Number(entries.get('retention.ms')?.value)))
-      unreadable.push({ name, reason: 'beingRestored' })
+    else if (isBeingRestored(entries)) unreadable.push({ name, reason: 'beingRestored' })
     else topics.push(toSourceTopic(topic, entries, moves))
   }
   return { topics, unreadable }

@@ -82,7 +82,12 @@ export class Catalog {
   /** The same question for the cluster's metadata, which diverges in a rollback or a quorum recovery. */
   metadataLineage(earlier: Manifest, later: Manifest): Lineage {
     if ((later.metadataSince ?? 0) > earlier.number) return 'diverged'
-    return (later.continuesSince ?? Infinity) <= earlier.number ? 'continues' : 'unknown'
+    return this.includesMetadata(earlier, later) ? 'continues' : 'unknown'
+  }
+
+  /** Whether the metadata of `later` provably includes every change up to `earlier`, even after a quorum recovery. */
+  includesMetadata(earlier: Manifest, later: Manifest): boolean {
+    return (later.continuesSince ?? Infinity) <= earlier.number
   }
 
   /** False if `later` has its own copy of the offsets that both backups have, so that the two can be compared. */

@@ -1,6 +1,7 @@
 // What a backup covers: the topics that it was asked to copy, and whether it can replace an older backup.
 import { SCHEMAS_TOPIC, setAsideTopic } from '@odradek/base'
 import { COORDINATOR_TOPICS, type Manifest, mayLackTopic, type SavedTopic } from '../archive/manifest.ts'
+import { describeFinding, type Finding } from '../findings/findings.ts'
 
 export interface TopicChoice {
   /** Default: all topics. */
@@ -36,7 +37,7 @@ export const coversTopic = (manifest: Manifest, name: string): boolean =>
   wantsTopic(manifest, name) && !mayLackTopic(manifest.leftOut, name)
 
 /** Whether the backup is known to have been made without --topic. */
-export const isClusterWide = ({ leftOut }: Manifest): boolean => leftOut !== undefined && !leftOut.selection
+const isClusterWide = ({ leftOut }: Manifest): boolean => leftOut !== undefined && !leftOut.selection
 
 /** Whether `later` covers every topic, partition and group that `old` has. */
 export function replaces(later: Manifest, old: Manifest): boolean {
@@ -49,4 +50,46 @@ export function replaces(later: Manifest, old: Manifest): boolean {
     if (copy === undefined) return coversTopic(later, name)
     return partitions.every(({ failure }, index) => failure || !copy.partitions.at(index)?.failure)
   })
+}
+
+/** What the backup should have and lacks. Any gap makes it partial. */
+export function findGaps({ topics, leftOut }: Manifest): Finding[] {
+  const gaps: Finding[] = []
+  for (const { name: topic, partitions } of topics) {
+    for (const [partition, { failure }] of partitions.entries()) {
+      if (failure) gaps.push({ code: 'SOURCE_PARTITION_UNREADABLE', topic, partition, problem: failure.reason })
+    }
+  }
+
+  for (const { name: topic, reason } of leftOut?.topics ?? []) {
+    if (reason === 'beingRestored') gaps.push({ code: 'SOURCE_TOPIC_RESTORING', topic })
+    if (reason === 'noRight' && !COORDINATOR_TOPICS.includes(topic)) gaps.push({ code: 'SOURCE_TOPIC_DENIED', topic })
+  }
+  if (leftOut?.hiddenTopics === 'unknown' && !leftOut.selection) gaps.push({ code: 'SOURCE_TOPICS_HIDDEN' })
+  for (const { group, reason } of leftOut?.groups ?? []) {
+    gaps.push({ code: 'SOURCE_GROUP_UNREADABLE', group, problem: reason })
+  }
+  return gaps
+}
+
+/** Neither partial, nor made with --topic. */
+export const isComplete = (manifest: Manifest): boolean => isClusterWide(manifest) && findGaps(manifest).length === 0
+
+/** Whether the backup has fully copied every topic of `choice` that existed. */
+export function coversChoice(manifest: Manifest, { topics, excluded = [] }: TopicChoice): boolean {
+  const { leftOut } = manifest
+  if (leftOut === undefined || findGaps(manifest).length > 0) return false
+
+  const selectsAll = !leftOut.selection || topics?.every((name) => leftOut.selection?.includes(name)) === true
+  return selectsAll && leftOut.exclusions.every((pattern) => excluded.includes(pattern))
+}
+
+/** A row of `odradek backup --list`. */
+export function summarizeBackup(manifest: Manifest) {
+  const { leftOut, clusterId } = manifest
+  const problems = findGaps(manifest).map(describeFinding)
+  let state = leftOut?.topics.some(({ name }) => !COORDINATOR_TOPICS.includes(name)) ? 'selection' : 'whole'
+  if (leftOut === undefined) state = 'unknown'
+  if (problems.length > 0) state = 'partial'
+  return { state, clusterId, names: userTopics(manifest).map(({ name }) => name), leftOut: leftOut?.topics, problems }
 }

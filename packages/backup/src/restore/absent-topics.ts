@@ -1,7 +1,7 @@
 // Names the topics and records that the chosen backups lack, although the user may expect them.
 import type { ListedBackup } from '../archive/archive.ts'
 import type { Manifest } from '../archive/manifest.ts'
-import { findCoverage, findVanished } from '../backup/prune.ts'
+import { Catalog } from '../catalog/catalog.ts'
 import { type Copy, describeBackup, type History, leftOutTopics } from './history.ts'
 import type { Planning } from './options.ts'
 
@@ -133,7 +133,7 @@ export async function warnOfVanished(
 
   const known = [...sources.map(({ topic }) => topic), ...leftOutTopics(base)].map(({ name }) => name)
   const named = new Set([...known, ...(options.skippedTopics ?? [])])
-  const later = [findCoverage(base)]
+  const later = [base]
 
   // What has vanished since `continuesSince` was deleted.
   const doubtful = backups.filter(({ number }) => number < base.number && number <= (base.continuesSince ?? Infinity))
@@ -142,8 +142,10 @@ export async function warnOfVanished(
     if (manifest === undefined) continue
 
     const held = listed.isHeld ? await archive.readLostTopics(listed) : []
-    const vanished = findVanished(manifest, later).filter((name) => !named.has(name) && !held.includes(name))
-    later.push(findCoverage(manifest))
+    const vanished = new Catalog([])
+      .findVanished(manifest, later)
+      .filter((name) => !named.has(name) && !held.includes(name))
+    later.push(manifest)
     if (vanished.length === 0) continue
 
     const doubt = `${vanished.join(', ')} is not restored, and nothing proves that it was deleted`

@@ -3,7 +3,7 @@
 import { recordBackup } from '@odradek/operations/last-backup'
 import { CommandSetting } from '@odradek/protocol'
 import type { Manifest } from '../archive/manifest.ts'
-import { SERVICE_TOPICS } from '../backup/cluster-traces.ts'
+import { SERVICE_TOPICS } from '../backup/cluster-status.ts'
 import type { Job } from '../job.ts'
 import { hasCode } from '../steps.ts'
 import type { Brokers } from './brokers.ts'

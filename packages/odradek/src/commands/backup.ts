@@ -1,7 +1,16 @@
-// odradek backup: adds a backup to a location, lists its backups, or verifies them.
-import { type BackupOptions, backUp, COORDINATOR_TOPICS, type Job, listProblems, verify } from '@odradek/backup'
-import { counted, OdradekError } from '@odradek/base'
-import { type CommandSpec, outputOption, readArguments, usageError } from './support/arguments.ts'
+// odradek backup: adds a backup to a location, or lists, verifies, prunes or releases its backups.
+import {
+  type BackupOptions,
+  backUp,
+  type Job,
+  loadCatalog,
+  prune,
+  release,
+  summarizeBackup,
+  verify
+} from '@odradek/backup'
+import { counted } from '@odradek/base'
+import { type Arguments, type CommandSpec, outputOption, readArguments, usageError } from './support/arguments.ts'
 import { withArchive, withJob } from './support/backup-job.ts'
 import type { CommandIo } from './support/io.ts'
 import { type Form, outputForm, print } from './support/output.ts'
@@ -11,26 +20,37 @@ type Stored = Pick<Job, 'archive' | 'reporter'>
 export const spec: CommandSpec = {
   usage: 'backup LOCATION',
   about:
-    'Copies a running cluster to a folder or to s3://BUCKET/PREFIX. Each further run adds what is new.\nExit code 1 also when the backup is partial.',
+    'Backs up a running cluster to a folder or to s3://BUCKET/PREFIX. Later backups are incremental.\n' +
+    '--list, --verify, --prune and --release need no cluster.',
   least: 1,
   most: 1,
   options: {
-    topic: { value: 'NAME', isMany: true, help: 'only this topic, and the schemas (default: all topics)' },
-    exclude: { value: 'NAME', isMany: true, help: 'not this topic; * stands for any characters' },
+    topic: { value: 'NAME', isMany: true, help: 'back up only this topic and the schemas (default: all topics)' },
+    exclude: { value: 'NAME', isMany: true, help: 'omit this topic; * matches any characters' },
     keep: {
       value: 'N|AGE',
       isMany: true,
-      help: 'then prune all but the last N backups, or those of an age such as 30d'
+      help: 'keep the last N backups, or those within an age such as 30d, and prune the rest'
     },
-    full: { help: 'copy everything again, and rely on no earlier backup' },
-    'dry-run': { help: 'show what would be copied and pruned, write nothing' },
-    list: { help: 'list the backups of the location; needs no cluster' },
-    verify: { help: 'check every checksum of the location; needs no cluster' },
+    full: { help: 'copy everything again instead of making an incremental backup' },
+    'dry-run': { help: 'show what would be copied and pruned, without changing anything' },
+    list: { help: 'list the backups' },
+    verify: { help: 'verify every checksum' },
+    prune: { help: 'apply --keep without making a backup; works on a full disk' },
+    release: { value: 'NUMBER', isMany: true, help: 'allow --keep to prune this held backup' },
     output: outputOption.output
-  }
+  },
+  exitCodes: { 1: 'the command failed, the backup is partial, damage was found, or --prune was deferred' }
 }
 
-const OPTIONS_OF_A_RUN = ['topic', 'exclude', 'keep', 'full', 'dry-run']
+const BACKUP_OPTIONS = ['topic', 'exclude', 'keep', 'full', 'dry-run']
+/** The options that select another action than a backup, each with the backup options that it accepts. */
+const MODES: Record<string, readonly string[]> = {
+  list: [],
+  verify: [],
+  release: [],
+  prune: ['keep', 'topic', 'dry-run']
+}
 const DAY_MS = 86_400_000
 const UNIT_MS: Record<string, number> = {
   s: 1000,
@@ -48,12 +68,11 @@ export async function backup(argv: readonly string[], io: CommandIo): Promise<nu
   const args = readArguments(spec, argv, io)
   if (args === undefined) return 0
   const form = outputForm(args, io)
-  const modes = [args.has('list'), args.has('verify'), OPTIONS_OF_A_RUN.some((name) => args.has(name))]
-  if (modes.filter(Boolean).length > 1)
-    throw usageError(`--list and --verify go neither with each other nor with --${OPTIONS_OF_A_RUN.join(', --')}`)
+  checkMode(args)
 
   if (args.has('list')) return await withArchive(args, io, (stored) => list(stored, form, io))
   if (args.has('verify')) return await withArchive(args, io, (stored) => check(stored, io))
+  if (args.has('release')) return await withArchive(args, io, (stored) => releaseAll(stored, args.texts('release'), io))
 
   const options: BackupOptions = {
     topics: args.has('topic') ? args.texts('topic') : undefined,
@@ -62,10 +81,17 @@ export async function backup(argv: readonly string[], io: CommandIo): Promise<nu
     isFull: args.has('full'),
     isDryRun: args.has('dry-run')
   }
+  if (args.has('prune')) return await withArchive(args, io, (stored) => pruneOnly(stored, options, form, io))
   return await withJob(args, io, (job) => run(job, options, form, io))
 }
 
-/** `m` is no unit: somebody who means months would lose all backups that are older than minutes. */
+function checkMode(args: Arguments): void {
+  const [mode, ...others] = [...Object.keys(MODES), ...BACKUP_OPTIONS].filter((name) => args.has(name))
+  const conflict = mode in MODES ? others.find((name) => !MODES[mode].includes(name)) : undefined
+  if (conflict !== undefined) throw usageError(`--${mode} cannot be combined with --${conflict}`)
+}
+
+/** `m` is not a unit: read as minutes, it would delete the backups of a user who means months. */
 function parseKeep(texts: readonly string[]): BackupOptions['keep'] {
   const keep: { count?: number; ageMs?: number } = {}
   for (const text of texts) {
@@ -87,58 +113,62 @@ async function run(job: Job, options: BackupOptions, form: Form, io: CommandIo):
 
   const state = problems.length === 0 ? 'finished' : 'partial'
   io.err(options.isDryRun ? 'Nothing was written.\n' : `Backup ${number} is ${state}: ${sizeText(bytes)} copied.\n`)
-  if (pruned.length > 0)
-    io.err(
-      `${options.isDryRun ? 'Would prune' : 'Pruned'} ${counted(pruned.length, 'backup')}: ${pruned.join(', ')}.\n`
-    )
+  if (pruned.length > 0) io.err(describePruned(pruned, options))
   return problems.length === 0 ? 0 : 1
 }
 
-async function list({ archive, reporter }: Stored, form: Form, io: CommandIo): Promise<number> {
-  const rows = []
-  let exitCode = 0
-  for (const listed of await archive.requireBackups(reporter.warn)) {
-    const manifest = await archive.readManifest(listed).catch((error: unknown) => {
-      if (!(error instanceof OdradekError) || error.code !== 'BACKUP_DAMAGED') throw error
-      reporter.warn(error.message)
-      exitCode = 1
-    })
-    if (manifest === undefined) continue
+function describePruned(pruned: readonly number[], { isDryRun }: BackupOptions): string {
+  if (pruned.length === 0) return 'No backup was pruned.\n'
+  return `${isDryRun ? 'Would prune' : 'Pruned'} ${counted(pruned.length, 'backup')}: ${pruned.join(', ')}.\n`
+}
 
-    const { number, timeMs, clusterId, topics, leftOut } = manifest
-    const names = topics.map(({ name }) => name).filter((name) => !COORDINATOR_TOPICS.includes(name))
-    const problems = listProblems(manifest)
+async function pruneOnly(stored: Stored, options: BackupOptions, form: Form, io: CommandIo): Promise<number> {
+  const { keep } = options
+  if (keep === undefined) throw usageError('--prune needs --keep, as in --prune --keep 30d')
 
-    const leavesOut = leftOut?.topics.some(({ name }) => !COORDINATOR_TOPICS.includes(name))
-    let state = leavesOut ? 'selection' : 'whole'
-    if (leftOut === undefined) state = 'unknown'
-    if (problems.length > 0) state = 'partial'
+  const { decisions, pruned, isDeferred } = await prune(stored, { ...options, keep })
+  const rows = decisions.map(({ backup: { number, manifest }, ...decision }) => ({
+    backup: number,
+    time: new Date(manifest.timeMs).toISOString(),
+    ...decision
+  }))
+  print({ rows, columns: ['backup', 'time', 'keep', 'reasons'] }, form, io)
+  io.err(describePruned(pruned, options))
+  return isDeferred ? 1 : 0
+}
 
-    const time = new Date(timeMs).toISOString()
-    rows.push({
-      backup: number,
-      time,
-      topics: names.length,
-      state,
-      held: listed.isHeld === true,
-      lost: listed.isHeld ? await archive.readLostTopics(listed) : [],
-      clusterId,
-      names,
-      leftOut: leftOut?.topics,
-      problems
-    })
+async function releaseAll(stored: Stored, numbers: readonly string[], io: CommandIo): Promise<number> {
+  const invalid = numbers.find((text) => !/^\d+$/.test(text))
+  if (invalid !== undefined) throw usageError(`--release takes the number of a backup, not "${invalid}"`)
+
+  for (const number of numbers) {
+    await release(stored, Number(number))
+    io.err(`Released backup ${number}: --keep can now prune it. The next backup updates odradek doctor.\n`)
   }
+  return 0
+}
 
-  const ofHolds = rows.some(({ held }) => held) ? ['held', 'lost'] : []
-  print({ rows, columns: ['backup', 'time', 'topics', 'state', ...ofHolds] }, form, io)
-  return exitCode
+async function list({ archive, reporter }: Stored, form: Form, io: CommandIo): Promise<number> {
+  await archive.requireBackups(reporter.warn)
+  const { backups, damaged } = await loadCatalog(archive)
+  for (const { problem } of damaged) reporter.warn(problem)
+
+  const rows = backups.map(({ number, manifest, isHeld = false, lostTopics }) => {
+    const { state, ...summary } = summarizeBackup(manifest)
+    const time = new Date(manifest.timeMs).toISOString()
+    const lost = isHeld ? lostTopics : []
+    return { backup: number, time, topics: summary.names.length, state, held: isHeld, lost, ...summary }
+  })
+  const holdColumns = rows.some(({ held }) => held) ? ['held', 'lost'] : []
+  print({ rows, columns: ['backup', 'time', 'topics', 'state', ...holdColumns] }, form, io)
+  return damaged.length === 0 ? 0 : 1
 }
 
 async function check(stored: Stored, io: CommandIo): Promise<number> {
   const { backups, bytes, problems } = await verify(stored)
   for (const problem of problems) io.out(`${problem}\n`)
   if (problems.length > 0) {
-    io.err('Make a backup now: it copies again what the cluster still has.\n')
+    io.err('Make a backup now: it replaces the damaged data that the cluster still has.\n')
     return 1
   }
   io.out(`No damage in ${counted(backups, 'backup')} with ${sizeText(bytes)} of records.\n`)

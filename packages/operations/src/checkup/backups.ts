@@ -1,4 +1,4 @@
-// Tells the age of the last good backup, warns when it is too old, and finds held backups and unfinished restores.
+// Reports the age of the last good backup, warns when it is too old, and finds held backups and unfinished restores.
 
 import { counted } from '@odradek/base'
 import { defaultBackupAgeMsMax } from '@odradek/config'
@@ -59,9 +59,9 @@ export async function heldBackupFindings({ admin }: Clients): Promise<Finding[]>
   return createFinding('backup-held', 'warning', objects, () => ({
     what: `The cluster may have lost records that backup ${listed(numbers)} still has`,
     advice:
-      'odradek backup LOCATION --list names the topics. Get them with odradek restore LOCATION --backup NUMBER --topic NAME ' +
-      '--as NEW. Then give that backup up: delete this object in its location, and run the next backup. ' +
-      `If this finding stays then, run: kafka-configs --alter --broker-defaults --delete-config ${HELD_BACKUPS_SETTING}`
+      'List the topics with odradek backup LOCATION --list, and recover them with odradek restore LOCATION --backup NUMBER ' +
+      `--topic NAME --as NEW. Then run odradek backup LOCATION --release ${numbers[0]}. The next backup clears this finding. ` +
+      `If the location no longer exists, run: kafka-configs --alter --broker-defaults --delete-config ${HELD_BACKUPS_SETTING}`
   }))
 }
 
@@ -74,7 +74,7 @@ export async function restoreFindings({ admin }: Clients, topics: Iterable<strin
   if (marked.length === 0 && failure !== undefined) throw failure
 
   return createFinding('restore-unfinished', 'error', marked.map(({ name }) => name).sort(), () => ({
-    what: `The restore of ${counted(marked.length, 'topic')} has not finished: records may be missing, and producers are refused`,
-    advice: 'If no odradek restore runs, repeat its command, which continues, or delete these topics.'
+    what: `The restore of ${counted(marked.length, 'topic')} has not finished: records may be missing, and producers are rejected`,
+    advice: 'If odradek restore is no longer running, repeat its command to resume it, or delete these topics.'
   }))
 }

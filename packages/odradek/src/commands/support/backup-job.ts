@@ -18,6 +18,7 @@ export function createReporter(io: CommandIo): Reporter & { clear(): void } {
   return {
     clear,
     warn: say,
+    note: say,
     progress(step, { done, total }) {
       if (step !== begun.step || done <= begun.done) begun = { step, atMs: Date.now(), done }
       // What an earlier run has done says nothing about the speed.
