@@ -49,7 +49,8 @@ scenario('the remedies for full disks', { brokers: 1, isCombined: true, settings
     const enlarge = () => Object.assign(conditions, { capacityBytes: 1e9 })
     for (const remedy of [enlarge, () => site.configure('orders', 'retention.bytes', 20_000)]) {
       fillUp()
-      if (isFull) await follow(site, 'disks-full', /Free some space.*lower the retention.*by itself/, remedy)
+      if (isFull)
+        await follow(site, 'disks-full', /Free some space.*lower the retention.*orders: [\d.]+ MiB.*by itself/, remedy)
       else await follow(site, 'disks-nearly-full', /Free some space.*retention.bytes/, remedy)
       await site.fill(10, 'orders')
     }

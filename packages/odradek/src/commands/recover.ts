@@ -65,6 +65,8 @@ Recover no other node. Next:
   2. Start the other survivors. A partition gets a leader when all its surviving replicas run.
   3. Replace each lost node: odradek start --host NAME --join THIS_BROKER --replace ID, with --voter until three vote.
      Producers with acks=all wait until min.insync.replicas replicas are in sync.
+     Retention and compaction can pause until each lost node is replaced or removed.
+  4. Restart producers that fail with OUT_OF_ORDER_SEQUENCE_NUMBER. Their last records were lost.
 `
 
 export const rejoin: Verb = {
@@ -144,9 +146,9 @@ function describePlan({ voter, formerVoters, copies, survivors, outOfSync, witho
       : `Other survivors: ${survivors.join(', ')}. The best copy has the highest epoch, and then the highest offset.`,
     '',
     'What may be lost:',
-    '  Changes of topics, settings, users and ACLs after that time. Check retention, and rights that were revoked.',
-    '  Records that only the lost nodes had. As far as this copy knows, acks=all has protected all except:',
-    `  Partitions whose surviving replicas were behind: ${outOfSync.toSorted().join(', ') || 'none'}`,
+    '  Changes to topics, settings, users and ACLs after that time. Check retention settings and revoked permissions.',
+    '  Records of ANY partition, even with acks=all, if the cluster kept running without the survivors after that time.',
+    `  Partitions whose surviving replicas were already behind at that time: ${outOfSync.toSorted().join(', ') || 'none'}`,
     `  Partitions without a surviving replica: ${withoutReplica.toSorted().join(', ') || 'none'}`
   )
   return `${lines.join('\n')}\n\n`

@@ -12,6 +12,7 @@ const GIB = 1024 ** 3
 const FREE_SHARE = 0.1
 const FREE_BYTES = 20 * GIB
 
+const LARGEST_TOPICS_MAX = 3
 const CONNECT_MS = 5000
 
 /**
@@ -67,6 +68,8 @@ export async function brokerFindings(
       .filter((one) => isNearlyFull(one) && isFull(one) === wanted)
       .map((one) => `${one.place} (${free(one)} free)`)
   )
+  const lowOnSpace = [...values].filter(([, found]) => found.some(isNearlyFull)).map(([id]) => Number(id))
+  const largest = lowOnSpace.length === 0 ? '' : await describeLargestTopics(admin, lowOnSpace)
   return [
     ...createFinding('brokers-away', 'warning', away, () => ({
       what: `${counted(away.length, 'broker is', 'brokers are')} registered but down`,
@@ -83,16 +86,27 @@ export async function brokerFindings(
       advice: 'Look at the disk (dmesg, iostat) or its network. The broker uses it again by itself when its writes end.'
     })),
     ...createFinding('disks-full', 'error', exhausted, () => ({
-      what: `${counted(exhausted.length, 'log directory is', 'log directories are')} full: it accepts no records, and partitions without another replica in sync cannot be written`,
-      advice:
-        'Free some space or enlarge the disk, or lower the retention of large topics (kafka-log-dirs --describe). Odradek goes on by itself; Apache Kafka needs a restart.'
+      what: `${counted(exhausted.length, 'log directory is', 'log directories are')} full: writes fail for partitions that have no other in-sync replica`,
+      advice: `Free some space or enlarge the disk, or lower the retention of large topics (${largest}). Odradek resumes by itself; Apache Kafka needs a restart.`
     })),
     ...createFinding('disks-nearly-full', 'warning', full, () => ({
       what: `${counted(full.length, 'log directory is', 'log directories are')} on a disk that is nearly full: a broker without free space refuses records`,
-      advice:
-        'Free some space, or lower retention.ms or retention.bytes of large topics: kafka-log-dirs --describe shows their sizes.'
+      advice: `Free some space, or lower retention.ms or retention.bytes of large topics (${largest}).`
     }))
   ]
+}
+
+/** The topics that use the most space in the full or nearly full directories of these brokers. */
+async function describeLargestTopics(admin: Clients['admin'], brokerIds: readonly number[]): Promise<string> {
+  const { values } = await admin.describeLogDirs(brokerIds).outcomes()
+  const sizes = new Map<string, number>()
+  for (const { replicas } of [...values.values()].flat().filter(isNearlyFull)) {
+    for (const { topic, size } of replicas.values()) sizes.set(topic, (sizes.get(topic) ?? 0) + size)
+  }
+
+  const largest = [...sizes].sort(([, a], [, b]) => b - a).slice(0, LARGEST_TOPICS_MAX)
+  const described = largest.map(([topic, size]) => `${topic}: ${(size / 1024 ** 2).toFixed(1)} MiB`)
+  return [...described, 'see kafka-log-dirs --describe'].join('; ')
 }
 
 /** A node that runs without one of its cores must not be removed for that. */

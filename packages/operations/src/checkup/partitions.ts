@@ -105,10 +105,13 @@ async function belowMinimum(admin: Clients['admin'], reduced: readonly Partition
     const least = Number(values.get(`TOPIC:${topic}`)?.entries.get('min.insync.replicas')?.value ?? 1)
     return inSyncReplicas.length < Math.min(least, replicas.length)
   })
+  const hasStoppedBroker = found.some(({ replicas }) => replicas.some(({ host }) => host === ''))
+  const remedy = hasStoppedBroker
+    ? 'Start the missing brokers'
+    : 'All their brokers are running, so check for full or slow disks and for network problems'
   return createFinding('partitions-under-min-isr', 'error', names(found), () => ({
     what: `${counted(found.length, 'partition has', 'partitions have')} fewer replicas in sync than min.insync.replicas: producers with acks=all are refused there`,
-    advice:
-      'Start the missing brokers. With a lower min.insync.replicas producers can continue, with fewer copies of their records.'
+    advice: `${remedy}. With a lower min.insync.replicas producers can continue, with fewer copies of their records.`
   }))
 }
 
