@@ -31,7 +31,7 @@ export function silentFindings(brokers: readonly (number | string)[], nodes: rea
   const addresses = nodes.filter(({ id }) => ids.includes(String(id))).map(formatAddress)
   return createFinding('brokers-silent', 'error', ids, () => ({
     what: `${counted(ids.length, 'broker does', 'brokers do')} not answer`,
-    advice: `Look at their processes and logs, and whether their advertised.listeners (${addresses.slice(0, EXAMPLES_MAX).join(', ')}) can be reached from here.`
+    advice: `Check their processes and logs, and whether their advertised.listeners (${addresses.slice(0, EXAMPLES_MAX).join(', ')}) can be reached from here.`
   }))
 }
 
@@ -79,11 +79,12 @@ export async function brokerFindings(
     ...createFinding('log-directories-offline', 'error', offline, () => ({
       what: `${counted(offline.length, 'log directory is', 'log directories are')} offline: its replicas are not served`,
       advice:
-        "Look for the disk's error in the broker's log, repair or replace the disk, and start the broker again. A new disk first needs kafka-storage format --ignore-formatted; a start prints the whole command."
+        "Look for the disk's error in the broker's log, repair or replace the disk, and start the broker again. A new disk first needs kafka-storage format --ignore-formatted; the broker prints the full command at startup."
     })),
     ...createFinding('log-directories-hanging', 'error', hanging, () => ({
-      what: `${counted(hanging.length, 'log directory hangs', 'log directories hang')}: other replicas lead its partitions, and those without one wait`,
-      advice: 'Look at the disk (dmesg, iostat) or its network. The broker uses it again by itself when its writes end.'
+      what: `${counted(hanging.length, 'log directory hangs', 'log directories hang')}: leadership moves to other replicas, and partitions without another replica are blocked`,
+      advice:
+        'Look at the disk (dmesg, iostat) or its network. The broker uses it again by itself when the pending writes complete.'
     })),
     ...createFinding('disks-full', 'error', exhausted, () => ({
       what: `${counted(exhausted.length, 'log directory is', 'log directories are')} full: writes fail for partitions that have no other in-sync replica`,

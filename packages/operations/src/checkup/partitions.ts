@@ -32,7 +32,7 @@ export function replicaFindings(
       advice: leaderAdvice(offline)
     })),
     ...createFinding('partitions-under-replicated', 'warning', names(behind), () => ({
-      what: `${counted(behind.length, 'partition has', 'partitions have')} fewer replicas in sync than planned`,
+      what: `${counted(behind.length, 'partition has', 'partitions have')} out-of-sync replicas (under-replicated)`,
       advice: laggingAdvice(behind, missingReplicas)
     }))
   ]
@@ -43,7 +43,7 @@ function laggingAdvice(behind: readonly PartitionInfo[], missingReplicas: (one: 
   const missing = (one: PartitionInfo) => one.replicas.filter(({ id }) => missingReplicas(one).includes(id))
   const isRunning = ({ host }: Node): boolean => host !== ''
   const checkFollowers = (followers: readonly Node[]): string =>
-    `Check the brokers that lag or are down: broker ${listed(followers.map(({ id }) => id))}. A replica that cannot catch up has an ERROR with the remedy in its broker's log.`
+    `Check the brokers that lag or are down: broker ${listed(followers.map(({ id }) => id))}. If a replica cannot catch up, its broker logs an ERROR that explains the fix.`
 
   const followers = behind.flatMap(missing)
   const lagging = behind.filter((one) => missing(one).some(isRunning))
@@ -51,7 +51,7 @@ function laggingAdvice(behind: readonly PartitionInfo[], missingReplicas: (one: 
   const isLeaderAlone = countMachines(leaders) === 1 && lagging.every((one) => countMachines(one.inSyncReplicas) === 1)
   if (!isLeaderAlone) return checkFollowers(followers)
 
-  const checkLeader = `Check whether other brokers reach the leader, broker ${listed(leaders.map(({ id }) => id))}, at its advertised.listeners: its followers run, and lag behind no other.`
+  const checkLeader = `Check whether other brokers reach the leader, broker ${listed(leaders.map(({ id }) => id))}, at its advertised.listeners: its followers are running, and are in sync with all other leaders.`
   // A single follower that lags may as well be at fault itself.
   const suspects =
     countMachines(followers.filter(isRunning)) === 1 ? followers : followers.filter((one) => !isRunning(one))
@@ -70,7 +70,7 @@ function leaderAdvice(offline: readonly PartitionInfo[]): string {
   const withoutLog = offline.flatMap(({ offlineReplicas }) => offlineReplicas.map(({ id }) => id))
   if (withoutLog.length > 0)
     return `Their brokers run, but broker ${listed(withoutLog)} cannot use its logs: a disk is missing, full or has failed, or the topic is tiered. Mount or repair the disk; the broker's log has an ERROR with the remedy. If the disk is lost, delete the topic and restore it from a backup.`
-  return `Their brokers run, and the controller waits until it knows the most complete log; its log says for which broker.${lastResort}`
+  return `Their brokers are running, but the controller waits until it knows the most complete log. The controller's log shows which broker it is waiting for.${lastResort}`
 }
 
 /** The metadata still names a killed broker as the leader of its partitions. */
@@ -128,8 +128,8 @@ async function fewerThanMinimum(admin: Clients['admin'], partitions: readonly Pa
   const found = narrow.filter(({ topic, replicas }) => replicas.length < minimum(topic))
   const topics = [...new Set(found.map(({ topic }) => topic))]
   return createFinding('topics-few-replicas', 'warning', topics, () => ({
-    what: `${counted(topics.length, 'topic has', 'topics have')} fewer replicas than min.insync.replicas: acks=all waits for fewer copies there`,
-    advice: `Give each more, as with odradek topic replicas ${topics[0]} ${Math.min(machines, minimum(topics[0]) + 1)}, or a lower min.insync.replicas of its own.`
+    what: `${counted(topics.length, 'topic has', 'topics have')} fewer replicas than min.insync.replicas: acks=all waits for fewer replicas than configured`,
+    advice: `Increase the replication factor of each topic, for example with odradek topic replicas ${topics[0]} ${Math.min(machines, minimum(topics[0]) + 1)}, or set a lower topic-level min.insync.replicas.`
   }))
 }
 
@@ -142,7 +142,7 @@ function aloneInternal(partitions: readonly PartitionInfo[]): Finding[] {
   const topics = machines < 2 ? [] : [...new Set(alone.map(({ topic }) => topic))]
   return createFinding('internal-topics-alone', 'warning', topics, () => ({
     what: `${counted(topics.length, 'internal topic has', 'internal topics have')} one replica in a cluster of several brokers: without that broker, groups and transactions stop`,
-    advice: `Give them more: odradek topic replicas ${topics.join(' ')} ${Math.min(3, machines)}`
+    advice: `Increase their replication factor: odradek topic replicas ${topics.join(' ')} ${Math.min(3, machines)}`
   }))
 }
 
@@ -166,7 +166,7 @@ async function grownInternal(admin: Clients['admin'], partitions: readonly Parti
     return count > planned ? [`${name} has ${count} partitions, and ${setting} is ${planned}`] : []
   })
   return createFinding('internal-topics-grown', 'warning', grown, () => ({
-    what: `${counted(grown.length, 'internal topic has', 'internal topics have')} more partitions than planned: if they were added later, groups lose their offsets at the next restart of a broker`,
+    what: `${counted(grown.length, 'internal topic has', 'internal topics have')} more partitions than configured: if they were added later, groups lose their offsets at the next restart of a broker`,
     advice:
       'Before any restart, save the offsets (kafka-consumer-groups --describe --all-groups), and set them again afterwards. If the topic was created like this, correct the setting.'
   }))
