@@ -66,6 +66,17 @@ scenario('a member is not stuck before young records, or if it commits during th
   assert.deepEqual(await examine(site), [], 'only the young record waits')
 })
 
+scenario('an old transaction marker before a young record does not make a member stuck', ONE, async (site) => {
+  const member = await joinAtEnd(site, 'billing')
+  await (await beginTransaction(site, 'writer')).commitTransaction()
+  await member.commitSync([{ ...EVENTS, offset: 1 }])
+  await site.pass(500)
+
+  for (const node of site.cluster.sim.nodes()) node.clockOffsetMs += HOUR_MS
+  await site.clients.producer.send(TOPIC, { value: 'young' })
+  assert.deepEqual(await examine(site), [])
+})
+
 scenario('a young transaction is no finding, and is the obstacle of a group that has reached it', ONE, async (site) => {
   const { clients } = site
   await joinAtEnd(site, 'billing')

@@ -190,25 +190,26 @@ async function withRecords(clients: Clients, groups: readonly Standing[]): Promi
     .filter((one) => !isBlocked(one) && (one.end ?? 0) - one.from <= 100)
   const empty = new Set<Waiting>()
   for (const one of unsure.slice(0, PROBES_MAX)) {
-    if (!(await hasRecord(clients, one))) empty.add(one)
+    if ((await readFirstTimestamp(clients, one)) === undefined) empty.add(one)
   }
   return groups
     .map((group) => ({ ...group, waiting: group.waiting.filter((one) => !empty.has(one)) }))
     .filter(({ waiting }) => waiting.length > 0)
 }
 
-async function hasRecord(
+/** The timestamp of the first committed record that the group has not read. */
+async function readFirstTimestamp(
   { openConsumer }: Clients,
   { topic, partition, from, committedEnd }: Waiting
-): Promise<boolean> {
+): Promise<number | undefined> {
   await using consumer = openConsumer({ 'isolation.level': 'read_committed', 'max.partition.fetch.bytes': 65_536 })
   const one: Partition = { topic, partition }
   consumer.assign([one])
   consumer.seek(one, from)
   for (let polls = 0; polls < POLLS_MAX && (await consumer.position(one)) < committedEnd; polls++) {
-    for (const _ of await consumer.poll({ timeoutMs: POLL_MS })) return true
+    for (const { timestamp } of await consumer.poll({ timeoutMs: POLL_MS })) return timestamp
   }
-  return false
+  return undefined
 }
 
 /** Partitions whose first unread record is old. */
@@ -245,10 +246,18 @@ async function withoutProgress(clients: Clients, groups: readonly Standing[]): P
   const now = new Map(
     await inBatches(groupIds, async (id) => [id, await describeGroup(admin, id).catch(() => undefined)] as const)
   )
-  return old.filter((one) => {
+  const stopped = old.filter((one) => {
     const position = now.get(one.group)?.offsets.find((each) => topicPartitionKey(each) === topicPartitionKey(one))
     // A share group, which has a lag here, finishes later records while one long job holds its offset.
     const hasLessLag = position?.lag !== undefined && position.lag < (one.lag ?? 0)
     return position?.offset === one.offset && !hasLessLag
   })
+
+  // The old offset may belong to a transaction marker or an aborted record, which nobody is waiting to process.
+  const young = await inBatches(stopped.filter((one) => !isBlocked(one)).slice(0, PROBES_MAX), async (one) => {
+    // A partition that cannot be read keeps its finding.
+    const timestamp = await readFirstTimestamp(clients, one).catch(() => undefined)
+    return timestamp !== undefined && world.clock.now() - timestamp < WAITING_MS ? one : undefined
+  })
+  return stopped.filter((one) => !young.includes(one))
 }
