@@ -30,6 +30,7 @@ export type {
   ShardTimers
 } from './runtime/shard.ts'
 export type { DescribedShareGroup } from './share/describe.ts'
+export type { CountedLag } from './share/lag.ts'
 export type { EndOffset, ShareGroups } from './share/share-groups.ts'
 export type { StateBatch } from './share-state/batches.ts'
 export type { ShareCoordinatorConfig } from './share-state/config.ts'

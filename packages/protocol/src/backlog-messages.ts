@@ -11,6 +11,8 @@ export interface BacklogQuery {
   limit: number
   /** Counts as a queue's worker reads, whatever the group's settings: from the log start, only what is committed. */
   isQueue: boolean
+  /** Only `waiting` and `acquired` are needed. */
+  isLagOnly?: boolean
 }
 
 export interface BacklogRecord {
@@ -38,9 +40,20 @@ export interface BacklogReport {
   /** These equal the query's limit, unless the room in the response has ended their list before it. */
   delayedLimit: number
   unfinishedLimit: number
+  // The remaining fields are -1 if the leader does not report them.
+  /** 1 if the group has finished a record after `startOffset`, otherwise 0. */
+  finishedLater: number
+  /** The size of the log before `startOffset`. Reported for a queue, if `bytesToMove` is positive. */
+  bytesBeforeStart: number
+  /** The size of the delayed records before `startOffset`, which a deletion has to copy. */
+  bytesToMove: number
+  /** Reported for the failed-jobs topic of a queue. */
+  failedJobs: number
 }
 
 const field = (name: string, type: string) => ({ name, type, versions: '0+' })
+const tagged = (tag: number, name: string, type: string) => ({ ...field(name, type), tag, taggedVersions: '0+' })
+const optionalCount = (tag: number, name: string) => ({ ...tagged(tag, name, 'int64'), default: '-1' })
 const nullableBytes = (name: string) => ({ ...field(name, 'bytes'), nullableVersions: '0+' })
 
 const recordFields = [
@@ -57,7 +70,8 @@ const recordFields = [
 export const BacklogQuery = extensionCodec<BacklogQuery>('BacklogQuery', [
   field('groupId', 'string'),
   field('limit', 'int32'),
-  field('isQueue', 'bool')
+  field('isQueue', 'bool'),
+  tagged(0, 'isLagOnly', 'bool')
 ])
 
 export const BacklogReport = extensionCodec<BacklogReport>('BacklogReport', [
@@ -69,5 +83,9 @@ export const BacklogReport = extensionCodec<BacklogReport>('BacklogReport', [
   { ...field('delayedRecords', '[]DelayedRecord'), fields: recordFields },
   { ...field('unfinishedRecords', '[]UnfinishedRecord'), fields: recordFields },
   field('delayedLimit', 'int32'),
-  field('unfinishedLimit', 'int32')
+  field('unfinishedLimit', 'int32'),
+  optionalCount(0, 'finishedLater'),
+  optionalCount(1, 'bytesBeforeStart'),
+  optionalCount(2, 'bytesToMove'),
+  optionalCount(3, 'failedJobs')
 ])

@@ -8,6 +8,7 @@ export { DELIVER_AT_HEADER, type DeliverAt, parseDeliverAt } from './deliver-at.
 export * from './error-codes.ts'
 export * from './errors.ts'
 export * from './extensions.ts'
+export * from './failed-jobs.ts'
 export * from './feature-facts.ts'
 export * from './features.ts'
 export * from './frames.ts'

@@ -1,7 +1,8 @@
 // Reports what waits in a partition that this broker leads: delayed records, and those that a share group has not
 // finished. Both are taken at one moment, so a record that becomes due meanwhile is counted once.
+
 import type { ShareStateStore } from '@odradek/coordinator'
-import { type BacklogReport, ErrorCode } from '@odradek/protocol'
+import { type BacklogReport, ErrorCode, FAILED_JOBS_SUFFIX } from '@odradek/protocol'
 import type { ClusterView } from '../cluster/cluster-view.ts'
 import { SHARE_STATE_TOPIC } from '../cluster/internal-topics.ts'
 import { findDelivery } from '../delivery/deliveries.ts'
@@ -11,8 +12,9 @@ import { shareSettings } from '../share/share-settings.ts'
 import { SharedRecords, type UnfinishedRange } from '../share/shared-records.ts'
 import { findStartOffset } from '../share/start-offset.ts'
 import { DelayedRecords } from './delayed-records.ts'
-import { type ListLimits, type LogView, limitMet, viewLog } from './log-view.ts'
-import { type BlockCounts, countUnfinished, listUnfinished } from './unfinished-records.ts'
+import { FailedJobCounter } from './failed-jobs.ts'
+import { type ListLimits, type LogView, limitMet, measureBytesBefore, viewLog } from './log-view.ts'
+import { type BlockCounts, countUnfinished, hasFinishedLater, listUnfinished } from './unfinished-records.ts'
 
 interface BacklogSources {
   readonly cluster: ClusterView
@@ -25,6 +27,7 @@ export interface BacklogOptions extends ListLimits, Pick<LogView, 'pause'> {
   readonly groupId: string
   /** See `BacklogQuery`. */
   readonly isQueue: boolean
+  readonly isLagOnly?: boolean | undefined
 }
 
 interface CountedBlocks {
@@ -43,7 +46,10 @@ interface Progress {
 
 const NO_GROUP: Progress = { hasBegun: false, listUnfinished: () => [] }
 
+const NOT_REPORTED = -1
+
 export class Backlogs {
+  readonly failedJobs = new FailedJobCounter()
   readonly #sources: BacklogSources
   readonly #delayed = new DelayedRecords()
   readonly #blocks = new WeakMap<Partition, CountedBlocks>()
@@ -68,17 +74,17 @@ export class Backlogs {
   }
 
   async #report(partition: Partition, options: BacklogOptions): Promise<BacklogReport | undefined> {
-    const { groupId, pause } = options
+    const { groupId, pause, isQueue, isLagOnly } = options
     const { log } = partition
     const progress = groupId === '' ? NO_GROUP : await this.#openProgress(partition, options)
 
     // The moment of the report.
     const ranges = progress?.listUnfinished()
     const delivery = findDelivery(partition)
-    const groups = delivery === undefined ? [] : delivery.listWaiting()
+    const groups = delivery === undefined || isLagOnly ? [] : delivery.listWaiting()
     if (ranges === undefined || groups === undefined) return undefined
     const { logStartOffset, highWatermark, logEndOffset } = log
-    const isCommitted = options.isQueue || shareSettings(this.#sources.cluster, groupId).isCommitted
+    const isCommitted = isQueue || shareSettings(this.#sources.cluster, groupId).isCommitted
     const view = { ...viewLog(log, pause), isCommitted }
 
     await log.writer.whenWritten(logEndOffset)
@@ -93,9 +99,19 @@ export class Backlogs {
     const acquired = await count(true)
     const unfinishedRecords = await listUnfinished(view, ranges, options)
 
+    const startOffset = progress?.hasBegun ? firstUnfinished : logStartOffset
+    const bytesToMove = isQueue ? this.#delayed.measureMove(groups, startOffset) : NOT_REPORTED
+    const hasFailedJobs = isQueue && partition.topic.endsWith(FAILED_JOBS_SUFFIX)
+    const failed = hasFailedJobs ? await this.failedJobs.count(partition, pause) : undefined
+    const reportsOrder = progress?.hasBegun && !isLagOnly && !isQueue
+
     return {
       logStartOffset,
-      startOffset: progress?.hasBegun ? firstUnfinished : logStartOffset,
+      startOffset,
+      finishedLater: reportsOrder ? Number(await hasFinishedLater(view, ranges, logEndOffset)) : NOT_REPORTED,
+      bytesToMove,
+      bytesBeforeStart: bytesToMove > 0 ? await measureBytesBefore(log, startOffset) : NOT_REPORTED,
+      failedJobs: failed?.isExact ? failed.count : NOT_REPORTED,
       delayed: delayed.count,
       waiting,
       acquired,

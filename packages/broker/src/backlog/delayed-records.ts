@@ -9,9 +9,22 @@ const COUNTED_AT_ONCE = 5_000
 /** Each group may have the size of a whole batch. */
 const LISTED_AT_ONCE = 16
 
+/** What moving a group writes besides its batch: the rest of its HELD record, and its entry in DELIVERED. */
+const MOVE_OVERHEAD_BYTES = 48
+const ABORTED = { count: 0, bytes: 0 }
+
 export class DelayedRecords {
-  /** The number of records in each group that was counted before. */
-  readonly #counts = new WeakMap<HeldGroup, number>()
+  /** The groups that were read before. */
+  readonly #sizes = new WeakMap<HeldGroup, { readonly count: number; readonly bytes: number }>()
+
+  /** The bytes that a deletion before `endOffset` has to copy. Call it after `describe`. */
+  measureMove(groups: readonly HeldGroup[], endOffset: number): number {
+    let bytes = 0
+    for (const group of groups) {
+      if (group.offset < endOffset) bytes += MOVE_OVERHEAD_BYTES + (this.#sizes.get(group)?.bytes ?? 0)
+    }
+    return bytes
+  }
 
   async describe(
     view: LogView,
@@ -26,14 +39,17 @@ export class DelayedRecords {
   }
 
   async #count({ log, pause }: LogView, groups: readonly HeldGroup[]): Promise<number> {
-    const unknown = groups.filter((group) => !this.#counts.has(group))
+    const unknown = groups.filter((group) => !this.#sizes.has(group))
     for (let begin = 0; begin < unknown.length; begin += COUNTED_AT_ONCE) {
       const some = unknown.slice(begin, begin + COUNTED_AT_ONCE)
-      const counts = await readHeld(log, some, (batch) => iterateBatches(batch)[0].count)
-      for (const group of some) this.#counts.set(group, counts.get(group.offset) ?? 0)
+      const sizes = await readHeld(log, some, (batch) => ({
+        count: iterateBatches(batch)[0].count,
+        bytes: batch.length
+      }))
+      for (const group of some) this.#sizes.set(group, sizes.get(group.offset) ?? ABORTED)
       await pause()
     }
-    return groups.reduce((sum, group) => sum + (this.#counts.get(group) ?? 0), 0)
+    return groups.reduce((sum, group) => sum + (this.#sizes.get(group)?.count ?? 0), 0)
   }
 }
 

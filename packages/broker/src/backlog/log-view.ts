@@ -1,6 +1,6 @@
 // What the parts of one backlog report have in common.
 import type { BacklogRecord } from '@odradek/protocol'
-import type { PartitionLog } from '@odradek/storage'
+import { locate, type PartitionLog } from '@odradek/storage'
 
 /** A log at the moment of the report. */
 export interface LogView {
@@ -31,6 +31,21 @@ export function viewLog(log: PartitionLog, pause: LogView['pause']): LogView {
     isUndecided: ({ producerId, offset }) => offset >= (openFrom.get(producerId) ?? Number.POSITIVE_INFINITY),
     pause
   }
+}
+
+/** The size of the local log between its start and `endOffset`. */
+export async function measureBytesBefore(log: PartitionLog, endOffset: number): Promise<number> {
+  const { segments } = log.state
+  const { logStartOffset, logEndOffset } = log
+  const sizes = segments.map(async (segment, at) => {
+    const segmentEnd = segments.at(at + 1)?.baseOffset ?? logEndOffset
+    const findPosition = async (offset: number): Promise<number> => {
+      if (offset <= segment.baseOffset) return 0
+      return offset >= segmentEnd ? segment.size : (await locate(log, segment, offset)).position
+    }
+    return (await findPosition(endOffset)) - (await findPosition(logStartOffset))
+  })
+  return (await Promise.all(sizes)).reduce((sum, size) => sum + size, 0)
 }
 
 /** Collects records until one of the limits is reached. */

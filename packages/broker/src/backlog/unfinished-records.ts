@@ -101,8 +101,24 @@ export async function listUnfinished(
   return list.records
 }
 
+/** True if a record lies between or after the unfinished `ranges`, which means that it was finished out of order. */
+export async function hasFinishedLater(
+  view: GroupView,
+  ranges: readonly UnfinishedRange[],
+  endOffset: number
+): Promise<boolean> {
+  const gaps = ranges
+    .map((range, at) => ({
+      ...range,
+      firstOffset: range.lastOffset + 1,
+      lastOffset: (ranges.at(at + 1)?.firstOffset ?? endOffset) - 1
+    }))
+    .filter(({ firstOffset, lastOffset }) => firstOffset <= lastOffset)
+  return (await listUnfinished(view, gaps, { limit: 1, bytesMax: Infinity })).length > 0
+}
+
 /** The deliverable batches in and near the sorted `ranges`, each once. They are valid until the next step. */
-async function* readBatches(view: GroupView, ranges: readonly OffsetRange[]): AsyncGenerator<RecordBatch[]> {
+export async function* readBatches(view: GroupView, ranges: readonly OffsetRange[]): AsyncGenerator<RecordBatch[]> {
   const { log } = view
   let offset = 0
 
@@ -145,7 +161,7 @@ async function selectDeliverable(
   })
 }
 
-function decode({ log }: LogView, batch: RecordBatch): KafkaRecord[] {
+export function decode({ log }: LogView, batch: RecordBatch): KafkaRecord[] {
   return decodeRecords(batch, { outputBytesMax: decompressedBytesMax(log.config) })
 }
 

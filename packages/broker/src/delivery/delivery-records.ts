@@ -5,7 +5,7 @@
 // belong to the batch after them, and count only if that batch exists: a crash may have left the first of the two
 // alone.
 import { DecodeError } from '@odradek/base'
-import { decodeRecords, ExtensionValue, encodeBatch, type RecordBatch } from '@odradek/protocol'
+import { ExtensionValue, encodeBatch, openRecords, type RecordBatch } from '@odradek/protocol'
 
 const { HELD_RECORDS: HELD, DELIVERED_RECORDS: DELIVERED, WAITING_LIST: OPEN } = ExtensionValue
 
@@ -95,11 +95,23 @@ function encodeControl(
 
 /** The delivery records of a batch; empty for other batches. */
 export function decodeDelivery(batch: RecordBatch): DeliveryRecord[] {
+  return decodeDeliveryAt(batch, () => true)
+}
+
+/** Decodes only some records, because a batch can hold thousands of groups that are due at different times. */
+export function decodeDeliveryAt(batch: RecordBatch, isWanted: (offset: number) => boolean): DeliveryRecord[] {
   if (!batch.isControl || batch.hasProducerId) return []
   const found: DeliveryRecord[] = []
-  for (const { offset, key, value } of decodeRecords(batch)) {
-    if (key === null || value === null || key.length !== KEY_BYTES) continue
-    const type = key.readInt16BE(2)
+  const { baseOffset, count } = batch
+  // These batches are never compressed.
+  const reader = openRecords(batch, batch.sizeInBytes)
+  for (let i = 0; i < count; i++) {
+    reader.next()
+    const offset = baseOffset + reader.offsetDelta
+    if (reader.keyLength !== KEY_BYTES || reader.valueLength < 0 || !isWanted(offset)) continue
+
+    const type = reader.buffer.readInt16BE(reader.keyStart + 2)
+    const value = reader.buffer.subarray(reader.valueStart, reader.valueStart + reader.valueLength)
     if (type !== HELD && type !== DELIVERED && type !== OPEN) continue
     if (value.length < VERSION_BYTES || value.readInt16BE(0) !== VERSION)
       throw new DecodeError(`the control record at offset ${offset} was written by a later version`)

@@ -1,9 +1,13 @@
 // Reads delayed records out of their control records.
 import { ErrorCode, iterateBatches } from '@odradek/protocol'
 import { type PartitionLog, readAnyTier } from '@odradek/storage'
-import { decodeDelivery, type HeldGroup } from './delivery-records.ts'
+import { decodeDeliveryAt, type HeldGroup } from './delivery-records.ts'
 
 const READ_BYTES = 256 * 1024
+/** Groups that are due together, such as retries with jitter, are often far apart. Reading ahead is wasted then. */
+const SPARSE_READ_BYTES = 4 * 1024
+const DENSE_GROUPS = 8
+const DENSE_OFFSETS = 256
 
 /**
  * Returns what `keep` makes of the batch of each group, by the group's offset. Groups of aborted transactions and those
@@ -19,16 +23,20 @@ export async function readHeld<Kept>(
   const kept = new Map<number, Kept>()
   let knownEnd = -1
 
-  for (const { offset, originOffset, producerId } of groups.toSorted((a, b) => a.offset - b.offset)) {
+  const sorted = groups.toSorted((a, b) => a.offset - b.offset)
+  for (const [at, { offset, originOffset, producerId }] of sorted.entries()) {
     if (offset >= knownEnd && offset >= log.logStartOffset) {
-      const read = await readAnyTier(log, offset, { maxBytes: READ_BYTES, minOneBatch: true })
+      const isDense = (sorted.at(at + DENSE_GROUPS)?.offset ?? Infinity) - offset <= DENSE_OFFSETS
+      const read = await readAnyTier(log, offset, {
+        maxBytes: isDense ? READ_BYTES : SPARSE_READ_BYTES,
+        minOneBatch: true
+      })
       if (read.errorCode !== ErrorCode.NONE)
         throw new Error(`the log of ${log.name} cannot be read at offset ${offset}`)
 
       const batches = read.buffers.flatMap((buffer) => iterateBatches(buffer))
-      for (const record of batches.flatMap(decodeDelivery)) {
-        if (record.type === 'held' && wanted.has(record.group.offset))
-          kept.set(record.group.offset, keep(record.records))
+      for (const record of batches.flatMap((batch) => decodeDeliveryAt(batch, (each) => wanted.has(each)))) {
+        if (record.type === 'held') kept.set(record.group.offset, keep(record.records))
       }
       read.release?.()
       knownEnd = read.nextOffset

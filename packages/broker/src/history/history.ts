@@ -1,6 +1,6 @@
 // Throughput, latency and lag of this broker over the last day, for the charts of a console. Once a minute it reads
-// counters and offsets that are in memory anyway; it sends no requests and writes no files, so the history begins with
-// each start.
+// counters and offsets that are in memory anyway; only the lag in topics with delayed delivery needs requests. It
+// writes no files, so the history begins at each startup.
 
 import { DaySeries, MINUTE_MS, type MinuteMetrics } from '@odradek/base'
 import { ClusterMetric } from '@odradek/protocol'

@@ -3,6 +3,7 @@
 
 import type { MinuteMetrics } from '@odradek/base'
 import type { GroupCoordinator } from '@odradek/coordinator'
+import { mayHaveDelayedRecords } from '@odradek/storage'
 import type { ClusterView } from '../cluster/cluster-view.ts'
 import type { ReplicaManager } from '../replica/replica-manager.ts'
 import type { Sharing } from '../share/sharing.ts'
@@ -39,7 +40,10 @@ export function measureLags(sources: LagSources): MinuteMetrics {
   for (const { key, startOffset, deliveryCompleteCount } of shared) {
     const topic = image.topicById(key.topicId)?.name
     if (topic === undefined || deliveryCompleteCount < 0) continue
-    add(key.groupId, lagAt(sources, topic, { partition: key.partition, offset: startOffset + deliveryCompleteCount }))
+    const offsetCount = lagAt(sources, topic, { partition: key.partition, offset: startOffset + deliveryCompleteCount })
+    const replica = sources.replicas.get(topic, key.partition)
+    const needsCount = offsetCount > 0 && replica !== undefined && mayHaveDelayedRecords(replica.log.config)
+    add(key.groupId, needsCount ? Math.min(offsetCount, sharing.lags.sample(key.groupId, replica)) : offsetCount)
   }
   return groups.isLoading ? partial : { total, parts }
 }

@@ -30,6 +30,7 @@ import { serveMetrics } from './metrics-endpoint.ts'
 import { type MeasuredListeners, networkFamilies } from './network-metrics.ts'
 import { logSizeFamilies, partitionFamilies } from './partition-metrics.ts'
 import { counter, type Family, formatFamilies, gauge, labelled, type Sample } from './prometheus-text.ts'
+import { failedJobSamples } from './queue-metrics.ts'
 import { QuorumMetrics } from './quorum-metrics.ts'
 import { quotaFamilies } from './quota-metrics.ts'
 import { remoteEnds } from './remote-ends.ts'
@@ -70,6 +71,7 @@ interface Asked {
   /** The high watermarks of partitions that other brokers lead. */
   readonly ends: ReadonlyMap<string, number>
   readonly shareLags: readonly Sample[]
+  readonly failedJobs: readonly Sample[]
   /** The state of each transactional id; undefined while the coordinator loads. */
   readonly transactionStates: readonly string[] | undefined
 }
@@ -106,12 +108,13 @@ export class NodeMetrics {
     const peers = new BrokerPeers(broker, nodeClientId(broker.nodeId, 'metrics'))
     this.#peers = peers
     const text = async (): Promise<Iterable<string>> => {
-      const [ends, shareLags, snapshot] = await Promise.all([
+      const [ends, shareLags, failedJobs, snapshot] = await Promise.all([
         remoteEnds(broker, peers),
         shareLagSamples(broker),
+        failedJobSamples(broker),
         metadata.statSnapshot()
       ])
-      const asked = { ends, shareLags, transactionStates: await listTransactionStates(broker) }
+      const asked = { ends, shareLags, failedJobs, transactionStates: await listTransactionStates(broker) }
       const ofNode = this.#ofNode(sources)
       const ofBroker = this.#ofBroker(sources, asked)
       // A node has only the metrics of its roles, because dashboards count the brokers by their series.
@@ -144,7 +147,10 @@ export class NodeMetrics {
     yield* runtimeFamilies(broker, runtime())
   }
 
-  *#ofBroker({ broker, membership }: MetricSources, { ends, shareLags, transactionStates }: Asked): Generator<Family> {
+  *#ofBroker(
+    { broker, membership }: MetricSources,
+    { ends, shareLags, failedJobs, transactionStates }: Asked
+  ): Generator<Family> {
     const { replicas, groups, image, telemetry } = broker
     const { replication, assignments, brokerEpoch = -1 } = membership ?? {}
     const nowMs = broker.world.clock.monotonicMs()
@@ -162,6 +168,7 @@ export class NodeMetrics {
       yield* families(broker)
     yield* groupFamilies(groups)
     yield { name: 'kafka_sharegroup_lag', type: 'gauge', samples: shareLags }
+    yield { name: 'odradek_queue_failed_jobs', type: 'gauge', samples: failedJobs }
     yield* shareFamilies(broker.sharing)
     yield* transactionFamilies(broker, transactionStates)
     yield* broker.scrubber?.metrics() ?? []

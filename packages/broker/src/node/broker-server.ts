@@ -191,6 +191,7 @@ export class BrokerServer implements BrokerContext {
       image,
       shareState: sharing.state,
       endOffset: (topic, partition) => sharing.endOffset(topic, partition),
+      countLag: (key) => sharing.lags.count(key),
       log: new ReplicatedLog({ world, replicas, topic: GROUP_METADATA_TOPIC }),
       partitions: coordinatorPartitionCount(cluster, GROUP_METADATA_TOPIC, () =>
         config.get('offsets.topic.num.partitions')

@@ -4,6 +4,7 @@
 import { ShareCoordinator } from '@odradek/coordinator'
 import { ErrorCode, ListOffsetsRequest, ListOffsetsResponse } from '@odradek/protocol'
 import { Backlogs } from '../backlog/backlogs.ts'
+import { ShareLags } from '../backlog/share-lags.ts'
 import { BrokerPeers } from '../cluster/broker-peers.ts'
 import type { ClusterView } from '../cluster/cluster-view.ts'
 import { coordinatorPartitionCount } from '../cluster/coordinator-partitions.ts'
@@ -33,6 +34,7 @@ export class Sharing {
   readonly partitions: SharePartitions
   readonly deadLetters: DeadLetters
   readonly backlogs: Backlogs
+  readonly lags: ShareLags
   readonly lostWorkers: LostWorkers
   readonly #cluster: ClusterView
   readonly #replicas: ReplicaManager
@@ -65,6 +67,7 @@ export class Sharing {
     this.deadLetters = new DeadLetters(cluster, this.#peers, topicCreation)
     this.partitions = new SharePartitions({ cluster, replicas, store: this.state, deadLetters: this.deadLetters })
     this.backlogs = new Backlogs({ cluster, partitions: this.partitions, store: this.state })
+    this.lags = new ShareLags({ cluster, replicas, backlogs: this.backlogs })
     this.lostWorkers = new LostWorkers(world)
   }
 
@@ -96,6 +99,7 @@ export class Sharing {
     this.lostWorkers.close()
     this.partitions.close()
     this.coordinator.close()
+    this.lags.close()
     this.#peers.close()
   }
 }

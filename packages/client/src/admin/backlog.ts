@@ -61,6 +61,14 @@ export interface PartitionBacklog extends BacklogCounts {
   readonly logStartOffset: number
   /** The group has finished all records before this offset. */
   readonly startOffset: number
+  /** Whether the group has also finished a record after `startOffset`. Not reported with `isQueue`. */
+  readonly hasFinishedLater?: boolean
+  /** With `isQueue`: the size of the delayed records that deleting the log before `startOffset` has to copy. */
+  readonly bytesToMove?: number
+  /** The size of the log before `startOffset`, if `bytesToMove` is positive. */
+  readonly bytesBeforeStart?: number
+  /** With `isQueue`, for a failed-jobs topic, if the leader has an exact count. */
+  readonly failedJobs?: number
 }
 
 export interface Backlog extends BacklogCounts {
@@ -187,8 +195,23 @@ function combine(reports: readonly PartitionReport[], limit: number): Backlog {
     delayedRecords: delayed.sort((a, b) => a.deliverAt - b.deliverAt).slice(0, limits.delayed),
     unfinishedRecords: unfinished.sort((a, b) => a.timestamp - b.timestamp).slice(0, limits.unfinished),
     limits,
-    partitions: reports.map(
-      ({ delayedRecords, unfinishedRecords, delayedLimit, unfinishedLimit, ...partition }) => partition
-    )
+    partitions: reports.map(toPartitionBacklog)
+  }
+}
+
+function toPartitionBacklog(report: PartitionReport): PartitionBacklog {
+  const { partition, logStartOffset, startOffset, delayed, waiting, acquired } = report
+  const { finishedLater, bytesToMove, bytesBeforeStart, failedJobs } = report
+  return {
+    partition,
+    logStartOffset,
+    startOffset,
+    delayed,
+    waiting,
+    acquired,
+    ...(finishedLater >= 0 && { hasFinishedLater: finishedLater > 0 }),
+    ...(bytesToMove >= 0 && { bytesToMove }),
+    ...(bytesBeforeStart >= 0 && { bytesBeforeStart }),
+    ...(failedJobs >= 0 && { failedJobs })
   }
 }

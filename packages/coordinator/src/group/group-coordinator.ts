@@ -2,6 +2,7 @@
 // converts request data to response data of the same version, without access to sockets, the authorizer or metadata:
 // topics in requests have both name and id (zero if unknown). A response without a wait is a plain value instead of a
 // promise. The transaction coordinator uses the methods for transactional commits.
+
 import { coordinatorPartition, GROUP_METADATA_TOPIC } from '@odradek/base'
 import { MetadataImage } from '@odradek/metadata'
 import type {
@@ -52,6 +53,7 @@ import type { RuntimeMetrics } from '../runtime/metrics.ts'
 import { CoordinatorRuntime } from '../runtime/runtime.ts'
 import type { CoordinatorWorld } from '../runtime/shard.ts'
 import { NodeMemory } from '../runtime/state-memory.ts'
+import type { CountLag } from '../share/lag.ts'
 import { forgetTopics } from '../share/offsets.ts'
 import { type EndOffset, ShareGroups } from '../share/share-groups.ts'
 import { NO_SHARE_STATE, type ShareStateStore } from '../share-state/share-coordinator.ts'
@@ -85,6 +87,7 @@ export interface GroupCoordinatorOptions {
   /** The storage for the state of share groups. Default: none. */
   readonly shareState?: ShareStateStore
   readonly endOffset?: EndOffset
+  readonly countLag?: CountLag
 }
 
 export interface GroupOffset {
@@ -135,6 +138,7 @@ export class GroupCoordinator {
       partitionFor: (groupId) => this.partitionFor(groupId),
       image,
       store: shareState,
+      countLag: options.countLag,
       endOffset: options.endOffset ?? (async () => ({ errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, offset: -1 }))
     })
   }

@@ -1,6 +1,7 @@
 // The requests for share groups in a node's group coordinator. Requests that change the offsets of a group write a
 // record before and after the request to the share coordinator, so that the request is repeated if the node fails in
 // between.
+
 import type { Uuid } from '@odradek/base'
 import type { MetadataImage } from '@odradek/metadata'
 import {
@@ -26,6 +27,7 @@ import type { ShareStateRead } from '../share-state/share-state-shard.ts'
 import { type DescribedShareGroup, describeShareGroup, shareGroupError } from './describe.ts'
 import { refusedShare, shareGroupHeartbeat } from './heartbeat.ts'
 import { forEachPartition, noteInitialized } from './initialize.ts'
+import { type CountLag, decideLag } from './lag.ts'
 import { beginAlter, beginDeletion, beginGroupDeletion, deletionRefused, noteDeleted } from './offsets.ts'
 
 type OffsetsRequest = messages.DescribeShareGroupOffsetsRequestGroup
@@ -44,6 +46,7 @@ interface ShareGroupsOptions {
   readonly image: () => MetadataImage
   readonly store: ShareStateStore
   readonly endOffset: EndOffset
+  readonly countLag?: CountLag | undefined
 }
 
 const UNKNOWN_OFFSET = -1
@@ -104,22 +107,28 @@ export class ShareGroups {
       const results = await forEachPartition(groupId, new Map([[topic.id, new Set(partitions)]]), (key) =>
         store.readSummary(key)
       )
-      const described = results.map(({ key, outcome }) => this.#describePartition(topicName, key.partition, outcome))
+      const described = results.map(({ key, outcome }) =>
+        this.#describePartition({ groupId, topic: topicName, partition: key.partition }, outcome)
+      )
       return { topicName, topicId: topic.id, partitions: await Promise.all(described) }
     })
     return described({ groupId, topics: await Promise.all(responses) })
   }
 
-  async #describePartition(topic: string, partitionIndex: number, read: ShareStateRead): Promise<DescribedPartition> {
+  async #describePartition(key: Parameters<CountLag>[0], read: ShareStateRead): Promise<DescribedPartition> {
+    const { topic, partition: partitionIndex } = key
     const { state } = read
     if (read.errorCode !== ErrorCode.NONE && read.errorCode !== ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
       return { partitionIndex, startOffset: UNKNOWN_OFFSET, errorCode: read.errorCode, errorMessage: read.errorMessage }
     if (state === undefined) return { partitionIndex, startOffset: UNKNOWN_OFFSET }
     const { startOffset, leaderEpoch, deliveryCompleteCount } = state
-    if (startOffset === UNKNOWN_OFFSET || deliveryCompleteCount < 0) return { partitionIndex, startOffset, leaderEpoch }
-    const { errorCode, offset } = await this.#options.endOffset(topic, partitionIndex)
-    if (errorCode !== ErrorCode.NONE) return { partitionIndex, errorCode }
-    return { partitionIndex, startOffset, leaderEpoch, lag: offset - startOffset - deliveryCompleteCount }
+    const counted = (await this.#options.countLag?.(key)) ?? 'uncounted'
+    const needsEnd = typeof counted !== 'number' && startOffset !== UNKNOWN_OFFSET && deliveryCompleteCount >= 0
+    const end = needsEnd ? await this.#options.endOffset(topic, partitionIndex) : undefined
+    if (end !== undefined && end.errorCode !== ErrorCode.NONE) return { partitionIndex, errorCode: end.errorCode }
+
+    const lag = decideLag({ counted, startOffset, deliveryCompleteCount, endOffset: end?.offset ?? UNKNOWN_OFFSET })
+    return { partitionIndex, startOffset, leaderEpoch, lag }
   }
 
   async alterOffsets(

@@ -1,0 +1,90 @@
+// The format of a queue's failed-jobs topic, which clients list and brokers count. It has two kinds of record:
+//
+// - A dead letter is a copy of a failed job. A job has several if a worker died before it acknowledged the original.
+// - A resolution record states that a job was retried, removed, or completed by another worker after all.
+//
+// A job is failed while it has a dead letter and no resolution record, in either order.
+
+export const FAILED_JOBS_SUFFIX = '.jobs.failed'
+export const RESOLUTION_HEADER = 'queue.resolved'
+/** Has the attempt count of a job, which starts over when the failed job is retried. */
+const RETRY_HEADER = 'queue.retry'
+/** The first of the headers that a worker appends to the job's own. */
+const FIRST_REPORT_HEADER = 'dlq.original.topic'
+
+interface Position {
+  readonly partition: number
+  readonly offset: number
+}
+
+interface FailedTopicRecord extends Position {
+  readonly timestamp: number
+  readonly value: unknown
+  readonly headers: readonly { readonly key: string; readonly value: Buffer | null }[]
+}
+
+export function parseFailedJob(record: FailedTopicRecord) {
+  const reportStart = record.headers.findLastIndex(({ key }) => key === FIRST_REPORT_HEADER)
+  const own = reportStart < 0 ? record.headers : record.headers.slice(0, reportStart)
+  const report = record.headers.slice(own.length)
+  const readReport = (name: string) => report.findLast(({ key }) => key === name)?.value?.toString()
+  const headers = own.filter(({ key }) => key !== RETRY_HEADER)
+
+  const timestamp = Number(readReport('dlq.original.timestamp') ?? record.timestamp)
+  const origin = [Number(readReport('dlq.original.partition')), Number(readReport('dlq.original.offset')), timestamp]
+  // Workers in other languages may write a failed job without a report.
+  const parts = origin.every(Number.isInteger) ? origin : ['failed', record.partition, record.offset, record.timestamp]
+  return { headers, readReport, id: parts.join('-'), timestamp }
+}
+
+/** Takes the committed records in log order, and keeps only ids and positions. */
+export class FailedJobIndex {
+  readonly #letters = new Map<string, Position>()
+  readonly #resolutions = new Map<string, Position>()
+
+  get entryCount(): number {
+    return this.#letters.size + this.#resolutions.size
+  }
+
+  get failedCount(): number {
+    return this.#resolutions.keys().reduce((count, id) => count - Number(this.#letters.has(id)), this.#letters.size)
+  }
+
+  add(record: FailedTopicRecord): void {
+    const { partition, offset, headers, value } = record
+    // An error report that did not fit into its dead letter is a separate record.
+    if (headers.at(-1)?.key === 'dlq.report.only') return
+
+    const isResolution = value === null && headers.length === 1 && headers[0].key === RESOLUTION_HEADER
+    const id = isResolution ? String(headers[0].value) : parseFailedJob(record).id
+    const entries = isResolution ? this.#resolutions : this.#letters
+    // Deleting first keeps the map in log order.
+    entries.delete(id)
+    entries.set(id, { partition, offset })
+  }
+
+  /** The latest dead letter of each failed job, oldest first. */
+  listFailed(): (Position & { readonly id: string })[] {
+    return [...this.#letters].filter(([id]) => !this.#resolutions.has(id)).map(([id, at]) => ({ id, ...at }))
+  }
+
+  /** Follows the log start offset of a single partition. */
+  forgetBefore(logStartOffset: number): void {
+    for (const entries of [this.#letters, this.#resolutions]) {
+      for (const [id, { offset }] of entries) {
+        if (offset >= logStartOffset) break
+        entries.delete(id)
+      }
+    }
+  }
+
+  /** In a single partition, deleting the records before this offset changes no job's state. */
+  findFirstNeededOffset(endOffset: number): number {
+    let first = this.listFailed().at(0)?.offset ?? endOffset
+    // A resolution record must stay as long as a later dead letter of its job, or the job would be failed again.
+    for (const [id, { offset }] of [...this.#resolutions].reverse()) {
+      if ((this.#letters.get(id)?.offset ?? -1) >= first) first = Math.min(first, offset)
+    }
+    return first
+  }
+}
