@@ -15,6 +15,8 @@ export interface GroupRef {
 export interface GroupOffset extends TopicPartition {
   readonly offset: number
   readonly metadata?: string | null | undefined
+  /** Whether a share group has finished a record after `offset`. Undefined if the leader does not report it. */
+  readonly hasFinishedLater?: boolean | undefined
 }
 
 export const toGroupRef = ({ groupId, type }: GroupListing): GroupRef =>
@@ -61,7 +63,7 @@ export async function readGroupProgress(
       for (const finished of await readFinished(admin, group, partitions)) {
         const key = topicPartitionKey(finished)
         const stored = offsets.get(key)
-        if (stored && stored.offset < finished.offset) offsets.set(key, finished)
+        if (stored && stored.offset <= finished.offset) offsets.set(key, finished)
       }
     }
     values.set(group, offsets)
@@ -79,14 +81,19 @@ async function readFinished(
   const options = { timeoutMs: LEADER_TIMEOUT_MS }
   try {
     const backlog = await admin.describeBacklog(topic, { groupId, ...options })
-    return backlog.partitions.map(({ partition, startOffset }) => ({ topic, partition, offset: startOffset }))
+    return backlog.partitions.map(({ partition, startOffset, hasFinishedLater }) => ({
+      topic,
+      partition,
+      offset: startOffset,
+      hasFinishedLater
+    }))
   } catch (error) {
     if (!(error instanceof KafkaError)) throw error
   }
 
   // Apache Kafka reports only the lag. The ends are read first, so that a lag of 0 covers all records before them.
   const queries = partitions.map(({ partition }) => ({ topic, partition, spec: 'latest' as const }))
-  const ends = await admin.listOffsets(queries, options).outcomes()
+  const ends = await admin.listOffsets(queries, { ...options, isolationLevel: 'read_committed' }).outcomes()
   const lags = (await admin.listShareGroupOffsets([groupId], options).outcomes()).values.get(groupId)
   return [...ends.values].filter(([key]) => lags?.get(key)?.lag === 0).map(([, end]) => end)
 }

@@ -104,12 +104,16 @@ async function readOffset(
   const safeOffset = Math.max(copy.start, sync === undefined ? byCheckpoint : translateWith(sync, offset))
 
   // The translation is exact if the group has processed no record after the pair. A share group may also have finished
-  // records after its start offset.
+  // records after its start offset, unless the leader reports that it has not.
   const repeated = await source.committed.first({ ...log, end: offset }, (sync?.upstreamOffset ?? -1) + 1)
   const isProven = sync === undefined || sync.upstreamOffset + 1 >= log.start
   return {
     ...known,
     safeOffset,
-    isExact: !isShare && isProven && repeated === undefined && (next ?? copy.end) >= safeOffset
+    isExact:
+      (!isShare || committed.hasFinishedLater === false) &&
+      isProven &&
+      repeated === undefined &&
+      (next ?? copy.end) >= safeOffset
   }
 }

@@ -157,3 +157,23 @@ scenario('a group that was reset in the source is ahead in the target until it i
   await flow.east.admin.deleteConsumerGroups(['g'])
   await flow.expectFindings([])
 })
+
+scenario(
+  'a queue with waiting jobs does not replay unless it has finished a later job',
+  async (flow) => {
+    const { kafka, admin } = flow.west
+    await kafka.queue('mail', { partitions: 1 }).addMany([{ value: 'first' }, { value: 'second' }])
+    await admin.alterShareGroupOffsets('mail.jobs', [{ topic: 'mail.jobs', partition: 0, offset: 0 }])
+    await flow.start({ ...MIGRATION, 'emit.checkpoints.interval.seconds': '1' })
+    await flow.expectFindings([])
+
+    const consumer = kafka.shareConsumer({ groupId: 'mail.jobs', shareAcknowledgementMode: 'explicit' })
+    consumer.subscribe(['mail.jobs'])
+    let records = await consumer.poll()
+    while (records.isEmpty) records = await consumer.poll()
+    for (const record of records) consumer.acknowledge(record, record.offset === 0 ? 'release' : 'accept')
+    await consumer.close()
+    await flow.expectFindings(['GROUP_REPLAYS'])
+  },
+  SHARE_GROUPS
+)
