@@ -8,6 +8,8 @@ export interface ErrorReasons {
   CALL_OUTSIDE_TRANSACTION: Record<never, never>
   /** A config provider cannot resolve the reference in `setting`. `problem` explains why. */
   CONFIG_REFERENCE_UNRESOLVED: { readonly setting: string; readonly problem: string }
+  /** A job exceeds `max.message.bytes` of its queue's topic. `bytes` is the size of the largest job in the call. */
+  JOB_TOO_LARGE: { readonly queue: string; readonly bytes: number }
   /** A Connect converter received bytes that are not JSON. `problem` is the parser's message. */
   JSON_MALFORMED: { readonly problem: string }
   /**
@@ -26,6 +28,8 @@ export interface ErrorReasons {
    * `message` with the fix.
    */
   TOPOLOGY_INCOMPATIBLE: { readonly problems: readonly { readonly kind: string; readonly message: string }[] }
+  /** The broker has forgotten an idle transactional producer. Its next `transaction()` registers the id again. */
+  TRANSACTIONAL_ID_EXPIRED: { readonly transactionalId: string }
   /** An Iceberg upsert sink has no key columns, and the record's key has no fields. */
   UPSERT_KEY_MISSING: Record<never, never>
 }

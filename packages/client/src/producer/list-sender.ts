@@ -30,11 +30,16 @@ export class ListSender {
   }
 
   async send(
-    { topic, length, send }: Pick<List, 'topic' | 'length' | 'send'>,
+    {
+      topic,
+      length,
+      send,
+      deliveries = []
+    }: Pick<List, 'topic' | 'length' | 'send'> & Partial<Pick<List, 'deliveries'>>,
     signal: AbortSignal | undefined
   ): Promise<RecordMetadata[]> {
     const { promise: passed, resolve: onPassed } = Promise.withResolvers<void>()
-    const list: List = { topic, length, send, deliveries: [], onPassed }
+    const list: List = { topic, length, send, deliveries, onPassed }
     this.#lists.add(list)
     if (!this.#isWaiting) this.#pump()
     if (this.#lists.has(list)) await unlessAborted(passed, signal).finally(() => this.#lists.delete(list))

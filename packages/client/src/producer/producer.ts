@@ -27,7 +27,7 @@ import { DelayChecks } from './delay-checks.ts'
 import { Delivery, report } from './delivery.ts'
 import { IdentityKeeper } from './identity.ts'
 import { Interceptors } from './interceptors.ts'
-import { JOIN, type JoinedWork } from './joining.ts'
+import { type BatchOptions, DELIVERIES, JOIN, type JoinedWork } from './joining.ts'
 import { ListSender } from './list-sender.ts'
 import type { PartitionQueue } from './partition-queue.ts'
 import { partitionOfKey } from './partitioner.ts'
@@ -100,6 +100,7 @@ export type Transaction = Pick<Producer, 'send' | 'sendBatch'> & {
 type AnyTopic = TopicLike<unknown, unknown>
 type AnyRecord = ProducerRecord<unknown, unknown>
 
+const OLD_IDENTITY: readonly number[] = [ErrorCode.INVALID_PRODUCER_EPOCH, ErrorCode.INVALID_PRODUCER_ID_MAPPING]
 const LATE_CALL = 'This transaction has ended: await all its work before its function returns or throws'
 /** How long a close waits to learn whether a topic has delayed its records. */
 const DELAY_CHECK_MS = 1000
@@ -275,7 +276,7 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
     if (this.#isForeignCall) return this.#refuseForeignWrite()
 
     const target = topic as AnyTopic
-    const { signal } = options
+    const { signal, [DELIVERIES]: deliveries }: BatchOptions = options
     const nowMs = this.#world.clock.now()
 
     const send = (index: number) => {
@@ -284,7 +285,7 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
       this.#accumulator.isInList = false
       return sent
     }
-    return this.#lists.send({ topic: topicName(target), length: records.length, send }, signal)
+    return this.#lists.send({ topic: topicName(target), length: records.length, send, deliveries }, signal)
   }
 
   /**
@@ -337,12 +338,18 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
   // ---- transactions
 
   /**
-   * Takes over the `transactionalId`, and aborts what its last owner left open. Unlike in Java, it may be called again.
+   * Takes over the `transactionalId`, and aborts what its last owner left open. Unlike in Java, it may be called again,
+   * which also recovers from an expired id.
    */
   async initTransactions(options: CallOptions = {}): Promise<void> {
     const transactions = this.#transactional()
+    if (transactions.isExpired) {
+      // The failed transaction has ended without an abort. Its unfinished work must not join the next one.
+      this.#owesAbort = false
+      this.#joined = new Set()
+    }
     await this.#cluster.within('Initializing transactions', options, (signal) =>
-      unlessAborted(transactions.init({ signal, timeoutMs: Infinity }), signal)
+      unlessAborted(transactions[transactions.isExpired ? 'renew' : 'init']({ signal, timeoutMs: Infinity }), signal)
     )
   }
 
@@ -443,7 +450,8 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
   /**
    * Runs `body` in a transaction: commits when it returns, aborts when it throws. Initializes on the first use. `tx`
    * has `send`, `sendBatch` and `sendOffsets`, and refuses calls after the end. An abort that could not be completed is
-   * repeated by the next call. An expired transactional id (INVALID_PRODUCER_ID_MAPPING) ends the producer, as in Java.
+   * repeated by the next call. If the transactional id has expired, one call rejects with
+   * INVALID_PRODUCER_ID_MAPPING, and the next one registers the id again, unless another producer holds it.
    * Simultaneous calls take turns, and wait up to `timeoutMs` (default `max.block.ms`). A `send` from outside of `body`
    * is refused, and aborts the transaction.
    */
@@ -510,7 +518,8 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
   }
 
   async #runTransaction<T>(body: (transaction: Transaction) => Promise<T>, options: CallOptions): Promise<T> {
-    if (this.#transactional().isUninitialized) await this.initTransactions(options)
+    const { isUninitialized, isExpired } = this.#transactional()
+    if (isUninitialized || isExpired) await this.initTransactions(options)
     if (this.#owesAbort) await this.#abortOrOwe(options)
     this.beginTransaction()
 
@@ -535,9 +544,9 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
       const { timeoutMs } = options
       if (fatalError === undefined && isInTransaction) await this.#abortOrOwe({ timeoutMs }).catch(() => {})
 
-      // A leader reports only an old epoch. The abort has shown whether another producer has taken over.
-      const hasOldEpoch = error instanceof KafkaError && error.errorCode === ErrorCode.INVALID_PRODUCER_EPOCH
-      throw hasOldEpoch ? (this.#transactional().fatalError ?? error) : error
+      // A leader reports only an old id or epoch. The fatal error says whether the id has expired or was taken over.
+      const hasOldIdentity = error instanceof KafkaError && OLD_IDENTITY.includes(error.errorCode)
+      throw hasOldIdentity ? (this.#transactional().fatalError ?? error) : error
     } finally {
       hasEnded = true
     }

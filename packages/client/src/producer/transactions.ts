@@ -4,7 +4,7 @@
 // uninitialized → ready → inTransaction → committing | aborting → ready. A commit without a response leaves the result
 // open: commit again, or abort. An error within a transaction makes it abortable: every method except abort throws that
 // error. An error that shows another producer with the same id, or that this one may not continue, is fatal: every
-// method throws it from then on, and only a new producer helps.
+// method throws it from then on, and only a new producer helps. The exception is an expired id: see `renew`.
 import { assert, copyReason } from '@odradek/base'
 import {
   AddOffsetsToTxnRequest,
@@ -89,6 +89,7 @@ export class TransactionManager implements SenderTransactions {
   #state: State = 'uninitialized'
   #error: KafkaError | undefined
   #initializing: Promise<void> | undefined
+  #renewing: Promise<void> | undefined
   readonly #added = new Set<PartitionQueue>()
   readonly #toAdd = new Set<PartitionQueue>()
   #adding: Promise<void> | undefined
@@ -139,6 +140,25 @@ export class TransactionManager implements SenderTransactions {
   async #init(options: CallOptions): Promise<void> {
     await this.#initProducerId({ producerId: -1, producerEpoch: -1 }, options)
     this.#state = 'ready'
+  }
+
+  /** The coordinator no longer knows this producer, and `renew` may help. */
+  get isExpired(): boolean {
+    return this.#canRaiseEpoch && this.fatalError?.errorCode === ErrorCode.INVALID_PRODUCER_ID_MAPPING
+  }
+
+  /**
+   * Registers an expired id again. The request has the old producer id, so the coordinator fences this producer if
+   * another one has registered since. It has forgotten the owners from before the expiry, though, which is why the
+   * application always gets an error first: state that it keeps in memory may be outdated.
+   */
+  renew(options: CallOptions): Promise<void> {
+    this.#renewing ??= this.#initProducerId(this.#current, options)
+      .then(() => this.#becomeReady())
+      .finally(() => {
+        this.#renewing = undefined
+      })
+    return this.#renewing
   }
 
   begin(): void {
@@ -423,7 +443,10 @@ export class TransactionManager implements SenderTransactions {
     } catch (error) {
       throw this.#failedEnd(this.#explainEnd(error, isCommit))
     }
+    this.#becomeReady()
+  }
 
+  #becomeReady(): void {
     this.#isStarted = false
     this.#needsEpoch = false
     this.#added.clear()
@@ -488,10 +511,12 @@ export class TransactionManager implements SenderTransactions {
   }
 
   #becomeFatal(error: KafkaError): void {
-    if (this.#state === 'fatal') return
+    const isRenewalFenced = this.#renewing !== undefined && error.errorCode === ErrorCode.PRODUCER_FENCED
+    if (this.#state === 'fatal' && !isRenewalFenced) return
     this.#state = 'fatal'
     this.#error = error
-    this.#onFailure(error, true)
+    if (this.isExpired) this.#error = expiredError(this.transactionalId, error)
+    this.#onFailure(this.#error, true)
   }
 
   #becomeAbortable(error: KafkaError): void {
@@ -540,6 +565,15 @@ export class TransactionManager implements SenderTransactions {
 /** A call in the wrong order: a mistake of the caller, without a request to a broker. */
 export function stateError(message: string): KafkaError {
   return new KafkaError(ErrorCode.INVALID_TXN_STATE, { message })
+}
+
+function expiredError(transactionalId: string, cause: KafkaError): KafkaError {
+  return new KafkaError(cause.errorCode, {
+    message: `The transactional id "${transactionalId}" has expired, which happens after transactional.id.expiration.ms (7 days by default) without a transaction. Reload any state that another producer with this id could have changed, then call transaction() or initTransactions() again`,
+    reason: 'TRANSACTIONAL_ID_EXPIRED',
+    details: { transactionalId },
+    cause
+  })
 }
 
 function toPartition({ partition, offset, leaderEpoch = -1, metadata = '' }: OffsetToCommit) {
