@@ -18,13 +18,16 @@ export function members(file: string, type: string): Member[] {
   const [body] =
     new RegExp(`^(?:export )?(?:abstract )?(?:class|interface|const) ${type}\\b[\\s\\S]*?^}`, 'm').exec(source) ?? []
   assert.ok(body !== undefined, `${file} has no ${type}`)
-  const found = Array.from(body.matchAll(MEMBER), ([, doc = '', name]) => ({
-    name,
-    doc: doc
-      .replace(/\n +\*?/g, ' ')
-      .replace(/ +/g, ' ')
-      .trim()
-  }))
+  const found = Array.from(
+    body.matchAll(MEMBER).filter(([, doc = '']) => !doc.includes('@deprecated')),
+    ([, doc = '', name]) => ({
+      name,
+      doc: doc
+        .replace(/\n +\*?/g, ' ')
+        .replace(/ +/g, ' ')
+        .trim()
+    })
+  )
   // An overloaded method has its comment at the first signature.
   return found.filter(({ name }, at) => name !== 'constructor' && found.findIndex((one) => one.name === name) === at)
 }

@@ -185,6 +185,7 @@ export type {
   AddOptions,
   FailedJobSelection,
   JobOptions,
+  ListFailedOptions,
   ListJobsOptions,
   NewJob,
   QueueOptions

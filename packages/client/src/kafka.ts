@@ -44,7 +44,9 @@ import {
 import { Producer, type ProducerOptions } from './producer/producer.ts'
 import { UNTIL_IDLE } from './producer/transaction-turns.ts'
 import { queueLayout } from './queue/layout.ts'
+import type { IfNotJson } from './queue/lossy-json.ts'
 import type { QueueOptions } from './queue/options.ts'
+import { QueuePool } from './queue/pool.ts'
 import { Queue } from './queue/queue.ts'
 import { type TypedSecurity, warnOfSecurityNames } from './security/security.ts'
 import { ownShareConsumerOptions, type ShareConsumerOptions } from './share/options.ts'
@@ -106,10 +108,11 @@ export class Kafka implements AsyncDisposable {
   readonly #socketFactory: SocketFactory | undefined
   readonly #clients = new Set<Closeable>()
   readonly #works = new WeakMap<object, TransactionalWork<unknown, unknown>>()
+  #queues: QueuePool | undefined
   #made = 0
 
   /** Throws INVALID_CONFIG for unknown settings (with a suggestion) and for invalid values. */
-  constructor(options: KafkaOptions) {
+  constructor(options: KafkaOptions & { readonly ssl?: 'Use the option tls instead of ssl' | undefined }) {
     const { brokers, findBrokers, socketFactory, logger, world, tls, sasl, ...settings } = options
     // A null or false value counts as not set: `tls: process.env.TLS && { … }`, `sasl: user ? { … } : null`.
     this.#security = { tls: tls || undefined, sasl: sasl || undefined }
@@ -172,12 +175,19 @@ export class Kafka implements AsyncDisposable {
     )
   }
 
-  /** Creates the client of a job queue, with `add` and `work`. Keep it for the life of the program, like a producer. */
-  queue<V = unknown, In = V>(name: string, options: QueueOptions<V, In> = {}): Queue<V, In> {
-    const layout = queueLayout(name)
-    const { settings, given } = this.resolve<AdminSettings>('queue', adminConfigDefinitions, {})
-    const cluster = this.#cluster(settings, { given, kind: 'admin-client', clientId: this.nextClientId('queue') })
-    return this.adopt(new Queue({ layout, cluster, clients: this }, options))
+  /** @deprecated JSON stores a Date as a string, and a Map or Set as `{}`. Use JSON types, or pass a serde as `value`. */
+  queue<V = unknown>(name: IfNotJson<V, string>): Queue<V>
+  /** Creates the client of a job queue, with `add` and `work`. All queues of this object share their connections. */
+  queue<V = unknown, In = V>(name: string, options?: QueueOptions<V, In>): Queue<V, In>
+  queue<V, In>(name: string, options: QueueOptions<V, In> = {}): Queue<V, In> {
+    const openCluster = (): Cluster => {
+      const { settings, given } = this.resolve<AdminSettings>('queue', adminConfigDefinitions, {})
+      return this.#cluster(settings, { given, kind: 'admin-client', clientId: this.nextClientId('queue') })
+    }
+    if (this.#queues === undefined || this.#queues.isClosed) {
+      this.#queues = new QueuePool({ world: this.#world, clients: this, openCluster })
+    }
+    return new Queue(queueLayout(name), this.#queues, options)
   }
 
   #cluster(settings: NetworkSettings & TelemetrySettings, identity: ClusterIdentity): Cluster {
@@ -253,9 +263,8 @@ export class Kafka implements AsyncDisposable {
     await Promise.all(producers.map((producer) => producer[UNTIL_IDLE](workMs)))
 
     // Queues close before the producers, because an `add` may still be waiting for its queue's setup.
-    const queues = [...this.#clients].filter((client) => client instanceof Queue)
     const queuesMs = Math.max(timeoutMs === undefined ? IDLE_MS_MIN : 0, deadlineMs - clock.monotonicMs())
-    if (queues.length > 0) await Promise.all(queues.map((queue) => queue.close({ timeoutMs: queuesMs })))
+    if (this.#queues !== undefined) await this.#queues.close(queuesMs)
 
     const leftMs = Math.max(0, deadlineMs - clock.monotonicMs())
     const limit = timeoutMs === undefined ? { idleTimeoutMs: Math.max(leftMs, IDLE_MS_MIN) } : { timeoutMs: leftMs }

@@ -13,7 +13,7 @@ export { configResourceKey } from './admin/configs.ts'
 export { findDifferences, findLackingAcls, ownSettings, toPresent } from './admin/differences.ts'
 export { quotaEntityKey } from './admin/quotas.ts'
 export { replicaKey } from './admin/replicas.ts'
-export { KEEP_RECORDS, READ_ALL_JOBS } from './queue/settings.ts'
+export { failedTopicSettings, KEEP_RECORDS, READ_ALL_JOBS } from './queue/settings.ts'
 export { partitionKey } from './types.ts'
 export { Admin, Cluster }
 

@@ -13,6 +13,12 @@ export interface TracedRecord extends Position {
   readonly headers: readonly { readonly key: string; readonly value: Buffer | null }[]
 }
 
+/** A job of `kafka.queue()`. */
+export interface TracedJob extends Pick<TracedRecord, 'headers'> {
+  readonly id: string
+  readonly queue?: string
+}
+
 export interface TracingInterceptor {
   onSend<R extends { readonly topic: string; readonly headers?: object }>(record: R): R
   onAcknowledgement(position: Position, error: Error | null, record: object): void
@@ -20,7 +26,7 @@ export interface TracingInterceptor {
 
 const TRACER = '@odradek/opentelemetry'
 
-/** An entry for `interceptorClasses` of a producer: each record has a span from `send` to its acknowledgement. */
+/** An entry for `interceptorClasses` of a producer or queue: each record has a span until its acknowledgement. */
 export function traceSends(): TracingInterceptor {
   const spans = new WeakMap<object, Span>()
   return {
@@ -45,8 +51,8 @@ export function traceSends(): TracingInterceptor {
   }
 }
 
-/** Wraps a handler of records: each call runs in a span that continues the trace of its record. */
-export function traced<R extends TracedRecord, A extends unknown[], T>(
+/** Wraps a handler of records or jobs: each call runs in a span that continues the trace of `send` or `add`. */
+export function traced<R extends TracedRecord | TracedJob = TracedRecord, A extends unknown[] = unknown[], T = unknown>(
   handler: (record: R, ...rest: A) => T | PromiseLike<T>
 ): (record: R, ...rest: A) => Promise<T> {
   return (record, ...rest) => {
@@ -54,9 +60,12 @@ export function traced<R extends TracedRecord, A extends unknown[], T>(
       keys: (headers) => headers.map(({ key }) => key),
       get: (headers, name) => headers.findLast(({ key }) => key === name)?.value?.toString()
     })
-    const options = { kind: SpanKind.CONSUMER, attributes: spanAttributes('process', record.topic) }
-    return trace.getTracer(TRACER).startActiveSpan(`process ${record.topic}`, options, parent, async (span) => {
-      setPosition(span, record)
+    const source: TracedRecord | TracedJob = record
+    const topic = 'topic' in source ? source.topic : `${source.queue ?? 'unknown'}.jobs`
+    const options = { kind: SpanKind.CONSUMER, attributes: spanAttributes('process', topic) }
+    return trace.getTracer(TRACER).startActiveSpan(`process ${topic}`, options, parent, async (span) => {
+      if ('topic' in source) setPosition(span, source)
+      else span.setAttribute('messaging.message.id', source.id)
       try {
         return await handler(record, ...rest)
       } catch (error) {

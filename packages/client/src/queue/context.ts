@@ -1,4 +1,4 @@
-// What the parts of a queue share: its names, its clients, and the wording of warnings and of missing rights.
+// What the parts of a queue share: its names, its clients, and the wording of warnings and of permission errors.
 import { ErrorCode } from '@odradek/protocol'
 import type { Consumer } from '../consumer/consumer.ts'
 import type { ConsumerOptions } from '../consumer/options.ts'
@@ -11,8 +11,10 @@ import type { QueueLayout } from './layout.ts'
 
 export interface QueueContext {
   readonly layout: QueueLayout
-  /** For the requests of an admin. */
+  /** For admin requests. All queues of a `Kafka` object share it. */
   readonly cluster: Cluster
+  /** For DeleteRecords, which can wait for an open transaction and would block the requests behind it. */
+  readonly trimCluster: Cluster
   readonly clients: {
     producer(options: ProducerOptions): Producer
     consumer(options: ConsumerOptions): Consumer

@@ -1,86 +1,73 @@
-// Reads the topic of failed jobs. It has two kinds of record:
-//
-// - A dead letter is the copy of a failed job. A job has several if a worker died before it acknowledged the original.
-// - A mark says that the job with an id is resolved: retried, removed, or finished by another worker after all.
-//
-// A job is failed while it has a dead letter and no mark. Only ids are held in memory, so jobs take a second pass.
-import { DELIVER_AT_HEADER } from '@odradek/protocol'
+// Reads the failed-jobs topic (its format is in protocol/src/failed-jobs.ts). A first pass indexes the ids, and a second
+// one reads only the range with the wanted jobs.
+import { DELIVER_AT_HEADER, ErrorCode, FailedJobIndex, parseFailedJob, RESOLUTION_HEADER } from '@odradek/protocol'
+import { describeBacklog } from '../admin/backlog.ts'
 import type { ConsumerRecord } from '../consumer/record.ts'
-import { needing, type QueueContext } from './context.ts'
-import { type FailedJob, jobId, type RawJob } from './jobs.ts'
+import { hasErrorCode, needing, type QueueContext } from './context.ts'
+import { CAUSE_HEADER, STACK_HEADER } from './error-details.ts'
+import type { FailedJob, RawJob } from './jobs.ts'
 import { type LogRange, readLogRanges } from './progress.ts'
 
 export interface Letter extends RawJob, Pick<FailedJob<unknown>, 'id' | 'error' | 'attempts' | 'failedAt'> {}
 
-export interface FailedIndex {
-  readonly ranges: readonly LogRange[]
-  /** The failed jobs, the oldest first. */
-  readonly ids: ReadonlySet<string>
-  /** In a topic with one partition, deleting the records before this offset changes no job's state. */
-  readonly firstNeededOffset: number
-}
-
-const MARK_HEADER = 'queue.resolved'
-/** The first of the headers that a worker appends to the job's own. */
-const FIRST_REPORT_HEADER = 'dlq.original.topic'
 /** Polls are short, because one that passes only the marker of a transaction returns at its time limit. */
 const POLL_MS = 20
 
 export function createMark(id: string) {
-  return { partition: 0, value: null, headers: { [MARK_HEADER]: id } }
+  return { partition: 0, value: null, headers: { [RESOLUTION_HEADER]: id } }
 }
 
-export async function indexFailedJobs(context: QueueContext, signal: AbortSignal): Promise<FailedIndex> {
+/** Uses the leader's count if it has one, and otherwise reads the topic. */
+export async function countFailedJobs(context: QueueContext, signal: AbortSignal): Promise<number> {
+  const { failedTopic } = context.layout
+  try {
+    const { partitions } = await describeBacklog(context.cluster, failedTopic, { isQueue: true, signal })
+    if (partitions.length === 1 && partitions[0].failedJobs !== undefined) return partitions[0].failedJobs
+  } catch (error) {
+    // An empty topic can be counted without the Read permission.
+    if (!hasErrorCode(error, ErrorCode.UNSUPPORTED_VERSION, ErrorCode.TOPIC_AUTHORIZATION_FAILED)) throw error
+  }
+  return (await indexFailedJobs(context, signal)).index.failedCount
+}
+
+export async function indexFailedJobs(context: QueueContext, signal: AbortSignal) {
   const { failedTopic } = context.layout
   const reading = readLogRanges(context, failedTopic, { signal })
   const ranges = await needing(context, `Read on the topic ${failedTopic}`, reading)
 
-  const letterOffsets = new Map<string, number>()
-  const markOffsets = new Map<string, number>()
-  for await (const record of readRecords(context, ranges, signal)) {
-    const markedId = readMark(record)
-    if (markedId === undefined) letterOffsets.set(readLetter(record).id, record.offset)
-    else markOffsets.set(markedId, record.offset)
+  const index = new FailedJobIndex()
+  for await (const records of readRecords(context, ranges, signal)) {
+    for (const record of records) index.add(record)
   }
-
-  const ids = new Set<string>()
-  let firstNeededOffset = ranges[0].endOffset
-  for (const [id, offset] of letterOffsets) {
-    if (markOffsets.has(id)) continue
-    ids.add(id)
-    firstNeededOffset = Math.min(firstNeededOffset, offset)
-  }
-
-  // A mark stays as long as a later dead letter of its job does, or the job would count as failed again.
-  for (const [id, offset] of [...markOffsets].sort(([, a], [, b]) => b - a)) {
-    const isLetterKept = (letterOffsets.get(id) ?? -1) >= firstNeededOffset
-    if (isLetterKept) firstNeededOffset = Math.min(firstNeededOffset, offset)
-  }
-  return { ranges, ids, firstNeededOffset }
+  return { ranges, index }
 }
 
-/** Yields one dead letter for each of the ids. */
+/** Yields the dead letters of index entries, which must be in log order. Those deleted in the meantime are skipped. */
 export async function* readLetters(
   context: QueueContext,
-  { ranges, ids }: { readonly ranges: readonly LogRange[]; readonly ids: Iterable<string> },
+  entries: ReturnType<FailedJobIndex['listFailed']>,
   signal: AbortSignal
 ): AsyncGenerator<Letter> {
-  const missing = new Set(ids)
-  if (missing.size === 0) return
+  const topic = context.layout.failedTopic
+  for (const [partition, own] of Map.groupBy(entries, (entry) => entry.partition)) {
+    const ids = new Map(own.map(({ offset, id }) => [offset, id]))
+    const range = { topic, partition, logStartOffset: own[0].offset, endOffset: own[own.length - 1].offset + 1 }
 
-  for await (const record of readRecords(context, ranges, signal)) {
-    const letter = readLetter(record)
-    if (missing.delete(letter.id)) yield letter
-    if (missing.size === 0) return
+    for await (const records of readRecords(context, [range], signal)) {
+      for (const record of records.filter(({ offset }) => ids.has(offset))) {
+        const letter = readLetter(record)
+        if (letter.id === ids.get(record.offset)) yield letter
+      }
+    }
   }
 }
 
-/** Yields the committed records of the ranges. It waits for open transactions, whose marks decide what is failed. */
+/** Yields the committed records of the ranges. It waits for open transactions, which may resolve jobs. */
 async function* readRecords(
   context: QueueContext,
   ranges: readonly LogRange[],
   signal: AbortSignal
-): AsyncGenerator<ConsumerRecord> {
+): AsyncGenerator<ConsumerRecord[]> {
   const consumer = context.clients.consumer({
     isolationLevel: 'read_committed',
     autoOffsetReset: 'earliest',
@@ -92,17 +79,14 @@ async function* readRecords(
       if (logStartOffset >= endOffset) continue
 
       consumer.assign([{ topic, partition }])
+      consumer.seek({ topic, partition }, logStartOffset)
       while ((await consumer.position({ topic, partition }, { signal })) < endOffset) {
         const records = await needing(
           context,
           `Read on the topic ${topic}`,
           consumer.poll({ timeoutMs: POLL_MS, signal })
         )
-
-        // A report that did not fit into its dead letter is a record of its own, and no job.
-        yield* [...records].filter(
-          (record) => record.offset < endOffset && record.headers.at(-1)?.key !== 'dlq.report.only'
-        )
+        yield [...records].filter(({ offset }) => offset < endOffset)
       }
     }
   } finally {
@@ -110,36 +94,24 @@ async function* readRecords(
   }
 }
 
-function readMark(record: ConsumerRecord): string | undefined {
-  const isMark = record.rawValue === null && record.headers.length === 1
-  return isMark ? record.header(MARK_HEADER)?.toString() : undefined
-}
-
 function readLetter(record: ConsumerRecord): Letter {
-  const { headers, rawKey: key, rawValue: value, timestamp: failedAt } = record
-  const reportStart = headers.findLastIndex((header) => header.key === FIRST_REPORT_HEADER)
-  const ownHeaders = reportStart < 0 ? headers : headers.slice(0, reportStart)
-  const report = new Map(headers.slice(ownHeaders.length).map((header) => [header.key, header.value?.toString()]))
-
-  const origin = {
-    partition: Number(report.get('dlq.original.partition')),
-    offset: Number(report.get('dlq.original.offset')),
-    timestamp: Number(report.get('dlq.original.timestamp') ?? failedAt)
-  }
-  // Workers in other languages may write a failed job without a report.
-  const hasOrigin = Object.values(origin).every(Number.isInteger)
+  const { id, timestamp, headers, readReport } = parseFailedJob(record)
+  const stack = readReport(STACK_HEADER)
+  const cause = readReport(CAUSE_HEADER)
 
   return {
-    id: hasOrigin ? jobId(origin) : `failed-${jobId(record)}`,
-    key,
-    value,
-    headers: ownHeaders.filter((header) => header.key !== DELIVER_AT_HEADER),
-    timestamp: origin.timestamp,
+    id,
+    key: record.rawKey,
+    value: record.rawValue,
+    headers: headers.filter(({ key }) => key !== DELIVER_AT_HEADER),
+    timestamp,
     error: {
-      name: report.get('dlq.error.name') ?? 'Error',
-      message: report.get('dlq.error.message') ?? 'The dead letter has no error'
+      name: readReport('dlq.error.name') ?? 'Error',
+      message: readReport('dlq.error.message') ?? 'The dead letter has no error',
+      ...(stack !== undefined && { stack }),
+      ...(cause !== undefined && { cause })
     },
-    attempts: Number(report.get('dlq.attempts') ?? 1),
-    failedAt
+    attempts: Number(readReport('dlq.attempts') ?? 1),
+    failedAt: record.timestamp
   }
 }

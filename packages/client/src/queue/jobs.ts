@@ -35,7 +35,7 @@ export interface DelayedJob<V> extends ListedJob<V> {
 
 export interface FailedJob<V> extends ListedJob<V> {
   readonly id: string
-  readonly error: { readonly name: string; readonly message: string }
+  readonly error: { readonly name: string; readonly message: string; readonly stack?: string; readonly cause?: string }
   readonly attempts: number
   /** ms since 1970. */
   readonly failedAt: number

@@ -1,12 +1,13 @@
 // The names of a queue's parts. The suffix marks a topic as a queue's own: a queue deletes finished records, so it must
 // never take over a topic that others read.
+import { FAILED_JOBS_SUFFIX } from '@odradek/protocol'
 import { invalidConfig, quoted } from '../options.ts'
 
 export interface QueueLayout {
   readonly name: string
   /** Has one record for each job. */
   readonly topic: string
-  /** Has the failed jobs, and a mark for each of them that was retried or removed. */
+  /** Has the failed jobs, and a resolution record for each one that was retried or removed. */
   readonly failedTopic: string
   /** The share group of the workers. */
   readonly groupId: string
@@ -15,7 +16,6 @@ export interface QueueLayout {
 }
 
 const JOBS_SUFFIX = '.jobs'
-const FAILED_SUFFIX = '.jobs.failed'
 /** With the suffix `.jobs.set-aside`, this is the longest name of a topic. */
 const NAME = /^[a-zA-Z0-9._-]{1,234}$/
 
@@ -28,7 +28,7 @@ export function queueLayout(name: string): QueueLayout {
   }
 
   const topic = name + JOBS_SUFFIX
-  return { name, topic, failedTopic: name + FAILED_SUFFIX, groupId: topic, transactionalId: topic }
+  return { name, topic, failedTopic: name + FAILED_JOBS_SUFFIX, groupId: topic, transactionalId: topic }
 }
 
 /**
@@ -37,8 +37,8 @@ export function queueLayout(name: string): QueueLayout {
 export function findQueues(topicNames: Iterable<string>): string[] {
   const topics = new Set(topicNames)
   return [...topics]
-    .filter((topic) => topic.endsWith(FAILED_SUFFIX))
-    .map((topic) => topic.slice(0, -FAILED_SUFFIX.length))
+    .filter((topic) => topic.endsWith(FAILED_JOBS_SUFFIX))
+    .map((topic) => topic.slice(0, -FAILED_JOBS_SUFFIX.length))
     .filter((name) => name !== '' && topics.has(name + JOBS_SUFFIX))
     .sort()
 }

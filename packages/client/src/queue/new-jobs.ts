@@ -25,7 +25,8 @@ export function toRecord<In>(job: NewJob<In>, serde: Serializer<In>, topic: stri
   const key = job.key ?? undefined
   if (value === undefined || value === null) throw invalidConfig(`A job needs a value, not ${value}`)
   if (builtInKind(value) === 'Promise') throw invalidConfig('A job needs a value, not a promise: await it')
-  if (key !== undefined && typeof key !== 'string') throw invalidConfig(`The key of a job is text, not ${quoted(key)}`)
+  if (key !== undefined && typeof key !== 'string')
+    throw invalidConfig(`The key of a job must be a string, not ${quoted(key)}`)
 
   // The bytes are copied, because the caller or the serde may fill its buffer again before the job is sent.
   const headers = toHeaders(job.headers)?.map((header) => ({ key: header.key, value: copyBytes(header.value) }))
@@ -48,7 +49,7 @@ export function withDueTime(record: JobRecord, due: DueTime | undefined, clockLe
   return { ...record, headers: [...(record.headers ?? []), { key: DELIVER_AT_HEADER, value: String(dueMs) }] }
 }
 
-function isDelayed({ headers }: JobRecord): boolean {
+export function isDelayed({ headers }: JobRecord): boolean {
   return headers?.some(({ key }) => key === DELIVER_AT_HEADER) ?? false
 }
 

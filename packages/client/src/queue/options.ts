@@ -3,7 +3,7 @@ import { BACKLOG_LIMIT_MAX } from '@odradek/protocol'
 import { type NamesOf, requireNames, withTimeouts } from '../call-checks.ts'
 import { invalidConfig, quoted } from '../options.ts'
 import type { Transaction } from '../producer/producer.ts'
-import type { Headers } from '../producer/types.ts'
+import type { Headers, ProducerInterceptor } from '../producer/types.ts'
 import type { Serde } from '../serdes/serde.ts'
 import type { CallOptions } from '../types.ts'
 
@@ -14,10 +14,14 @@ export interface QueueOptions<V = unknown, In = V> {
   readonly partitions?: number
   /** The replicas of a new queue. Default: the broker's `default.replication.factor`. */
   readonly replicationFactor?: number
+  /** How long failed jobs are kept at least, or `Infinity`. Default: the topic's current setting, initially forever. */
+  readonly failedRetentionMs?: number
+  /** Producer interceptors for the jobs that `add` and `addMany` send, such as `traceSends()`. */
+  readonly interceptorClasses?: readonly ProducerInterceptor[]
 }
 
 export interface JobOptions {
-  /** The key of the job's record. It gives no order, and removes no duplicates. */
+  /** The key of the job's record. It neither orders nor deduplicates jobs. */
   readonly key?: string | null
   /** The headers of the job's record. */
   readonly headers?: Headers
@@ -34,26 +38,41 @@ export interface NewJob<In> extends JobOptions {
 export interface AddManyOptions {
   /** The `tx` of `producer.transaction` or `kafka.transaction`. The jobs run only if it commits. */
   readonly transaction?: Pick<Transaction, 'sendBatch'>
-  /** Ends the waiting. The jobs may be added all the same. */
+  /** Stops waiting. The jobs may still be added. */
   readonly signal?: AbortSignal
+  /** The time limit of the call. The queue's setup is also limited to 60 s, and the write to 120 s. */
+  readonly timeoutMs?: number
 }
 
 export interface AddOptions extends JobOptions, AddManyOptions {}
 
 export interface ListJobsOptions extends CallOptions {
-  /** The most jobs to list, up to 10,000. Default 100. */
+  /** The maximum number of jobs to list, up to 10,000. Default 100. */
   readonly limit?: number
+}
+
+export interface ListFailedOptions extends ListJobsOptions {
+  /** The number of jobs to skip. Default 0. */
+  readonly offset?: number
+  /** Which failures come first. Default 'oldest'. */
+  readonly order?: 'oldest' | 'newest'
 }
 
 /** All failed jobs, or those with these ids. */
 export type FailedJobSelection = 'all' | readonly string[]
 
 const callNames: NamesOf<CallOptions> = { signal: true, timeoutMs: true }
-const queueNames: NamesOf<QueueOptions> = { value: true, partitions: true, replicationFactor: true }
+const queueNames: NamesOf<QueueOptions> = {
+  value: true,
+  partitions: true,
+  replicationFactor: true,
+  failedRetentionMs: true,
+  interceptorClasses: true
+}
 const jobNames: NamesOf<JobOptions> = { key: true, headers: true, delayMs: true, at: true }
 
 export const newJobNames: NamesOf<NewJob<unknown>> = { ...jobNames, value: true }
-export const addManyNames: NamesOf<AddManyOptions> = { transaction: true, signal: true }
+export const addManyNames: NamesOf<AddManyOptions> = { transaction: true, ...callNames }
 export const addNames: NamesOf<AddOptions> = { ...jobNames, ...addManyNames }
 /** Names of BullMQ, and of the header. */
 export const jobHints = {
@@ -81,9 +100,24 @@ export function requireNoThird(what: string, further: readonly unknown[]): void 
 }
 
 export function checkQueueOptions<V, In>(options: QueueOptions<V, In>): void {
-  requireOptions('queue()', options, queueNames, { numPartitions: 'partitions' })
+  requireOptions('queue()', options, queueNames, {
+    numPartitions: 'partitions',
+    removeOnFail: 'failedRetentionMs',
+    interceptors: 'interceptorClasses'
+  })
   requireCount('partitions', options.partitions)
   requireCount('replicationFactor', options.replicationFactor)
+  if (options.failedRetentionMs !== Infinity) requireCount('failedRetentionMs', options.failedRetentionMs)
+  if (!Array.isArray(options.interceptorClasses ?? []))
+    throw invalidConfig('queue(): interceptorClasses must be an array')
+
+  const { value } = options
+  if (value == null || typeof value.serialize === 'function' || typeof value.deserialize === 'function') return
+  throw invalidConfig(
+    '~standard' in Object(value)
+      ? 'queue(): value is a schema, but must be a serde. Use { value: json(schema) }'
+      : 'queue(): value must be a serde, such as string(), json(schema) or await avro(…)'
+  )
 }
 
 export function checkCallOptions(what: string, options: CallOptions): CallOptions {
@@ -99,6 +133,16 @@ export function checkListOptions(what: string, options: ListJobsOptions): CallOp
   return { ...withTimeouts(what, options), limit }
 }
 
+export function checkListFailedOptions(options: ListFailedOptions) {
+  requireOptions('listFailed()', options, { ...callNames, limit: true, offset: true, order: true })
+  const { offset = 0, order = 'oldest', ...rest } = options
+  if (!Number.isInteger(offset) || offset < 0)
+    throw invalidConfig(`offset must be a non-negative integer, not ${quoted(offset)}`)
+  if (order !== 'oldest' && order !== 'newest')
+    throw invalidConfig(`order must be 'oldest' or 'newest', not ${quoted(order)}`)
+  return { ...checkListOptions('listFailed()', rest), offset, order }
+}
+
 export function checkSelection(what: string, selection: FailedJobSelection): void {
   const isList = Array.isArray(selection) && selection.every((id) => typeof id === 'string')
   if (selection !== 'all' && !isList) throw invalidConfig(`${what} takes 'all', or a list of ids from listFailed()`)
@@ -106,5 +150,5 @@ export function checkSelection(what: string, selection: FailedJobSelection): voi
 
 export function requireCount(name: string, value: number | undefined): void {
   if (value === undefined || (Number.isInteger(value) && value >= 1)) return
-  throw invalidConfig(`${name} must be a whole number from 1 on, not ${quoted(value)}`)
+  throw invalidConfig(`${name} must be a positive integer, not ${quoted(value)}`)
 }

@@ -1,4 +1,4 @@
-// Reads how far the workers are, and deletes the finished jobs. The topic has no retention, which would not ask that.
+// Reads the workers' progress, and deletes finished jobs. The topic has no retention, which would delete waiting jobs.
 import { ErrorCode } from '@odradek/protocol'
 import { type Backlog, describeBacklog } from '../admin/backlog.ts'
 import { findDelayObstacle } from '../admin/configs.ts'
@@ -7,7 +7,7 @@ import { listShareGroupOffsets } from '../admin/share-groups.ts'
 import { describeTopics } from '../admin/topics.ts'
 import { type CallOptions, partitionKey, type TopicPartition } from '../types.ts'
 import { hasErrorCode, needing, type QueueContext } from './context.ts'
-import { beginTrim } from './trim.ts'
+import { beginTrim, shouldTrim } from './trim.ts'
 
 interface Progress extends Pick<Backlog, 'waiting' | 'acquired' | 'delayed' | 'partitions'> {
   readonly isExact: boolean
@@ -17,9 +17,6 @@ export interface LogRange extends TopicPartition {
   readonly logStartOffset: number
   readonly endOffset: number
 }
-
-/** A trim makes the broker copy the delayed jobs to the end of the log, where each takes up to this many offsets. */
-const OFFSETS_PER_DELAYED_JOB = 3
 
 /** Rejects with UNSUPPORTED_VERSION on Apache Kafka. */
 export function readBacklog(context: QueueContext, options: CallOptions & { limit?: number }): Promise<Backlog> {
@@ -86,9 +83,7 @@ export async function trimFinishedJobs(context: QueueContext, options: CallOptio
   const { partitions } = await readProgress(context, options)
 
   const deletions = partitions
-    .filter(
-      ({ startOffset, logStartOffset, delayed }) => startOffset - logStartOffset > OFFSETS_PER_DELAYED_JOB * delayed
-    )
+    .filter(shouldTrim)
     .map(({ partition, startOffset }) => ({ topic, partition, beforeOffset: startOffset }))
   if (deletions.length === 0) return
 

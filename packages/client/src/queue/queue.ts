@@ -1,21 +1,26 @@
 // A queue of jobs: a topic, a share group whose members are the workers, and a topic for failed jobs (layout.ts).
 // Adding and working set these up. Counting and listing create nothing. Nothing connects before the first call.
+
 import { QUEUE_OPTIONS } from '@odradek/base'
 import { ErrorCode } from '@odradek/protocol'
 import type { Backlog } from '../admin/backlog.ts'
+import { withTimeouts } from '../call-checks.ts'
 import { closedError, KafkaError } from '../errors.ts'
 import { END_TIMEOUT_MS } from '../network/ending.ts'
-import { endsWithin, unlessAborted } from '../network/retry.ts'
+import { endsWithin, linked, unlessAborted } from '../network/retry.ts'
 import { aKind, invalidConfig } from '../options.ts'
-import { JOIN, type Joinable, type JoinedProducer } from '../producer/joining.ts'
+import { Interceptors } from '../producer/interceptors.ts'
+import { JOIN, type Joinable } from '../producer/joining.ts'
 import type { Producer } from '../producer/producer.ts'
+import { checkInterceptors } from '../producer/settings.ts'
 import { json } from '../serdes/json.ts'
 import { type Serde, string } from '../serdes/serde.ts'
 import type { ShareConsumer } from '../share/share-consumer.ts'
-import { type Raw, type Topic, topic } from '../topic.ts'
+import { type Topic, topic } from '../topic.ts'
 import type { CallOptions } from '../types.ts'
-import { ANY_SIZE, hasErrorCode, needing, type QueueContext } from './context.ts'
-import { indexFailedJobs, readLetters } from './failed-log.ts'
+import { type AddHost, addJobs } from './add.ts'
+import { hasErrorCode, type QueueContext } from './context.ts'
+import { countFailedJobs, indexFailedJobs, readLetters } from './failed-log.ts'
 import {
   type DelayedJob,
   type FailedJob,
@@ -26,18 +31,20 @@ import {
   toListedJob,
   type WaitingJob
 } from './jobs.ts'
-import { toDueTime, toRecord, withDueTime } from './new-jobs.ts'
+import type { QueueLayout } from './layout.ts'
 import {
   type AddManyOptions,
   type AddOptions,
   addManyNames,
   addNames,
   checkCallOptions,
+  checkListFailedOptions,
   checkListOptions,
   checkQueueOptions,
   checkSelection,
   type FailedJobSelection,
   jobHints,
+  type ListFailedOptions,
   type ListJobsOptions,
   type NewJob,
   newJobNames,
@@ -45,6 +52,7 @@ import {
   requireNoThird,
   requireOptions
 } from './options.ts'
+import type { QueueConnections, QueuePool } from './pool.ts'
 import { readBacklog, readProgress, trimFinishedJobs } from './progress.ts'
 import { type Resolution, resolveFailedJobs } from './resolve-failed.ts'
 import { readAsideJobs } from './set-aside.ts'
@@ -57,25 +65,42 @@ export class Queue<V = unknown, In = V> implements AsyncDisposable {
   readonly #context: QueueContext
   readonly #setup: Setup
   readonly #topic: Topic<string, V, string, In>
-  /** The same topic for serialized jobs, which the serializers of a transaction's producer must not touch. */
-  readonly #rawTopic: Topic<Buffer, Buffer, Raw, Raw>
+  readonly #pool: QueuePool
+  readonly #addHost: AddHost<In>
   readonly #workers = new Set<ShareConsumer>()
   readonly #adding = new Set<Promise<void>>()
   readonly #stop = new AbortController()
-  #ownProducer: Producer | undefined
+  /** The running administrative calls, which `close` aborts. */
+  readonly #calls = new Set<AbortController>()
+  #lease: QueueConnections | undefined
+  #isReleased = false
   #closed: Promise<void> | undefined
 
-  /** Created by `kafka.queue()`. Owns the cluster. */
-  constructor(context: QueueContext, options: QueueOptions<V, In>) {
+  /** Created by `kafka.queue()`. */
+  constructor(layout: QueueLayout, pool: QueuePool, options: QueueOptions<V, In>) {
     checkQueueOptions(options)
-    const { layout } = context
+    const { clients, world } = pool.options
+    const connections = () => this.#connections
+    const context: QueueContext = {
+      layout,
+      clients,
+      get cluster() {
+        return connections().cluster
+      },
+      get trimCluster() {
+        return connections().trimCluster
+      }
+    }
+    const hooks = checkInterceptors(options.interceptorClasses)
+    const interceptors = hooks.length === 0 ? undefined : new Interceptors(hooks, world.logger)
     const value = options.value ?? (json() as Serde<V, In>)
 
     this.name = layout.name
     this.#context = context
     this.#setup = new Setup(context, options)
     this.#topic = topic(layout.topic, { key: string(), value })
-    this.#rawTopic = topic(layout.topic)
+    this.#pool = pool
+    this.#addHost = { context, pool, setup: this.#setup, serde: value, interceptors }
     Object.defineProperty(this, Symbol.for(QUEUE_OPTIONS), { value: options })
   }
 
@@ -105,25 +130,31 @@ export class Queue<V = unknown, In = V> implements AsyncDisposable {
   async work(handler: JobHandler<V>, options: WorkOptions = {}, ...further: never[]): Promise<void> {
     requireNoThird('work()', further)
     const host = { context: this.#context, setup: this.#setup, topic: this.#topic, workers: this.#workers }
-    await runWorker({ ...host, closed: this.#stop.signal, producer: () => this.#producer }, handler, options)
+    this.#throwIfClosed()
+    this.#pool.busy.add(this)
+    try {
+      await runWorker({ ...host, closed: this.#stop.signal, producer: () => this.#producer }, handler, options)
+    } finally {
+      this.#leavePoolIfIdle()
+    }
   }
 
   /**
    * Creates the topics and the group, or corrects their settings. `add` and `work` do that too, if they have the
-   * rights.
+   * permissions.
    */
   async setUp(options: CallOptions = {}): Promise<void> {
     await this.#within('setUp()', options, (signal) => unlessAborted(this.#setup.prepareAll(), signal))
   }
 
-  /** Counts the jobs that are not finished. It reads all failed jobs for that. */
+  /** Counts the waiting, active, delayed and failed jobs. */
   counts(options: CallOptions = {}): Promise<JobCounts> {
     return this.#within('counts()', options, async (signal) => {
-      // The places are read in the order in which a job moves, so that none is missed.
+      // The states are read in the order in which a job passes through them, so that none is missed.
       const { waiting, acquired, delayed, isExact } = await readProgress(this.#context, { signal })
       const aside = await readAsideJobs(this.#context, 0, signal)
-      const { ids } = await indexFailedJobs(this.#context, signal)
-      return { waiting: waiting + aside.waiting, active: acquired + aside.acquired, delayed, failed: ids.size, isExact }
+      const failed = await countFailedJobs(this.#context, signal)
+      return { waiting: waiting + aside.waiting, active: acquired + aside.acquired, delayed, failed, isExact }
     })
   }
 
@@ -158,25 +189,30 @@ export class Queue<V = unknown, In = V> implements AsyncDisposable {
     return Promise.all(jobs)
   }
 
-  /** Lists failed jobs with their errors, the oldest first. */
-  async listFailed(options: ListJobsOptions = {}): Promise<FailedJob<V>[]> {
-    const { limit, ...call } = checkListOptions('listFailed()', options)
+  /** Lists one page of failed jobs with their errors: `{ limit, offset, order }`. By default, the oldest 100. */
+  async listFailed(options: ListFailedOptions = {}): Promise<FailedJob<V>[]> {
+    const { limit, offset, order, ...call } = checkListFailedOptions(options)
+    const inOrder = <T>(list: T[]): T[] => (order === 'newest' ? list.reverse() : list)
+
     return this.#within('listFailed()', call, async (signal) => {
-      const { ranges, ids } = await indexFailedJobs(this.#context, signal)
-      const letters = readLetters(this.#context, { ranges, ids: [...ids].slice(0, limit) }, signal)
-      return Array.fromAsync(letters, async (letter) => ({ ...letter, ...(await this.#toListed(letter)) }))
+      const { index } = await indexFailedJobs(this.#context, signal)
+      const page = inOrder(inOrder(index.listFailed()).slice(offset, offset + limit))
+      const letters = readLetters(this.#context, page, signal)
+      return inOrder(
+        await Array.fromAsync(letters, async (letter) => ({ ...letter, ...(await this.#toListed(letter)) }))
+      )
     })
   }
 
   /**
    * Adds failed jobs again: `'all'`, or a list of ids. Resolves to their number, without those that are not failed now.
-   * Each is added once, also when calls overlap or are interrupted.
+   * Each is added once, even if calls overlap or are interrupted.
    */
   retryFailed(selection: FailedJobSelection, options: CallOptions = {}): Promise<number> {
     return this.#resolveFailed('retry', selection, options)
   }
 
-  /** Gives failed jobs up for good: `'all'`, or a list of ids. Resolves to their number. */
+  /** Deletes failed jobs: `'all'`, or a list of ids. Resolves to their number. */
   removeFailed(selection: FailedJobSelection, options: CallOptions = {}): Promise<number> {
     return this.#resolveFailed('remove', selection, options)
   }
@@ -197,8 +233,8 @@ export class Queue<V = unknown, In = V> implements AsyncDisposable {
   }
 
   async #close({ timeoutMs }: CallOptions): Promise<void> {
-    const { cluster } = this.#context
-    const { clock } = cluster.world
+    const { world } = this.#pool.options
+    const { clock } = world
     const deadlineMs = clock.monotonicMs() + (timeoutMs ?? END_TIMEOUT_MS)
     const leftMs = () => Math.max(0, deadlineMs - clock.monotonicMs())
 
@@ -206,17 +242,32 @@ export class Queue<V = unknown, In = V> implements AsyncDisposable {
     this.#stop.abort(closedError())
     try {
       await Promise.all([...this.#workers].map((worker) => worker.close({ timeoutMs })))
-      await endsWithin(cluster.world, Promise.allSettled(this.#adding), leftMs())
+      await endsWithin(world, Promise.allSettled(this.#adding), leftMs())
     } finally {
-      cluster.close()
-      await this.#ownProducer?.close({ timeoutMs: leftMs() })
+      this.#isReleased = true
+      for (const call of this.#calls) call.abort(closedError())
+      if (this.#lease !== undefined) await this.#pool.release(leftMs())
+      this.#addHost.interceptors?.close()
     }
   }
 
+  #throwIfClosed(): void {
+    if (this.#isReleased || this.#pool.isClosed) throw closedError()
+  }
+
+  #leavePoolIfIdle(): void {
+    if (this.#workers.size + this.#adding.size === 0) this.#pool.busy.delete(this)
+  }
+
+  get #connections(): QueueConnections {
+    if (this.#lease === undefined) this.#throwIfClosed()
+    this.#lease ??= this.#pool.lease()
+    return this.#lease
+  }
+
   get #producer(): Producer {
-    if (this.#context.cluster.isClosed) throw closedError()
-    this.#ownProducer ??= this.#context.clients.producer(ANY_SIZE)
-    return this.#ownProducer
+    this.#throwIfClosed()
+    return this.#connections.producer
   }
 
   /** A transaction learns of the call before anything can fail or wait, so that it never commits without the jobs. */
@@ -228,35 +279,22 @@ export class Queue<V = unknown, In = V> implements AsyncDisposable {
       }
 
       return transaction[JOIN]((producer) => {
-        const isOwn = transaction === this.#ownProducer
-        const sending = this.#send(producer, readJobs(), { isOwn, signal: options.signal })
+        this.#throwIfClosed()
+        const jobs = readJobs()
+        const { signal, timeoutMs } = withTimeouts('add()', options)
+        const isOwnProducer = options.transaction === undefined
+        const sending = addJobs(this.#addHost, jobs, { producer, isOwnProducer, signal, timeoutMs })
+
         this.#adding.add(sending)
-        return sending.finally(() => this.#adding.delete(sending))
+        this.#pool.busy.add(this)
+        return sending.finally(() => {
+          this.#adding.delete(sending)
+          this.#leavePoolIfIdle()
+        })
       })
     } catch (error) {
       return Promise.reject(error)
     }
-  }
-
-  async #send(
-    producer: JoinedProducer,
-    jobs: readonly NewJob<In>[],
-    { isOwn, signal }: { readonly isOwn: boolean; readonly signal: AbortSignal | undefined }
-  ): Promise<void> {
-    const { name, value: serde } = this.#topic
-    const nowMs = this.#context.cluster.world.clock.now()
-    const serialized = jobs.map((job) => toRecord(job, serde, name))
-    const dueTimes = jobs.map((job) => toDueTime(job, nowMs))
-
-    const kind = dueTimes.some((due) => due !== undefined) ? 'delayed' : 'immediate'
-    const { clockLeadMs } = await unlessAborted(this.#setup.prepareAdding(kind), signal)
-    const records = serialized.map((record, at) => withDueTime(record, dueTimes[at], clockLeadMs))
-
-    await needing(this.#context, `Write on the topic ${name}`, producer.sendBatch(this.#rawTopic, records, { signal }))
-
-    const topicId = producer.topicId(name)
-    await unlessAborted(this.#setup.confirmTopic(topicId), signal)
-    if (!isOwn && records.length > 0) await unlessAborted(this.#setup.requireOwnTopic(topicId), signal)
   }
 
   #resolveFailed(action: Resolution['action'], selection: FailedJobSelection, options: CallOptions): Promise<number> {
@@ -285,12 +323,19 @@ export class Queue<V = unknown, In = V> implements AsyncDisposable {
 
   /** Gives all requests of a call one deadline. */
   async #within<T>(what: string, options: CallOptions, work: (signal: AbortSignal) => Promise<T>): Promise<T> {
+    const { signal, timeoutMs } = checkCallOptions(what, options)
+    this.#throwIfClosed()
+    const { controller, unlink } = linked(signal ?? undefined)
+    this.#calls.add(controller)
     try {
-      return await this.#context.cluster.within(what, checkCallOptions(what, options), work)
+      return await this.#context.cluster.within(what, { signal: controller.signal, timeoutMs }, work)
     } catch (cause) {
       if (!hasErrorCode(cause, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)) throw cause
       const message = `There is no queue ${this.name} yet, or it lacks a topic: work() or setUp() create it (${cause.message})`
       throw new KafkaError(cause.errorCode, { message, cause })
+    } finally {
+      unlink()
+      this.#calls.delete(controller)
     }
   }
 }

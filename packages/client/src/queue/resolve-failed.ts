@@ -1,7 +1,7 @@
 // Retries or removes failed jobs, each exactly once.
 //
-// A job is added again and marked in one transaction, so an interrupted call has done both or neither. All callers use
-// one transactional id, and read the marks only after they have taken it: a caller with an outdated view is fenced.
+// A job and its resolution record are written in one transaction, so an interrupted call has done both or neither. All
+// callers use one transactional id, and read the topic only after taking it, so one with an outdated view is fenced.
 import { errorText } from '@odradek/base'
 import { ErrorCode } from '@odradek/protocol'
 import { KafkaError } from '../errors.ts'
@@ -23,7 +23,9 @@ export interface Resolution {
 
 interface Progress {
   /** 'all' becomes a list with the first read, so that it does not include retried jobs that fail again. */
-  wanted: readonly string[] | undefined
+  wanted: ReadonlySet<string> | undefined
+  /** False while the first record of the topic stays a failed job, so that nothing can be deleted. */
+  canTrim: boolean
   count: number
 }
 
@@ -40,7 +42,7 @@ const FENCED = [ErrorCode.PRODUCER_FENCED, ErrorCode.INVALID_PRODUCER_EPOCH, Err
 export async function resolveFailedJobs(context: QueueContext, resolution: Resolution): Promise<number> {
   const { layout, cluster } = context
   const { selection, signal } = resolution
-  const progress: Progress = { wanted: selection === 'all' ? undefined : selection, count: 0 }
+  const progress: Progress = { wanted: selection === 'all' ? undefined : new Set(selection), canTrim: false, count: 0 }
 
   for (let failures = 0; ; failures++) {
     try {
@@ -54,6 +56,7 @@ export async function resolveFailedJobs(context: QueueContext, resolution: Resol
     await sleep(cluster.world, backoffMs(FENCED_BACKOFF, failures, cluster.world), signal)
   }
 
+  if (!progress.canTrim) return progress.count
   await trimResolvedJobs(context, signal).catch((error) => {
     warn(context, `Resolved jobs stay on the disk in ${layout.failedTopic}: ${errorText(error)}`)
   })
@@ -92,13 +95,16 @@ async function takeTurn(
 
   try {
     await needing(context, `Write on the transactional id ${transactionalId}`, producer.initTransactions({ signal }))
-    const { ranges, ids: failed } = await indexFailedJobs(context, signal)
+    const { ranges, index } = await indexFailedJobs(context, signal)
+    const failed = index.listFailed()
 
-    progress.wanted ??= [...failed]
-    const ids = progress.wanted.filter((id) => failed.has(id))
-    if (resolution.action === 'retry' && ids.length > 0) await resolution.prepareRetrying()
+    progress.wanted ??= new Set(failed.map(({ id }) => id))
+    const { wanted } = progress
+    const entries = failed.filter(({ id }) => wanted.has(id))
+    progress.canTrim ||= failed.find(({ id }) => !wanted.has(id))?.offset !== ranges[0].logStartOffset
+    if (resolution.action === 'retry' && entries.length > 0) await resolution.prepareRetrying()
 
-    for await (const letters of inChunks(readLetters(context, { ranges, ids }, signal))) await commitWhatFits(letters)
+    for await (const letters of inChunks(readLetters(context, entries, signal))) await commitWhatFits(letters)
   } finally {
     await producer.close({ timeoutMs: CLOSE_TIMEOUT_MS })
   }
@@ -150,9 +156,11 @@ async function* inChunks(letters: AsyncIterable<Letter>): AsyncGenerator<Letter[
 
 async function trimResolvedJobs(context: QueueContext, signal: AbortSignal): Promise<void> {
   const deleteRecords = await beginTrim(context, context.layout.failedTopic, { signal })
-  const { ranges, firstNeededOffset } = await indexFailedJobs(context, signal)
-  const [{ topic, partition, logStartOffset }] = ranges
-  if (ranges.length > 1) throw new Error('it has several partitions, where a mark could go before its dead letter')
+  const { ranges, index } = await indexFailedJobs(context, signal)
+  const [{ topic, partition, logStartOffset, endOffset }] = ranges
+  const firstNeededOffset = index.findFirstNeededOffset(endOffset)
+  if (ranges.length > 1)
+    throw new Error('it has several partitions, where a resolution record could be deleted before its dead letter')
   if (firstNeededOffset <= logStartOffset) return
 
   await deleteRecords([{ topic, partition, beforeOffset: firstNeededOffset }])

@@ -1,7 +1,32 @@
 // The settings without which a queue would lose jobs.
+import { isRestoreMark } from '@odradek/protocol'
+import type { ConfigEntry } from '../admin/configs.ts'
 
-/** Of both its topics. */
+/** Of the jobs topic, and by default of the failed-jobs topic. */
 export const KEEP_RECORDS = { 'cleanup.policy': 'delete', 'retention.ms': '-1', 'retention.bytes': '-1' }
 
-/** Of its group. */
+/** Of the group. */
 export const READ_ALL_JOBS = { 'share.auto.offset.reset': 'earliest', 'share.isolation.level': 'read_committed' }
+
+const SEGMENT_MS = { min: 1000, max: 7 * 24 * 3_600_000 }
+
+/**
+ * The settings that the failed-jobs topic must have. Failed jobs expire only by choice: through `failedRetentionMs`, or
+ * else through a topic-level override. A retention that the topic inherits from the brokers is turned off.
+ */
+export function failedTopicSettings(
+  entries: ReadonlyMap<string, Pick<ConfigEntry, 'value' | 'source'>> | undefined,
+  failedRetentionMs?: number
+): Record<string, string> {
+  const settings: Record<string, string> = { ...KEEP_RECORDS }
+  for (const name of ['retention.ms', 'retention.bytes']) {
+    const { source, value } = entries?.get(name) ?? {}
+    if (source === 'DYNAMIC_TOPIC_CONFIG' && value != null && !isRestoreMark(Number(value))) settings[name] = value
+  }
+  if (failedRetentionMs === undefined) return settings
+  if (failedRetentionMs === Infinity) return { ...settings, 'retention.ms': '-1', 'segment.ms': String(SEGMENT_MS.max) }
+
+  // Retention deletes whole segments, so each one may span only a part of the retention time.
+  const segmentMs = Math.min(Math.max(Math.ceil(failedRetentionMs / 4), SEGMENT_MS.min), SEGMENT_MS.max)
+  return { ...settings, 'retention.ms': String(failedRetentionMs), 'segment.ms': String(segmentMs) }
+}

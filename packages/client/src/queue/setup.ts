@@ -1,5 +1,5 @@
 // Creates the topics and the group of a queue, and corrects settings that would lose jobs. It reads before it writes,
-// so a queue that is in order needs no right to create or alter anything. Callers may overlap, and may be interrupted.
+// so a correctly configured queue needs no Create or AlterConfigs permission. Calls may overlap or be interrupted.
 import { setAsideTopic } from '@odradek/base'
 import { ErrorCode, isRestoreMark } from '@odradek/protocol'
 import {
@@ -17,12 +17,12 @@ import { readRights } from '../share/worker/companion-topic.ts'
 import { readClockLeadMs } from './broker-clock.ts'
 import { hasErrorCode, lacksRight, needing, type QueueContext, REQUEST_BYTES_MAX, warn } from './context.ts'
 import type { QueueOptions } from './options.ts'
-import { KEEP_RECORDS, READ_ALL_JOBS } from './settings.ts'
+import { failedTopicSettings, KEEP_RECORDS, READ_ALL_JOBS } from './settings.ts'
 
 type Settings = Readonly<Record<string, string>>
 type Entries = ReadonlyMap<string, ConfigEntry>
 type JobKind = 'immediate' | 'delayed' | 'retried' | 'failed'
-type Shape = Pick<QueueOptions, 'partitions' | 'replicationFactor'>
+type Shape = Pick<QueueOptions, 'partitions' | 'replicationFactor' | 'failedRetentionMs'>
 
 interface Check {
   /** How far the brokers' clock is ahead. It is only read for delayed jobs. */
@@ -33,6 +33,8 @@ interface Wanted {
   readonly required: Settings
   /** Set together with required ones, if the broker accepts them. */
   readonly preferred: Settings
+  /** The program asked for the change, so it causes no warning. */
+  readonly isRequested?: boolean
 }
 
 /** Trimming frees whole segments, and Kafka's default is 1 GiB. */
@@ -68,6 +70,7 @@ export class Setup {
   #ownTopicId: string | undefined
   #hasComparedShape = false
   #hasCheckedGroup = false
+  #hasSetRetention = false
 
   constructor(context: QueueContext, shape: Shape) {
     this.#context = context
@@ -120,10 +123,11 @@ export class Setup {
     throw illegalState(`${problem}: its producer must be on the cluster of the queue ${layout.name}`)
   }
 
-  /** Needs rights on the job's own topic alone while that is in order. */
+  /** Needs permissions only on the job's topic, as long as that is configured correctly. */
   async #checkForAdding(kind: JobKind): Promise<void> {
     let entries = await this.#read(kind === 'failed' ? this.#failed : this.#jobs)
-    if (entries === undefined || !isEmpty(findDifferences(KEEP_RECORDS, entries)) || (await this.#isGroupWrong())) {
+    const required = kind === 'failed' ? failedTopicSettings(entries) : KEEP_RECORDS
+    if (entries === undefined || !isEmpty(findDifferences(required, entries)) || (await this.#isGroupWrong())) {
       entries = await this.prepareAll()
     }
     await this.#compareShape()
@@ -188,11 +192,18 @@ export class Setup {
     this.#hasCheckedGroup = true
 
     const anySize = { [SIZE_SETTING]: String(REQUEST_BYTES_MAX) }
-    const ofFailed = { required: KEEP_RECORDS, preferred: anySize }
-    const failedEntries = await this.#prepareTopic(failed, failedBefore, ofFailed, 1)
+    // The option is applied once, so that workers with different values do not keep overwriting each other.
+    const isRetentionSet = this.#hasSetRetention && failedBefore?.get('retention.ms')?.source === 'DYNAMIC_TOPIC_CONFIG'
+    const retentionMs = isRetentionSet ? undefined : this.#shape.failedRetentionMs
+    const ofNew = { required: failedTopicSettings(undefined, retentionMs), preferred: anySize }
+    const failedEntries = failedBefore ?? (await this.#create(failed, ofNew, 1))
+    const required = failedTopicSettings(failedEntries, retentionMs)
+    await this.#correct(failed, failedEntries, { required, preferred: anySize, isRequested: retentionMs !== undefined })
+    this.#hasSetRetention = true
 
     const ofJobs = { required: KEEP_RECORDS, preferred: DELAYS }
-    const jobsEntries = await this.#prepareTopic(this.#jobs, jobsBefore, ofJobs, this.#shape.partitions)
+    const jobsEntries = jobsBefore ?? (await this.#create(this.#jobs, ofJobs, this.#shape.partitions))
+    await this.#correct(this.#jobs, jobsEntries, ofJobs)
 
     const isApache = !jobsEntries.has(DELAY_SETTING)
     if (isApache) await this.#raiseDeliveryLimit(group)
@@ -216,17 +227,6 @@ export class Setup {
         if (!hasErrorCode(error, ErrorCode.INVALID_CONFIG, ErrorCode.POLICY_VIOLATION)) throw error
       }
     )
-  }
-
-  async #prepareTopic(
-    topic: ConfigResource,
-    before: Entries | undefined,
-    wanted: Wanted,
-    numPartitions: number | undefined
-  ): Promise<Entries> {
-    const entries = before ?? (await this.#create(topic, wanted, numPartitions))
-    await this.#correct(topic, entries, wanted)
-    return entries
   }
 
   /** Resolves to the topic's settings, which differ from the wanted ones if another client has created it first. */
@@ -269,14 +269,18 @@ export class Setup {
     await needing(this.#context, right, altering)
     await untilBrokersHaveSettings(cluster, resource, required)
 
-    if (resource.type === 'TOPIC') {
-      warn(this.#context, `The queue ${layout.name} has set ${changes} on ${describe(resource)}, as its jobs need`)
+    if (resource.type === 'TOPIC' && !wanted.isRequested) {
+      warn(
+        this.#context,
+        `The queue ${layout.name} has set ${changes} on ${describe(resource)}, because jobs could otherwise be lost or run early`
+      )
     }
   }
 
   /** Undefined for a topic that does not exist, and for a group on a broker that has no settings of groups. */
   async #read(resource: ConfigResource): Promise<Entries | undefined> {
-    const names = resource.type === 'TOPIC' ? [...Object.keys(KEEP_RECORDS), SIZE_SETTING, DELAY_SETTING] : undefined
+    const names =
+      resource.type === 'TOPIC' ? [...Object.keys(KEEP_RECORDS), 'segment.ms', SIZE_SETTING, DELAY_SETTING] : undefined
     try {
       const describing = describeConfigs(this.#context.cluster, [resource], { names })
       const [{ entries }] = (

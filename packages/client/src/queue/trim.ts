@@ -1,11 +1,25 @@
 // Deletes records only from the topic whose offsets were read. Kafka's DeleteRecords names a topic without its id, so a
 // late or repeated request would delete the jobs of a new topic with the same name.
+import type { PartitionBacklog } from '../admin/backlog.ts'
 import { deleteRecordsChecked, type RecordsToDelete } from '../admin/offsets.ts'
 import { describeTopics } from '../admin/topics.ts'
 import type { CallOptions } from '../types.ts'
 import { needing, type QueueContext } from './context.ts'
 
 type DeleteRecords = (deletions: readonly RecordsToDelete[]) => Promise<unknown>
+
+/** Brokers of release 0.5 report no sizes. There, a copied job is assumed to cost as much as this many offsets. */
+const OFFSETS_PER_DELAYED_JOB = 3
+
+/**
+ * A trim makes the broker copy the delayed jobs in the deleted range to the end of the log. It is worthwhile if it frees
+ * at least as many bytes as it copies. The copies alone never satisfy that, so an idle queue is not rewritten repeatedly.
+ */
+export function shouldTrim(backlog: PartitionBacklog): boolean {
+  const { logStartOffset, startOffset, delayed, bytesToMove, bytesBeforeStart = 0 } = backlog
+  if (bytesToMove === undefined) return startOffset - logStartOffset > OFFSETS_PER_DELAYED_JOB * delayed
+  return startOffset > logStartOffset && bytesBeforeStart - bytesToMove >= bytesToMove
+}
 
 /** Call it before reading the offsets. Resolves to the function that deletes. */
 export async function beginTrim(context: QueueContext, topic: string, options: CallOptions): Promise<DeleteRecords> {
@@ -14,7 +28,7 @@ export async function beginTrim(context: QueueContext, topic: string, options: C
   const [{ topicId }] = described.values()
 
   return (deletions) => {
-    const deleting = deleteRecordsChecked(cluster, deletions, topicId, { ...options, cancelDelayed: false })
+    const deleting = deleteRecordsChecked(context.trimCluster, deletions, topicId, { ...options, cancelDelayed: false })
     return needing(context, `Delete on the topic ${topic}`, deleting)
   }
 }

@@ -1,0 +1,112 @@
+// Implements `add` and `addMany`: interceptors, serialization, the queue's setup, and the write.
+import { ErrorCode } from '@odradek/protocol'
+import { KafkaError } from '../errors.ts'
+import { unlessAborted } from '../network/retry.ts'
+import type { Interceptors } from '../producer/interceptors.ts'
+import type { JoinedProducer } from '../producer/joining.ts'
+import type { RecordMetadata } from '../producer/types.ts'
+import { jsonDetails } from '../serdes/json.ts'
+import type { Serializer } from '../serdes/serde.ts'
+import type { CallOptions } from '../types.ts'
+import { hasErrorCode, type QueueContext, warn } from './context.ts'
+import { findLostCollection } from './lossy-json.ts'
+import { type JobRecord, toDueTime, toRecord, withDueTime } from './new-jobs.ts'
+import type { NewJob } from './options.ts'
+import type { QueuePool } from './pool.ts'
+import { sendJobs } from './send-jobs.ts'
+import type { Setup } from './setup.ts'
+
+export interface AddHost<In> {
+  readonly context: QueueContext
+  readonly pool: QueuePool
+  readonly setup: Setup
+  readonly serde: Serializer<In>
+  readonly interceptors: Interceptors | undefined
+}
+
+interface AddCall extends CallOptions {
+  readonly producer: JoinedProducer
+  readonly isOwnProducer: boolean
+}
+
+export async function addJobs<In>(host: AddHost<In>, jobs: readonly NewJob<In>[], call: AddCall): Promise<void> {
+  const { interceptors, context } = host
+  if (interceptors === undefined) return void (await writeInTime(host, jobs, call))
+
+  const written = Promise.withResolvers<RecordMetadata[]>()
+  const intercepted = [...jobs]
+  const acknowledged = jobs.map((job, at) =>
+    interceptors.around(
+      context.layout.topic,
+      { key: job.key, value: job.value, headers: job.headers },
+      (_, { key, value, headers }) => {
+        intercepted[at] = { ...job, key, value, headers } as NewJob<In>
+        return written.promise.then((results) => results[at])
+      }
+    )
+  )
+  written.resolve(writeInTime(host, intercepted, call))
+  await Promise.all([written.promise, ...acknowledged])
+}
+
+async function writeInTime<In>(
+  host: AddHost<In>,
+  jobs: readonly NewJob<In>[],
+  call: AddCall
+): Promise<RecordMetadata[]> {
+  const { cluster, layout } = host.context
+  const progress = { isSent: false }
+  try {
+    if (call.timeoutMs === undefined) return await write(host, jobs, call, progress)
+    return await cluster.within('add()', call, (signal) => write(host, jobs, { ...call, signal }, progress))
+  } catch (cause) {
+    if (!hasErrorCode(cause, ErrorCode.REQUEST_TIMED_OUT)) throw cause
+
+    const outcome = progress.isSent ? 'The jobs may still be added' : 'No job was added'
+    const problem = (cluster.obstacle ?? cause).message
+    const message = `Adding to the queue ${layout.name} timed out (${problem}). ${outcome}. Check that the brokers are reachable`
+    throw new KafkaError(cause.errorCode, { message, cause })
+  }
+}
+
+async function write<In>(
+  host: AddHost<In>,
+  jobs: readonly NewJob<In>[],
+  call: AddCall,
+  progress: { isSent: boolean }
+): Promise<RecordMetadata[]> {
+  const { context, setup, pool } = host
+  const { producer, isOwnProducer, signal } = call
+  const nowMs = context.cluster.world.clock.now()
+  const serialized = jobs.map((job) => serialize(host, job))
+  const dueTimes = jobs.map((job) => toDueTime(job, nowMs))
+
+  const kind = dueTimes.some((due) => due !== undefined) ? 'delayed' : 'immediate'
+  const { clockLeadMs } = await unlessAborted(setup.prepareAdding(kind), signal)
+  const records = serialized.map((record, at) => withDueTime(record, dueTimes[at], clockLeadMs))
+
+  progress.isSent = true
+  const results = await sendJobs({ context, producer, isOwnProducer, signal, detours: pool.detours }, records)
+
+  const topicId = producer.topicId(context.layout.topic)
+  await unlessAborted(setup.confirmTopic(topicId), signal)
+  if (!isOwnProducer && records.length > 0) await unlessAborted(setup.requireOwnTopic(topicId), signal)
+  return results
+}
+
+function serialize<In>({ context, serde, pool }: AddHost<In>, job: NewJob<In>): JobRecord {
+  const { name, topic } = context.layout
+  const record = toRecord(job, serde, topic)
+  if (typeof record.value !== 'string' || !record.value.includes('{}') || pool.warnedQueues.has(name)) return record
+
+  const details = jsonDetails(serde)
+  const path = details !== undefined && details.schema === undefined ? findLostCollection(job.value) : undefined
+  if (path !== undefined) {
+    pool.warnedQueues.add(name)
+    warn(
+      context,
+      `A job of the queue ${name} loses data: ${path} is a Map or Set, which JSON stores as {}. Use an array or a plain object`
+    )
+  }
+  return record
+}

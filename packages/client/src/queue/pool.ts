@@ -1,0 +1,107 @@
+// The connections that all queues of one `Kafka` object share, so that `kafka.queue()` in a request handler opens no
+// sockets. A queue takes a lease at its first use, and the connections close with the last lease. The pool references
+// only busy queues, so an idle one that is never closed is garbage collected.
+import { ErrorCode } from '@odradek/protocol'
+import type { World } from '@odradek/world'
+import { closedError } from '../errors.ts'
+import type { Cluster } from '../network/cluster.ts'
+import type { Producer } from '../producer/producer.ts'
+import { createSeparation } from '../producer/separation.ts'
+import { SHARING } from '../producer/sharing.ts'
+import { ANY_SIZE, type QueueContext } from './context.ts'
+
+interface PoolOptions {
+  readonly world: World
+  readonly clients: QueueContext['clients']
+  readonly openCluster: () => Cluster
+}
+
+interface Closeable {
+  close(options: { timeoutMs: number }): Promise<void>
+}
+
+export class QueueConnections {
+  readonly cluster: Cluster
+  readonly #options: PoolOptions
+  #trimCluster: Cluster | undefined
+  #producer: Producer | undefined
+
+  constructor(options: PoolOptions) {
+    this.#options = options
+    this.cluster = options.openCluster()
+  }
+
+  get trimCluster(): Cluster {
+    if (this.cluster.isClosed) throw closedError()
+    this.#trimCluster ??= this.#options.openCluster()
+    return this.#trimCluster
+  }
+
+  get producer(): Producer {
+    if (this.cluster.isClosed) throw closedError()
+    if (this.#producer === undefined) {
+      this.#producer = this.#options.clients.producer(ANY_SIZE)
+
+      // A delayed job that a full partition rejects must not fail the other jobs of its batch.
+      const separate = createSeparation(this.#options.world.clock)
+      this.#producer[SHARING].separate = (batch, error) =>
+        error.errorCode === ErrorCode.INVALID_RECORD ? separate(batch, error) : undefined
+    }
+    return this.#producer
+  }
+
+  async close(timeoutMs: number): Promise<void> {
+    this.cluster.close()
+    this.#trimCluster?.close()
+    await this.#producer?.close({ timeoutMs })
+  }
+}
+
+export class QueuePool {
+  readonly options: PoolOptions
+  /** The queues with a running `add` or `work`. */
+  readonly busy = new Set<Closeable>()
+  /** By queue: the partition to use for delayed jobs after another one was full. */
+  readonly detours = new Map<string, { readonly partition: number; readonly untilMs: number }>()
+  /** The queues that have logged a warning about a value that JSON cannot store. */
+  readonly warnedQueues = new Set<string>()
+  #connections: QueueConnections | undefined
+  #leaseCount = 0
+  #isClosed = false
+
+  constructor(options: PoolOptions) {
+    this.options = options
+  }
+
+  get isClosed(): boolean {
+    return this.#isClosed
+  }
+
+  lease(): QueueConnections {
+    if (this.#isClosed) throw closedError()
+    this.#connections ??= new QueueConnections(this.options)
+    this.#leaseCount++
+    return this.#connections
+  }
+
+  async release(timeoutMs: number): Promise<void> {
+    if (--this.#leaseCount === 0) await this.#disconnect(timeoutMs)
+  }
+
+  async close(timeoutMs: number): Promise<void> {
+    const { clock } = this.options.world
+    const deadlineMs = clock.monotonicMs() + timeoutMs
+    try {
+      await Promise.all([...this.busy].map((queue) => queue.close({ timeoutMs })))
+    } finally {
+      this.#isClosed = true
+      await this.#disconnect(Math.max(0, deadlineMs - clock.monotonicMs()))
+    }
+  }
+
+  async #disconnect(timeoutMs: number): Promise<void> {
+    const connections = this.#connections
+    this.#connections = undefined
+    await connections?.close(timeoutMs)
+  }
+}

@@ -1,0 +1,87 @@
+// Writes job records to the jobs topic.
+//
+// A partition holds a limited number of delivery times. Jobs have no order, even with a key, so those that a full
+// partition rejects go to the other partitions in turn. A rejection aborts a transaction, so there only the caller's
+// next attempt can use another partition.
+import { ErrorCode } from '@odradek/protocol'
+import { describeTopics } from '../admin/topics.ts'
+import { KafkaError } from '../errors.ts'
+import { isTooLarge } from '../failures/copies.ts'
+import { DELIVERIES, type JoinedProducer } from '../producer/joining.ts'
+import type { RecordMetadata } from '../producer/types.ts'
+import { raw } from '../topic.ts'
+import { hasErrorCode, needing, type QueueContext } from './context.ts'
+import { isDelayed, type JobRecord } from './new-jobs.ts'
+import type { QueuePool } from './pool.ts'
+
+interface Sending {
+  readonly context: QueueContext
+  readonly producer: JoinedProducer
+  readonly detours: QueuePool['detours']
+  readonly isOwnProducer: boolean
+  readonly signal: AbortSignal | undefined
+}
+
+const DETOUR_MS = 60_000
+
+export async function sendJobs(sending: Sending, records: readonly JobRecord[]): Promise<RecordMetadata[]> {
+  const { context, detours } = sending
+  const { name, topic } = context.layout
+  const detour = detours.get(name)
+  const partition = detour && context.cluster.world.clock.monotonicMs() < detour.untilMs ? detour.partition : undefined
+  try {
+    return await needing(
+      context,
+      `Write on the topic ${topic}`,
+      sendWithDetours(sending, records, { partition, attempt: 1 })
+    )
+  } catch (cause) {
+    if (!(cause instanceof KafkaError && isTooLarge(cause))) throw cause
+
+    const bytes = records.reduce((largest, record) => Math.max(largest, measure(record)), 0)
+    const message = `A job of ${bytes} bytes is too large for the queue ${name}. Increase max.message.bytes of the topic ${topic} (1 MB by default), or store the data elsewhere and add a reference to it`
+    throw new KafkaError(cause.errorCode, { message, cause, reason: 'JOB_TOO_LARGE', details: { queue: name, bytes } })
+  }
+}
+
+async function sendWithDetours(
+  sending: Sending,
+  records: readonly JobRecord[],
+  { partition, attempt }: { readonly partition: number | undefined; readonly attempt: number }
+): Promise<RecordMetadata[]> {
+  const { context, producer, signal } = sending
+  const { cluster, layout } = context
+  const deliveries: Promise<RecordMetadata>[] = []
+  const routed =
+    partition === undefined ? records : records.map((each) => (isDelayed(each) ? { ...each, partition } : each))
+  try {
+    // The raw serdes keep the serializers of a transaction's producer from touching the jobs.
+    return await producer.sendBatch({ name: layout.topic, key: raw, value: raw }, routed, {
+      signal,
+      [DELIVERIES]: deliveries
+    })
+  } catch (error) {
+    // The delivery times were validated before, so an invalid delayed job means a full partition.
+    if (!hasErrorCode(error, ErrorCode.INVALID_RECORD) || !records.some(isDelayed)) throw error
+
+    // The search starts at the last partition, because added partitions are the emptiest.
+    const [{ partitions }] = (await describeTopics(cluster, [layout.topic], { signal })).values()
+    const next = ((partition ?? 0) + partitions.length - 1) % partitions.length
+    sending.detours.set(layout.name, { partition: next, untilMs: cluster.world.clock.monotonicMs() + DETOUR_MS })
+    if (!sending.isOwnProducer || attempt > partitions.length || deliveries.length < records.length) throw error
+
+    const results = await Promise.allSettled(deliveries)
+    for (const result of results) {
+      if (result.status === 'rejected' && !hasErrorCode(result.reason, ErrorCode.INVALID_RECORD)) throw result.reason
+    }
+    const rejected = records.filter((_, at) => results[at].status === 'rejected')
+    const resent = await sendWithDetours(sending, rejected, { partition: next, attempt: attempt + 1 })
+    let resentAt = 0
+    return results.map((result) => (result.status === 'fulfilled' ? result.value : resent[resentAt++]))
+  }
+}
+
+function measure({ key, value, headers = [] }: JobRecord): number {
+  const parts = [key, value, ...headers.flatMap((header) => [header.key, header.value])]
+  return parts.reduce((bytes, part) => bytes + Buffer.byteLength(part ?? ''), 0)
+}
