@@ -122,6 +122,43 @@ test('the jobs of a queue are shown, and a failed one runs again once, whichever
   )
 })
 
+test('failed jobs are paged and reported, and a queue is emptied and deleted', async () => {
+  const queue = kafka.queue('paged')
+  await queue.addMany([{ value: 'now' }, { value: 'later', delayMs: 86_400_000 }])
+  const headers = {
+    'dlq.original.topic': 'paged.jobs',
+    'dlq.error.cause': 'Socket: refused',
+    'dlq.error.name': 'Bounce',
+    'dlq.error.stack': 'at send'
+  }
+  await kafka.producer().sendBatch(
+    'paged.jobs.failed',
+    Array.from({ length: 101 }, (_, n) => ({ value: `job-${n}.`, headers }))
+  )
+  const listed = async (line: string) => [...new Set((await succeeds(line)).match(/job-\d+/g))]
+
+  assert.deepEqual(await listed('odradek queue jobs paged --offset 99'), ['job-99', 'job-100'])
+  assert.deepEqual(await listed('GET /api/queues/paged/jobs?state=failed&order=newest&limit=1'), ['job-100'])
+  assert.deepEqual(await listed('GET /queues/paged?state=failed&page=2'), ['job-0'])
+  assert.match(await succeeds('GET /queues/paged?state=failed'), /Caused by Socket: refused.*at send.*page 1 of 2/s)
+  for (const path of ['/', '/checkup']) assert.match(await succeeds(`GET ${path}`), /1 queue has 101 failed jobs/)
+
+  assert.match(await succeeds('odradek queue empty paged --dry-run'), /^would empty/)
+  assert.equal(
+    await succeeds('odradek queue empty paged'),
+    'emptied paged (1 waiting, 0 active, 1 delayed, 101 failed)\n'
+  )
+  assert.deepEqual(await queue.counts(), { waiting: 0, active: 0, delayed: 0, failed: 0, isExact: true })
+
+  await queue.add('next')
+  assert.equal(await new Promise((resolve) => queue.work(({ value }) => resolve(value))), 'next')
+  assert.match((await bench.run('odradek queue delete paged', '')).text, /running workers/)
+  await queue.close()
+  await succeeds('odradek queue delete paged')
+  await eventually(async () => assert.doesNotMatch(await succeeds('odradek topic ls'), /paged/))
+  assert.doesNotMatch(await succeeds('odradek group ls'), /paged/)
+})
+
 test('a queue whose topic of failed jobs was deleted is listed with that problem', async () => {
   await kafka.queue('halved').add('a')
   await kafka.admin().createTopics(['foreign.jobs'])

@@ -204,3 +204,17 @@ test('the metrics of a client reach a collector with the id of the client', { ti
   assert.deepEqual(resource.attributes.at(-2), { key: 'client_id', value: { text: 'shop' } })
   assert.equal(scopes[0].metrics[0].text, metric)
 })
+
+test('the failed jobs of a queue are counted until they are resolved', { timeout: 120_000 }, async () => {
+  await using kafka = await startKafka({ topics: ['plain.jobs', 'plain.jobs.failed'], config: metricsConfig })
+  await using client = new Kafka({ brokers: kafka.bootstrapServers })
+  const shown = async () => (await scrape(kafka)).match(/^odradek_queue_failed_jobs.*/gm)
+  const queue = client.queue('mail')
+  await queue.setUp()
+  await client.producer().sendBatch('mail.jobs.failed', Array(3).fill({ value: '1' }))
+  assert.deepEqual(await shown(), ['odradek_queue_failed_jobs{queue="mail"} 3'])
+
+  await queue.retryFailed([(await queue.listFailed())[1].id])
+  assert.equal((await queue.counts()).failed, 2)
+  assert.deepEqual(await shown(), ['odradek_queue_failed_jobs{queue="mail"} 2'])
+})

@@ -3,6 +3,7 @@ import { wholeNumber } from '@odradek/operations'
 import {
   countQueues,
   type FailedJobsAction,
+  JOB_ORDERS,
   JOB_STATES,
   listJobs,
   listQueueNames,
@@ -30,17 +31,19 @@ export const queueApiRoutes: readonly QueueRoute[] = [
   {
     method: 'GET',
     path: '/api/queues/{queue}/jobs',
-    about: 'The first jobs of a queue in one state',
+    about: 'One page of the jobs of a queue in one state',
     query: {
       state: { type: 'string', enum: JOB_STATES, description: 'default: waiting, which includes the active jobs' },
-      limit: { type: 'integer', description: 'default: 100' }
+      limit: { type: 'integer', description: 'default: 100' },
+      offset: { type: 'integer', description: 'the number of failed jobs to skip; default: 0' },
+      order: { type: 'string', enum: JOB_ORDERS, description: 'which failed jobs come first; default: oldest' }
     },
     response: listOf(named('Job')),
     async run({ clients, params: { queue }, query, request: { signal } }) {
       const state = query.get('state') ?? 'waiting'
-      return {
-        body: await listJobs(clients, { queue, state, limit: wholeNumber(query.get('limit'), 'limit'), signal })
-      }
+      const [limit, offset] = ['limit', 'offset'].map((name) => wholeNumber(query.get(name), name))
+      const order = query.get('order') ?? undefined
+      return { body: await listJobs(clients, { queue, state, limit, offset, order, signal }) }
     }
   },
   forFailedJobs('retry', 'Runs failed jobs again'),

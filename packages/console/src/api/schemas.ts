@@ -247,7 +247,9 @@ const topicSchemas = {
     key: orNull(text),
     value: orNull(named('Content')),
     attempts: optional(integer),
-    error: optional(text)
+    error: optional(text),
+    cause: optional(text),
+    stack: optional(text)
   }),
   JobCount: objectOf<{ count: number }>({ count: integer }),
   Reassignment: objectOf<Reassignment>({

@@ -28,6 +28,7 @@ import {
   tiles,
   timeAt
 } from './page-parts.ts'
+import { failedJobNotes } from './queue-pages.ts'
 import { settingsTable } from './settings-table.ts'
 
 /** The catalog renews a listing one second after a page has asked for it. */
@@ -73,7 +74,7 @@ async function clusterPage({ clients, query }: Call): Promise<Page> {
     isOutdated
   } = view
   const silent = brokers.filter(({ isSilent }) => isSilent).map(({ id }) => id)
-  const [[records, lag, latency, bytesIn, bytesOut], lags, busiest] = await Promise.all([
+  const [[records, lag, latency, bytesIn, bytesOut], lags, busiest, failedJobs] = await Promise.all([
     Promise.all(
       (['records', 'lag', 'latency', 'bytesIn', 'bytesOut'] as const).map((kind) =>
         readSeries(clients, { kind, silent })
@@ -83,7 +84,8 @@ async function clusterPage({ clients, query }: Call): Promise<Page> {
     busiestTopics(
       clients,
       brokers.filter(({ isSilent }) => !isSilent).map(({ id }) => id)
-    )
+    ),
+    silent.length === 0 && failedJobNotes(clients)
   ])
   const stuck = stuckNotes(lags ?? [])
   const latencyTitle = latency?.source === 'brokers' ? 'Write latency, p99 in ms' : 'Latency of a small request in ms'
@@ -112,7 +114,7 @@ async function clusterPage({ clients, query }: Call): Promise<Page> {
     main: html`<h1>Cluster <small>${clusterId}</small> ${asOf(clients.world.clock.now())}</h1>
 ${tiles(figures, figureLinks)}
 ${isOutdated && html`<p class="note">The partitions are being checked. This page reloads in a moment.</p>`}
-${findingList(problems)}${stuck}
+${findingList(problems)}${stuck}${failedJobs}
 ${problems.length + stuck.length === 0 && !isOutdated && healthyNote(view.hiddenTopics)}
 ${listedAt(listedAtMs, query)}
 <p class="hint"><a href="${ROOT}/checkup">Run a checkup</a> of disks, the quorum, stuck groups and transactions. It takes some seconds.</p>

@@ -9,6 +9,7 @@ import {
   listJobs,
   listQueueNames,
   type QueueRow,
+  queueFindings,
   resolveFailedJobs
 } from '@odradek/operations/queues'
 import { HttpError } from '../http.ts'
@@ -55,7 +56,7 @@ async function queuesPage({ clients, query, request }: Call): Promise<Page> {
     number(delayed),
     failed ? html`<a class="bad" href="${rooted(statePath(name, 'failed'))}">${number(failed)}</a>` : number(failed)
   ])
-  const none = 'There are no queues yet. A program makes one with kafka.queue(name).'
+  const none = 'There are no queues yet. A program creates one with kafka.queue(name).'
 
   return {
     title: 'Queues',
@@ -65,6 +66,18 @@ ${countNotes(queues)}
 ${table(['Queue', '#Waiting', '#Active', '#Delayed', '#Failed'], rows, none)}
 ${pager(paging, 'queue', query)}`
   }
+}
+
+/** For the overview page, which must load even if the queues cannot be read. */
+export async function failedJobNotes(clients: Call['clients']): Promise<Html[]> {
+  const { topics } = await clients.catalog.read({ isFresh: false, mayBeOutdated: true })
+  const available = topics.filter(({ offline }) => offline === 0).map(({ name }) => name)
+  const findings = await queueFindings(clients, available, { isQuick: true }).catch(() => [])
+
+  return findings.map(({ what, examples }) => {
+    const links = examples.map((name) => html` <a href="${rooted(statePath(name, 'failed'))}">${name}</a>`)
+    return html`<p class="note warning"><strong>${what}.</strong>${links}</p>`
+  })
 }
 
 function countNotes(queues: readonly QueueRow[]): Html {
@@ -79,9 +92,19 @@ ${isEstimated && html`<p class="hint">Apache Kafka only estimates the waiting jo
 
 async function queuePage({ clients, params: { queue }, query, request: { signal } }: Call): Promise<Page> {
   const state = query.get('state') ?? 'waiting'
-  const { jobs, limit } = await listFirstJobs(clients, { queue, state, valueBytesMax: PREVIEW_BYTES, signal })
   const [counts] = await countQueues(clients, [queue], signal)
   const { waiting, active, delayed, failed } = counts
+
+  const pages = Math.max(1, Math.ceil((failed ?? 0) / JOBS_SHOWN))
+  const page = Math.min(wholeNumber(query.get('page'), 'page') || 1, pages)
+  const paging = state === 'failed' && { offset: (page - 1) * JOBS_SHOWN, order: 'newest' }
+  const { jobs, limit } = await listFirstJobs(clients, {
+    queue,
+    state,
+    ...paging,
+    valueBytesMax: PREVIEW_BYTES,
+    signal
+  })
 
   const tabs = Object.entries(TABS).map(([each, label]) => {
     const current = each === state && html` aria-current="page"`
@@ -98,7 +121,8 @@ ${tiles({ Waiting: number(waiting), Active: number(active), Delayed: number(dela
 ${countNotes([counts])}${outcomeNote(query)}
 <nav class="tabs" aria-label="Jobs">${tabs}</nav>
 ${jobs === undefined ? empty(`Apache Kafka cannot list ${state} jobs.`) : jobTable(counts, state, jobs)}
-<p class="hint">${jobs?.length === limit && `These are the first ${limit} jobs. `}
+${paging && pages > 1 && pager({ total: failed ?? 0, page, pages }, 'failed job', new URLSearchParams({ state }))}
+<p class="hint">${!paging && jobs?.length === limit && `These are the first ${limit} jobs. `}
 Workers are the members of <a href="${workers}">its group</a>, which exists once the first has started.</p>`
   }
 }
@@ -135,9 +159,14 @@ function jobTable({ name, failed }: QueueRow, state: string, jobs: readonly JobR
     fields: { all: 'true' },
     question: `Run all failed jobs of ${name} again? It has ${number(failed)} now.`
   })
-  const rows = jobs.map((job) => [job.id, ...cells(job), job.error, number(job.attempts), jobButtons(name, job)])
+  const rows = jobs.map((job) => [job.id, ...cells(job), errorCell(job), number(job.attempts), jobButtons(name, job)])
   return html`<div class="buttons">${retryAll}</div>
 ${table(['Id', 'Failed', 'Key', 'Value', 'Error', '#Attempts', ''], rows)}`
+}
+
+function errorCell({ error, cause, stack }: JobRow): Html {
+  const causes = cause?.split('\n').map((line) => html`<br>Caused by ${line}`)
+  return html`${error}${causes}${stack !== undefined && html`<details><summary>Stack</summary><pre>${stack}</pre></details>`}`
 }
 
 function jobButtons(queue: string, { id = '' }: JobRow): Html {

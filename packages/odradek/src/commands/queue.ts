@@ -1,7 +1,10 @@
-// odradek queue: ls, jobs, retry, discard.
+// odradek queue: ls, jobs, retry, discard, empty, delete.
 import {
   countQueues,
+  deleteQueue,
+  emptyQueue,
   type FailedJobsAction,
+  JOB_ORDERS,
   JOB_STATES,
   type JobRow,
   listJobs,
@@ -32,23 +35,24 @@ const ls: Verb = {
     usage: 'queue ls [PATTERN]',
     about: 'Lists job queues with their counts; PATTERN is a regular expression.',
     options: outputOption,
+    exitCodes: { 1: 'the command failed, or a queue could not be counted' },
     most: 1
   },
   run: withQueues(async (clients, args, io) => {
     const pattern = parsePattern(args.rest[0])
-    let isWhole = true
+    let isComplete = true
 
     await show(args, io, async () => {
       const names = (await listQueueNames(clients.admin)).filter((name) => pattern.test(name))
       const queues = await countQueues(clients, names, io.signal)
       const uncounted = queues.filter(({ problem }) => problem !== undefined)
       for (const { name, problem } of uncounted) io.err(`${name}: ${problem}\n`)
-      isWhole = uncounted.length === 0
+      isComplete = uncounted.length === 0
 
       const rows = queues.map(({ name, ...counts }) => ({ queue: name, ...counts }))
       return { rows, columns: ['queue', 'waiting', 'active', 'delayed', 'failed'] }
     })
-    return isWhole ? 0 : 1
+    return isComplete ? 0 : 1
   })
 }
 
@@ -60,24 +64,29 @@ const jobs: Verb = {
       state: {
         value: 'STATE',
         choices: JOB_STATES,
-        help: 'only these: waiting (with the active ones), delayed or failed'
+        help: 'only this state: waiting (including active jobs), delayed or failed'
       },
-      limit: { short: 'n', value: 'N', help: 'the most jobs of each state (default: 100)' },
+      limit: { short: 'n', value: 'N', help: 'the maximum number of jobs per state (default: 100)' },
+      offset: { value: 'N', help: 'skips this many jobs; implies --state failed' },
+      order: { value: 'ORDER', choices: JOB_ORDERS, help: 'oldest (default) or newest first; implies --state failed' },
       ...outputOption
     },
     least: 1,
     most: 1
   },
   run: withQueues((clients, args, io) => {
-    const only = args.choice('state', JOB_STATES)
+    const only = args.choice('state', JOB_STATES) ?? (args.has('offset') || args.has('order') ? 'failed' : undefined)
+    const offset = wholeNumber(args.text('offset') ?? '0')
+    const order = args.choice('order', JOB_ORDERS)
     const limit = wholeNumber(args.text('limit') ?? '100')
     const isTable = ['table', 'wide'].includes(outputForm(args, io))
 
     return show(args, io, async () => {
       const found: JobRow[] = []
       for (const state of only === undefined ? JOB_STATES : [only]) {
-        const some = await listJobs(clients, { queue: args.rest[0], state, limit, signal: io.signal })
-        if (some.length === limit) io.err(`there may be more than these ${limit} ${state} jobs: see --limit\n`)
+        const some = await listJobs(clients, { queue: args.rest[0], state, limit, offset, order, signal: io.signal })
+        const advice = state === 'failed' ? `use --offset ${offset + limit} for the next page` : 'increase --limit'
+        if (some.length === limit) io.err(`there may be more than these ${limit} ${state} jobs: ${advice}\n`)
         found.push(...some)
       }
       return {
@@ -92,17 +101,17 @@ function forPrograms({ value, ...job }: JobRow) {
   return { ...job, ...(value?.base64 === undefined ? { value: value?.text ?? null } : { valueBase64: value.base64 }) }
 }
 
-function forPeople({ time, key, value, error, ...job }: JobRow) {
+function forPeople({ time, key, value, error, cause, stack, ...job }: JobRow) {
   return {
     ...job,
     time: new Date(time).toJSON(),
     key: toCell(key),
     value: toCell(value?.text ?? value?.base64),
-    error: toCell(error)
+    error: [toCell(error), toCell(cause)].filter(Boolean).join(', caused by ') || undefined
   }
 }
 
-/** One short line without control characters, which would command the terminal. */
+/** One short line without control characters, which the terminal would interpret. */
 function toCell(text: string | null | undefined): string | undefined {
   const line = text?.replace(/\p{Cc}+/gu, ' ')
   return line !== undefined && line.length > CELL_LENGTH_MAX ? `${line.slice(0, CELL_LENGTH_MAX)}…` : line
@@ -114,7 +123,14 @@ function forFailedJobs(
 ): Verb {
   const { usage, about, done } = texts
   return {
-    spec: { usage, about, options: { all: { help: 'all failed jobs' } }, least: 1, most: Number.POSITIVE_INFINITY },
+    spec: {
+      usage,
+      about,
+      options: { all: { help: 'all failed jobs' } },
+      exitCodes: { 1: 'the command failed, or an id does not match a failed job' },
+      least: 1,
+      most: Number.POSITIVE_INFINITY
+    },
     run: withQueues(async (clients, args, io) => {
       const [name, ...given] = args.rest
       const ids = [...new Set(given)]
@@ -125,8 +141,29 @@ function forFailedJobs(
       io.out(`${done} ${count} failed ${count === 1 ? 'job' : 'jobs'}\n`)
       if (count >= ids.length) return 0
 
-      io.err(`${ids.length - count} of the ids named no failed job: see odradek queue jobs ${name} --state failed\n`)
+      io.err(
+        `${ids.length - count} of the ids did not match a failed job: see odradek queue jobs ${name} --state failed\n`
+      )
       return 1
+    })
+  }
+}
+
+function forWholeQueue(
+  remove: typeof emptyQueue,
+  { verb, about, done }: Record<'verb' | 'about' | 'done', string>
+): Verb {
+  const options = { 'dry-run': { help: 'shows the jobs that would be deleted, and changes nothing' } }
+  return {
+    spec: { usage: `queue ${verb} NAME`, about, options, least: 1, most: 1 },
+    run: withQueues(async (clients, args, io) => {
+      const isDryRun = args.has('dry-run')
+      const [{ name, waiting, active, delayed, failed, problem }] = await countQueues(clients, args.rest, io.signal)
+      await remove(clients, { queue: name, isDryRun })
+
+      const counts = ` (${waiting} waiting, ${active} active, ${delayed} delayed, ${failed} failed)`
+      io.out(`${isDryRun ? `would ${verb}` : done} ${name}${problem === undefined ? counts : ''}\n`)
+      return 0
     })
   }
 }
@@ -136,12 +173,22 @@ export const verbs: Readonly<Record<string, Verb>> = {
   jobs,
   retry: forFailedJobs('retry', {
     usage: 'queue retry NAME [ID...]',
-    about: 'Runs failed jobs again.',
+    about: 'Retries failed jobs.',
     done: 'queued'
   }),
   discard: forFailedJobs('remove', {
     usage: 'queue discard NAME [ID...]',
     about: 'Deletes failed jobs.',
     done: 'discarded'
+  }),
+  empty: forWholeQueue(emptyQueue, {
+    verb: 'empty',
+    about: 'Deletes all waiting, delayed and failed jobs. Jobs that workers already hold still run.',
+    done: 'emptied'
+  }),
+  delete: forWholeQueue(deleteQueue, {
+    verb: 'delete',
+    about: 'Deletes a queue with its jobs, topics and group. Stop its workers first.',
+    done: 'deleted'
   })
 }

@@ -29,9 +29,10 @@ export interface Declared {
 export interface DeclaredQueue extends Declared {
   readonly partitions?: number | undefined
   readonly replicas?: number | undefined
+  readonly failedRetentionMs?: number | undefined
 }
 
-export interface DeclaredTopic extends DeclaredQueue {
+export interface DeclaredTopic extends Omit<DeclaredQueue, 'failedRetentionMs'> {
   /** null returns a setting to its default. */
   readonly configs: Readonly<Record<string, string | null>>
   /** Its settings are those of the queue, and its records have no order. */
@@ -94,11 +95,6 @@ export function fieldPlace({ place, lines = {} }: Declared, field: string | unde
 export function queueTopics({ name }: DeclaredQueue): string[] {
   const { topic, failedTopic } = queueLayout(name)
   return [topic, failedTopic]
-}
-
-/** The topics that exist after a run. */
-export function declaredTopicNames({ topics, queues }: Declarations): string[] {
-  return [...topics.filter(({ isDeleted }) => !isDeleted).map(({ name }) => name), ...queues.flatMap(queueTopics)]
 }
 
 /** Refuses two declarations of one thing that differ. */

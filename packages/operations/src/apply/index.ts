@@ -4,7 +4,6 @@ export {
   type Declarations,
   type DeclaredQueue,
   type DeclaredTopic,
-  declaredTopicNames,
   fieldPlace,
   formatPlace,
   formatProblem,

@@ -1,8 +1,9 @@
 // Declared topics that a queue, a registry or Connect owns. A declaration may not contradict what the owner needs, and a
 // new topic gets what its declaration leaves out.
+
 import { counted } from '@odradek/base'
-import { findQueues } from '@odradek/client'
 import { findNeeds, type Needs } from '../cluster/topic-owners.ts'
+import { identifyPlannedQueues } from '../queues/queue-names.ts'
 import { type DeclaredTopic, fieldPlace, type Problem } from './declarations.ts'
 
 export interface Obstacle {
@@ -23,10 +24,8 @@ export function findUnmetNeeds(needs: Needs, wanted: Pick<DeclaredTopic, 'partit
   return [{ field: 'partitions', cause: `${belongs} ${counted(partitions, 'partition')}` }, ...unmet]
 }
 
-/** `names` are the topics that will exist, by which those of a queue are known. */
-export function completeNewTopics(topics: readonly DeclaredTopic[], names: Iterable<string>) {
-  const queues = new Set(findQueues(names))
-
+/** `queues` are the queues that will exist once the topics are created. */
+export function completeNewTopics(topics: readonly DeclaredTopic[], queues = new Set(identifyPlannedQueues(topics))) {
   return topics.map((topic): { topic: DeclaredTopic; problems: Problem[]; doubts: string[] } => {
     const queue = /^(.+)\.jobs(\.failed)?$/.exec(topic.name)?.[1]
     const needs = findNeeds(topic.name, { queue: queue !== undefined && queues.has(queue) ? queue : undefined })
@@ -40,6 +39,10 @@ export function completeNewTopics(topics: readonly DeclaredTopic[], names: Itera
       return { place: fieldPlace(topic, field), text: `the topic ${topic.name} ${cause}` }
     })
     const partitions = topic.partitions ?? needs.partitions
-    return { topic: { ...topic, partitions, configs: { ...needs.configs, ...topic.configs } }, problems, doubts: [] }
+    return {
+      topic: { ...topic, partitions, configs: { ...needs.defaults, ...needs.configs, ...topic.configs } },
+      problems,
+      doubts: []
+    }
   })
 }

@@ -13,6 +13,7 @@ import type { Finding } from './finding.ts'
 import { groupFindings } from './groups.ts'
 import { majorityFindings } from './majority.ts'
 import { partitionFindings, silentLeaderFindings } from './partitions.ts'
+import { queueFindings } from './queues.ts'
 import { quorumFindings } from './quorum.ts'
 import { secondClusterFindings } from './second-cluster.ts'
 import { settingFindings } from './settings.ts'
@@ -82,6 +83,13 @@ export async function examineCluster(clients: Clients, bootstrapAddresses: reado
       ),
     transactions: (onUnchecked) =>
       transactionFindings(clients, partitions.filter(isServed), { ...responding, onUnchecked }),
+    queues: async () =>
+      unserved.length > 0 || unreachable.length > 0
+        ? []
+        : queueFindings(
+            clients,
+            partitions.map(({ topic }) => topic)
+          ),
     'some groups': reportGap(() => findGroupGap(admin)),
     groups: (onUnchecked) => groupFindings(clients, undefined, { ...responding, onUnchecked }),
     [`groups and transactions of broker ${unreachable.join(', ')}`]: async (onUnchecked) => {

@@ -32,6 +32,8 @@ export interface Needs {
   readonly owner: string
   readonly partitions?: number | undefined
   readonly configs: Readonly<Record<string, string>>
+  /** Settings of a new topic that its declaration may override. */
+  readonly defaults?: Readonly<Record<string, string>>
   /** An ordinary topic may have such a name too. */
   readonly isGuess?: boolean
 }
@@ -43,7 +45,9 @@ const USUAL_OF_CONNECT = /^_*(docker-)?connect-(cluster-)?(configs?|offsets|stat
 /** `queue` is the queue that has this topic, which the name alone does not tell. */
 export function findNeeds(topic: string, { queue }: { readonly queue?: string | undefined }): Needs | undefined {
   if (queue !== undefined) {
-    return { owner: `the queue ${queue}`, partitions: topic === `${queue}.jobs` ? undefined : 1, configs: KEEP_RECORDS }
+    const owner = `the queue ${queue}`
+    if (topic === `${queue}.jobs`) return { owner, configs: KEEP_RECORDS }
+    return { owner, partitions: 1, configs: { 'cleanup.policy': 'delete' }, defaults: KEEP_RECORDS }
   }
   if (topic === SCHEMAS_TOPIC) return { owner: 'the schema registry', partitions: 1, configs: COMPACT }
 

@@ -36,7 +36,7 @@ export async function checkShareMove(admin: Admin, { groupId, targets, isToStart
   if (queue !== undefined) {
     throw new Refusal(
       'CONFLICT',
-      `Nothing was changed: the queue ${queue} could run finished jobs of ${partitions} again. Failed jobs are run again by odradek queue retry ${queue}`
+      `Nothing was changed: the queue ${queue} could run finished jobs of ${partitions} again. To retry failed jobs, run odradek queue retry ${queue}`
     )
   }
   if (!repeating.some(({ isAllowed }) => isAllowed)) {
@@ -55,7 +55,7 @@ export async function requireNoQueueGroups(admin: Admin, groupIds: readonly stri
     if (queue === undefined) continue
     throw new Refusal(
       'CONFLICT',
-      `Nothing was deleted: without the group ${groupId}, the queue ${queue} would run finished jobs again. To remove the queue, delete its topics first`
+      `Nothing was deleted: without the group ${groupId}, the queue ${queue} would run finished jobs again. To delete the queue, run odradek queue delete ${queue}`
     )
   }
 }

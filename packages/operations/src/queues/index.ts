@@ -1,8 +1,10 @@
+export { queueFindings } from '../checkup/queues.ts'
 export { requireNoFailedJob, requireNoQueueGroups } from './guards.ts'
 export { listQueueNames } from './queue-names.ts'
 export {
   countQueues,
   type FailedJobsAction,
+  JOB_ORDERS,
   JOB_STATES,
   type JobRow,
   listJobs,
@@ -10,4 +12,5 @@ export {
   type QueueRow,
   resolveFailedJobs
 } from './queues.ts'
+export { deleteQueue, emptyQueue } from './removal.ts'
 export { readShareProgress, tryBacklog } from './share-progress.ts'

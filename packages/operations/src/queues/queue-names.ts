@@ -1,18 +1,35 @@
 // Finds the queues of a cluster. Topic names only select candidates, because any application may use `X.jobs` and
 // `X.jobs.failed`. The settings that a queue's setup writes identify it.
-import { type Admin, configResourceKey, type ResourceConfig } from '@odradek/client'
-import { findDifferences, KEEP_RECORDS, ownSettings } from '@odradek/client/admin'
+import { type Admin, type ConfigEntry, configResourceKey, findQueues, type ResourceConfig } from '@odradek/client'
+import { failedTopicSettings, findDifferences, KEEP_RECORDS, ownSettings } from '@odradek/client/admin'
+
+type Entries = ReadonlyMap<string, Pick<ConfigEntry, 'value' | 'source'>>
 
 /** Settings are undefined if this user cannot read them. */
 interface Candidate {
   readonly group: ResourceConfig | undefined
-  /** The jobs topic, and the topic of failed jobs unless it is deleted or hidden. */
-  readonly topics: readonly (ResourceConfig | undefined)[]
+  /** The jobs topic, and the failed-jobs topic unless it is deleted or hidden. */
+  readonly topics: readonly (Entries | undefined)[]
+}
+
+interface PlannedTopic {
+  readonly name: string
+  readonly configs: Readonly<Record<string, string | null>>
 }
 
 export async function listQueueNames(admin: Admin): Promise<string[]> {
-  const topics = await admin.listTopics()
-  const names = [...topics.keys()].flatMap((topic) => /^(.+)\.jobs$/.exec(topic)?.[1] ?? []).sort()
+  return identifyQueues(admin, (await admin.listTopics()).keys())
+}
+
+/** The queues among the `existing` topics, and the `planned` ones that are about to be created. */
+export async function identifyQueues(
+  admin: Admin,
+  existing: Iterable<string>,
+  planned: readonly PlannedTopic[] = []
+): Promise<string[]> {
+  const declared = new Map(planned.map(({ name, configs }) => [name, toEntries(configs)]))
+  const topics = new Set([...existing, ...declared.keys()])
+  const names = [...topics].flatMap((topic) => /^(.+)\.jobs$/.exec(topic)?.[1] ?? []).sort()
   if (names.length === 0) return []
 
   const resources = names.map((queue) => [
@@ -24,14 +41,20 @@ export async function listQueueNames(admin: Admin): Promise<string[]> {
   // Separate calls, because a broker without group settings can reject the whole request.
   const described = await Promise.all(
     ['GROUP', 'TOPIC'].map((type) =>
-      admin.describeConfigs(resources.flat().filter((each) => each.type === type)).outcomes()
+      admin
+        .describeConfigs(
+          resources.flat().filter((each) => each.type === type && (type === 'GROUP' || !declared.has(each.name)))
+        )
+        .outcomes()
     )
   )
   const configs = new Map(described.flatMap(({ values }) => [...values]))
-  const verdicts = resources.map((own) => {
-    const [group, ...topics] = own.map((resource) => configs.get(configResourceKey(resource)))
-    return classifyCandidate({ group, topics })
-  })
+  const verdicts = resources.map(([group, ...own]) =>
+    classifyCandidate({
+      group: configs.get(configResourceKey(group)),
+      topics: own.map((topic) => declared.get(topic.name) ?? configs.get(configResourceKey(topic))?.entries)
+    })
+  )
 
   // Without readable settings, a candidate is protected as a queue unless its group is of another type.
   const groups = verdicts.includes('unknown') ? await admin.listGroups() : []
@@ -43,18 +66,34 @@ export async function listQueueNames(admin: Admin): Promise<string[]> {
   )
 }
 
+/** The queues among planned topics, for a node that has no cluster to ask yet. */
+export function identifyPlannedQueues(planned: readonly PlannedTopic[]): string[] {
+  const declared = new Map(planned.map(({ name, configs }) => [name, toEntries(configs)]))
+  return findQueues(declared.keys()).filter((queue) => {
+    const topics = [declared.get(`${queue}.jobs`), declared.get(`${queue}.jobs.failed`)]
+    return classifyCandidate({ group: undefined, topics }) === 'queue'
+  })
+}
+
 function classifyCandidate({ group, topics }: Candidate): 'queue' | 'ordinary' | 'unknown' {
   // One topic suffices, because an operator may have changed the retention of the other.
-  const mayKeepJobs = topics.some((topic) => topic === undefined || keepsRecords(topic.entries))
+  const mayKeepJobs = topics.some((topic) => topic === undefined || hasSettings(topic, KEEP_RECORDS))
   if (!mayKeepJobs) return 'ordinary'
   if (group !== undefined && ownSettings(group).has('share.isolation.level')) return 'queue'
   if (topics.length < 2) return 'ordinary'
 
   // A queue that was declared or restored as two topics has no group settings until its first use.
-  if (topics.every((topic) => topic !== undefined && keepsRecords(ownSettings(topic)))) return 'queue'
+  const [jobs, failed] = topics.map(
+    (topic) => new Map([...(topic ?? [])].filter(([, { source }]) => source === 'DYNAMIC_TOPIC_CONFIG'))
+  )
+  if (hasSettings(jobs, KEEP_RECORDS) && hasSettings(failed, failedTopicSettings(failed))) return 'queue'
   return group === undefined || topics.includes(undefined) ? 'unknown' : 'ordinary'
 }
 
-function keepsRecords(entries: ResourceConfig['entries']): boolean {
-  return Object.keys(findDifferences(KEEP_RECORDS, entries)).length === 0
+function hasSettings(entries: Entries, settings: Record<string, string>): boolean {
+  return Object.keys(findDifferences(settings, entries)).length === 0
+}
+
+function toEntries(configs: PlannedTopic['configs']): Entries {
+  return new Map(Object.entries(configs).map(([name, value]) => [name, { value, source: 'DYNAMIC_TOPIC_CONFIG' }]))
 }

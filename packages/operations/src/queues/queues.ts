@@ -12,6 +12,7 @@ export interface QueueClients {
 }
 
 export const JOB_STATES = ['waiting', 'delayed', 'failed'] as const
+export const JOB_ORDERS = ['oldest', 'newest'] as const
 export type JobState = (typeof JOB_STATES)[number]
 
 export interface QueueRow {
@@ -36,13 +37,18 @@ export interface JobRow {
   readonly value: Content | null
   readonly attempts?: number
   readonly error?: string
+  readonly cause?: string | undefined
+  readonly stack?: string | undefined
 }
 
 export interface JobQuery {
   readonly queue: string
   readonly state: string
   readonly limit?: number | undefined
-  /** Longer values are cut. */
+  /** Only for failed jobs: the number to skip, and one of JOB_ORDERS. */
+  readonly offset?: number | undefined
+  readonly order?: string | undefined
+  /** Longer values are truncated. */
   readonly valueBytesMax?: number
   readonly signal: AbortSignal
 }
@@ -65,7 +71,7 @@ export async function findOwningQueue(admin: Admin, name: string): Promise<strin
 
   throw new Refusal(
     'PROTECTED',
-    `Nothing was changed: ${name} may belong to a queue, whose finished jobs would run again. To tell that, you need Describe on the topics ${queue}.jobs and ${queue}.jobs.failed`
+    `Nothing was changed: ${name} may belong to a queue, whose finished jobs would run again. Checking this requires the Describe permission on the topics ${queue}.jobs and ${queue}.jobs.failed`
   )
 }
 
@@ -100,13 +106,18 @@ export async function countQueues(
   return rows
 }
 
-/** The first jobs of a state. The active ones are among the waiting. */
+/** One page of the jobs in a state. The waiting jobs include the active ones. */
 export async function listJobs(clients: QueueClients, query: JobQuery): Promise<JobRow[]> {
-  const { state, limit = 100, valueBytesMax, signal } = query
+  const { state, limit = 100, offset = 0, valueBytesMax, signal } = query
   if (!JOB_STATES.some((known) => known === state)) {
     throw new Refusal('USAGE', `The state must be one of ${JOB_STATES.join(', ')}, not ${state}`)
   }
   if (!(limit >= 1 && limit <= JOBS_MAX)) throw new Refusal('USAGE', `The limit must be from 1 to ${JOBS_MAX}`)
+  const order = JOB_ORDERS.find((known) => known === (query.order ?? 'oldest'))
+  if (order === undefined) throw new Refusal('USAGE', `The order must be oldest or newest, not ${query.order}`)
+  if (state !== 'failed' && (offset !== 0 || order !== 'oldest')) {
+    throw new Refusal('USAGE', 'The offset and the order apply only to the state "failed"')
+  }
 
   await using queue = await openExisting(clients, query.queue)
   const contents = ({ key, rawValue }: { key: string | null; rawValue: Buffer | null }) => ({
@@ -128,14 +139,16 @@ export async function listJobs(clients: QueueClients, query: JobQuery): Promise<
     return jobs.map((job) => ({ state, time: job.deliverAt, ...contents(job) }))
   }
 
-  const jobs = await queue.listFailed({ limit, signal })
+  const jobs = await queue.listFailed({ limit, offset, order, signal })
   return jobs.map((job) => ({
     id: job.id,
     state: 'failed',
     time: job.failedAt,
     ...contents(job),
     attempts: job.attempts,
-    error: `${job.error.name}: ${job.error.message}`
+    error: `${job.error.name}: ${job.error.message}`,
+    cause: job.error.cause,
+    stack: job.error.stack
   }))
 }
 
@@ -145,7 +158,7 @@ export async function resolveFailedJobs(clients: QueueClients, wanted: FailedJob
   return await (wanted.action === 'retry' ? queue.retryFailed(wanted.ids) : queue.removeFailed(wanted.ids))
 }
 
-async function openExisting({ admin, openQueue }: QueueClients, name: string): Promise<Queue> {
+export async function openExisting({ admin, openQueue }: QueueClients, name: string): Promise<Queue> {
   if ((await listQueueNames(admin)).includes(name)) return openQueue(name)
 
   const { topic, failedTopic } = queueLayout(name)

@@ -23,7 +23,7 @@ export interface ShareProgress {
 const LOOKS_MAX = 5
 const BACKLOG_TIMEOUT_MS = 5000
 
-/** undefined on Apache Kafka, without the right to read the topic, or without a leader. */
+/** undefined on Apache Kafka, without permission to read the topic, or without a leader. */
 export async function tryBacklog(
   admin: Admin,
   topic: string,
@@ -68,9 +68,16 @@ export async function readShareProgress(admin: Admin, groupId: string): Promise<
     begun.map((one) => ({ ...one, offset: one.startOffset }))
   )
 
+  const reported = new Map<string, boolean | undefined>()
+  for (const topic of new Set(begun.map((one) => one.topic))) {
+    for (const { partition, hasFinishedLater } of (await tryBacklog(admin, topic, { groupId }))?.partitions ?? []) {
+      reported.set(topicPartitionKey({ topic, partition }), hasFinishedLater)
+    }
+  }
+
   const progress = new Map<string, ShareProgress>()
   for (let look = 0; look < LOOKS_MAX && unsure.length > 0; look++) {
-    // The coordinator's lag is the number of offsets up to the end that are not finished.
+    // Without the leader's report, a lag below the number of offsets indicates finished records among them.
     const stored = await readStored()
     const ends = await admin.listOffsets(unsure.map(({ topic, partition }) => ({ topic, partition, spec: 'latest' })))
 
@@ -78,7 +85,7 @@ export async function readShareProgress(admin: Admin, groupId: string): Promise<
       const key = topicPartitionKey(one)
       const end = ends.get(key)?.offset ?? Infinity
       const lag = stored?.get(key)?.lag
-      const mayHaveFinishedLater = (lag ?? 0) < end - one.offset
+      const mayHaveFinishedLater = reported.get(key) ?? (lag ?? 0) < end - one.offset
       progress.set(key, { startOffset: one.offset, end, mayHaveFinishedLater, hasLag: lag !== undefined })
     }
     unsure = unsure.filter((one) => progress.get(topicPartitionKey(one))?.mayHaveFinishedLater)

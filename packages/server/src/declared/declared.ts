@@ -10,7 +10,6 @@ import {
   completeNewTopics,
   type Declarations,
   type DeclaredTopic,
-  declaredTopicNames,
   declareTopics,
   fieldPlace,
   formatPlace,
@@ -199,7 +198,7 @@ export class Declared {
 }
 
 function listNewTopics(declarations: Declarations) {
-  return completeNewTopics(declarations.topics.filter(isCreatedAtStart), declaredTopicNames(declarations))
+  return completeNewTopics(declarations.topics.filter(isCreatedAtStart))
 }
 
 function startTopic({ name, partitions, replicas, configs, place }: DeclaredTopic): StartTopic {

@@ -30,7 +30,7 @@ interface Normalizing {
 
 export interface ApplyClients extends TaskClients {
   /** Returns a new client, which the run closes. */
-  openQueue(name: string, shape: Pick<QueueOptions, 'partitions' | 'replicationFactor'>): Queue
+  openQueue(name: string, shape: Pick<QueueOptions, 'partitions' | 'replicationFactor' | 'failedRetentionMs'>): Queue
   readonly registry?: Registry | undefined
   /** The REST interface of a Kafka Connect worker. */
   readonly connectUrl?: string | undefined

@@ -1,11 +1,13 @@
 // Plans the queues. Their own set-up makes the changes, so that a declared queue equals one that a program creates.
+
 import { setAsideTopic } from '@odradek/base'
 import { queueLayout } from '@odradek/client'
-import { findDifferences, KEEP_RECORDS, READ_ALL_JOBS } from '@odradek/client/admin'
+import { failedTopicSettings, findDifferences, KEEP_RECORDS, READ_ALL_JOBS } from '@odradek/client/admin'
 import { findNeeds } from '../../cluster/topic-owners.ts'
 import { lookUpTopics } from '../../cluster/whole-lists.ts'
 import { type DeclaredQueue, type DeclaredTopic, queueTopics } from '../declarations.ts'
 import { type Draft, operational } from './draft.ts'
+import { findLosses } from './topic-losses.ts'
 import { isBeingRestored, MISSING, readTopicStates, type TopicState } from './topic-state.ts'
 import { validateCreations, validateSettings } from './topic-steps.ts'
 import { describeShape } from './topics.ts'
@@ -37,7 +39,7 @@ function toTopics(queue: DeclaredQueue): DeclaredTopic[] {
   const { topic, failedTopic } = queueLayout(queue.name)
   return [
     { ...queue, name: topic, configs: KEEP_RECORDS },
-    { ...queue, name: failedTopic, partitions: 1, configs: KEEP_RECORDS }
+    { ...queue, name: failedTopic, partitions: 1, configs: failedTopicSettings(undefined, queue.failedRetentionMs) }
   ]
 }
 
@@ -60,7 +62,9 @@ async function planQueue(draft: Draft, queue: DeclaredQueue, states: States): Pr
     const state = states.get(topic.name)
     if (state === undefined || state === MISSING) return []
 
-    const settings = findDifferences(KEEP_RECORDS, state.entries)
+    const isFailedTopic = topic.name === queueLayout(queue.name).failedTopic
+    const required = isFailedTopic ? failedTopicSettings(state.entries, queue.failedRetentionMs) : KEEP_RECORDS
+    const settings = findDifferences(required, state.entries)
     return Object.keys(settings).length === 0 ? [] : { topic, state, settings }
   })
   const ofGroup = Object.entries(findDifferences(READ_ALL_JOBS, described.entries))
@@ -75,7 +79,15 @@ async function planQueue(draft: Draft, queue: DeclaredQueue, states: States): Pr
     ),
     ...(missing.length === 2 ? [] : ofGroup).map(([name, value]) => `${name} of the group: ${value}`)
   ]
-  if (details.length === 0 || !draft.add({ action: isNew ? 'create' : 'change', kind: 'queue', details }, queue)) return
+  const expiring = wrong.find(({ settings }) => Number(settings['retention.ms']) > 0)
+  const losses = expiring
+    ? await findLosses(draft.clients, { ...expiring, movesKeys: false, removesReplicas: false })
+    : []
+  if (
+    details.length === 0 ||
+    !draft.add({ action: isNew ? 'create' : 'change', kind: 'queue', details, losses }, queue)
+  )
+    return
 
   if (wrong.some(({ state }) => isBeingRestored(state))) {
     return draft.refuse(queue, `the queue ${queue.name} is being restored: apply again when the restore has ended`)
@@ -89,7 +101,11 @@ async function planQueue(draft: Draft, queue: DeclaredQueue, states: States): Pr
   })
 
   draft.step('queues', async (report) => {
-    const shape = { partitions: queue.partitions, replicationFactor: queue.replicas }
+    const shape = {
+      partitions: queue.partitions,
+      replicationFactor: queue.replicas,
+      failedRetentionMs: queue.failedRetentionMs
+    }
     await using client = draft.clients.openQueue(queue.name, shape)
     await report.attempt(queue, `set up the queue ${queue.name}`, () => client.setUp())
   })

@@ -86,7 +86,8 @@ export class ExportFinder {
   #readQueue(value: Fields): QueueObject | undefined {
     const options = value[Symbol.for(this.#search.queueKey)] as Omit<QueueObject, 'name'> | undefined
     if (options === undefined) return undefined
-    return { name: String(value.name), partitions: options.partitions, replicationFactor: options.replicationFactor }
+    const { partitions, replicationFactor, failedRetentionMs } = options
+    return { name: String(value.name), partitions, replicationFactor, failedRetentionMs }
   }
 
   #isTopic(value: Fields): value is Fields & TopicObject {

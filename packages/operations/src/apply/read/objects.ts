@@ -25,6 +25,7 @@ export interface QueueObject {
   readonly name: string
   readonly partitions?: number | undefined
   readonly replicationFactor?: number | undefined
+  readonly failedRetentionMs?: number | undefined
 }
 
 type Refuse = (cause: string) => undefined
@@ -65,11 +66,17 @@ export function toTopic({ name, config }: TopicObject, place: Place, problems: P
 }
 
 export function toQueue(queue: QueueObject, place: Place, problems: Problem[]): DeclaredQueue {
-  const { name } = queue
+  const { name, failedRetentionMs } = queue
   const refuse: Refuse = (cause) => void problems.push({ place, text: `the queue ${name}: ${cause}` })
 
   const partitions = toCount('partitions', queue.partitions, refuse)
-  return { name, place, partitions, replicas: toCount('replicationFactor', queue.replicationFactor, refuse) }
+  return {
+    name,
+    place,
+    partitions,
+    replicas: toCount('replicationFactor', queue.replicationFactor, refuse),
+    ...(failedRetentionMs !== undefined && { failedRetentionMs })
+  }
 }
 
 /** A test runner may have its own `Object`, so the prototype is known by having none itself. */

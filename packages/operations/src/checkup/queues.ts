@@ -1,0 +1,47 @@
+// Reports queues that have failed jobs.
+import { queueLayout } from '@odradek/client'
+import { BRIEFLY, type Clients } from '../cluster/clients.ts'
+import { identifyQueues } from '../queues/queue-names.ts'
+import { counted, createFinding, type Finding } from './finding.ts'
+
+const COUNTED_AT_ONCE = 8
+
+/**
+ * `topics` must have reachable leaders. Queues that this user cannot read are skipped, because a monitoring account
+ * usually has no Read permission. `isQuick` also skips those that the brokers do not count, as on Apache Kafka.
+ */
+export async function queueFindings(
+  clients: Pick<Clients, 'admin' | 'openQueue'>,
+  topics: readonly string[],
+  { isQuick = false } = {}
+): Promise<Finding[]> {
+  const available = new Set(topics)
+  const names = (await identifyQueues(clients.admin, available)).filter((name) => available.has(`${name}.jobs.failed`))
+
+  const count = async (name: string): Promise<number> => {
+    const describing = clients.admin.describeBacklog(queueLayout(name).failedTopic, { isQueue: true, ...BRIEFLY })
+    const partitions = (await describing.catch(() => undefined))?.partitions
+    const reported = partitions?.length === 1 ? partitions[0].failedJobs : undefined
+    if (reported !== undefined || isQuick) return reported ?? 0
+
+    await using queue = clients.openQueue(name)
+    return await queue.counts().then(({ failed }) => failed, ignoreDenial)
+  }
+
+  const counts: number[] = []
+  for (let at = 0; at < names.length; at += COUNTED_AT_ONCE) {
+    counts.push(...(await Promise.all(names.slice(at, at + COUNTED_AT_ONCE).map(count))))
+  }
+
+  const failing = names.filter((_, at) => counts[at] > 0)
+  const total = counts.reduce((sum, each) => sum + each, 0)
+  return createFinding('jobs-failed', 'warning', failing, () => ({
+    what: `${counted(failing.length, 'queue has', 'queues have')} ${counted(total, 'failed job', 'failed jobs')}`,
+    advice: `See the errors with odradek queue jobs ${failing[0]} --state failed. Then use odradek queue retry or odradek queue discard.`
+  }))
+}
+
+function ignoreDenial(error: { readonly code?: string }): number {
+  if (error.code === 'TOPIC_AUTHORIZATION_FAILED' || error.code === 'GROUP_AUTHORIZATION_FAILED') return 0
+  throw error
+}

@@ -1,0 +1,69 @@
+// Empties and deletes queues. Both can be repeated after an interruption.
+import { setAsideTopic } from '@odradek/base'
+import { type Admin, type KafkaError, queueLayout } from '@odradek/client'
+import { Refusal } from '../refusal.ts'
+import { openExisting, type QueueClients } from './queues.ts'
+
+interface Removal {
+  readonly queue: string
+  /** Only checks the preconditions. */
+  readonly isDryRun: boolean
+}
+
+/** Deletes all jobs. A job that a worker holds still runs, and is stored again if it fails. */
+export async function emptyQueue(clients: QueueClients, { queue, isDryRun }: Removal): Promise<void> {
+  const { admin } = clients
+  const { topic, failedTopic } = queueLayout(queue)
+  const topics = await findTopics(clients, queue)
+  if (isDryRun) return
+
+  // The topics are cleared in the order in which a job moves through them.
+  for (const name of [topic, setAsideTopic(topic), failedTopic]) {
+    const partitions = topics.get(name)?.partitions
+    if (partitions === undefined) continue
+
+    // The topic of parked jobs is compacted, so it does not support DeleteRecords. Workers create it on demand.
+    const deletions = partitions.map(({ partition }) => ({ topic: name, partition, beforeOffset: -1 }))
+    if (name === setAsideTopic(topic)) await admin.deleteTopics([name])
+    else await admin.deleteRecords(deletions, { cancelDelayed: true })
+  }
+}
+
+export async function deleteQueue(clients: QueueClients, { queue, isDryRun }: Removal): Promise<void> {
+  const { admin } = clients
+  const { topic, groupId } = queueLayout(queue)
+  const topics = await findTopics(clients, queue)
+  const hasGroup = await requireNoWorkers(admin, queue)
+  if (isDryRun) return
+
+  // The jobs topic identifies the queue, so it is the last topic. Without the group, its finished jobs would run again.
+  await admin.deleteTopics([...topics.keys()].filter((name) => name !== topic))
+  await admin.deleteTopics([topic])
+  if (hasGroup) await admin.deleteShareGroups([groupId])
+}
+
+async function findTopics(clients: QueueClients, queue: string) {
+  await (await openExisting(clients, queue)).close()
+  const { topic, failedTopic } = queueLayout(queue)
+  const { values, errors } = await clients.admin.describeTopics([topic, setAsideTopic(topic), failedTopic]).outcomes()
+  throwUnless('UNKNOWN_TOPIC_OR_PARTITION', errors)
+  return values
+}
+
+/** Resolves to whether the group exists. */
+async function requireNoWorkers(admin: Admin, queue: string): Promise<boolean> {
+  const { values, errors } = await admin.describeShareGroups([queueLayout(queue).groupId]).outcomes()
+  throwUnless('GROUP_ID_NOT_FOUND', errors)
+  if (values.values().every(({ members }) => members.length === 0)) return values.size > 0
+
+  throw new Refusal(
+    'CONFLICT',
+    `Cannot delete the queue ${queue}: its running workers would create it again. Stop them first, or run odradek queue empty ${queue}`
+  )
+}
+
+function throwUnless(code: string, errors: ReadonlyMap<string, KafkaError>): void {
+  for (const error of errors.values()) {
+    if (error.code !== code) throw error
+  }
+}
