@@ -34,7 +34,7 @@ const TRANSACTION_BYTES_MAX = 4 * 2 ** 20
 /** The transaction of a caller that has died holds up newer jobs until it times out. */
 const TRANSACTION_TIMEOUT_MS = 10_000
 const CLOSE_TIMEOUT_MS = 2000
-/** A fenced caller leaves the other one more and more time to finish. */
+/** A fenced caller backs off exponentially, so that the other one can finish. */
 const FENCED_BACKOFF = { initialMs: 200, maxMs: 10_000 }
 const FENCED = [ErrorCode.PRODUCER_FENCED, ErrorCode.INVALID_PRODUCER_EPOCH, ErrorCode.INVALID_TXN_STATE]
 
@@ -47,8 +47,8 @@ export async function resolveFailedJobs(context: QueueContext, resolution: Resol
   for (let failures = 0; ; failures++) {
     try {
       // A topic limits the compressed size, so a job may fit only compressed. Random bytes may fit only as they are.
-      const hasSkipped = await takeTurn(context, resolution, progress, 'none')
-      if (hasSkipped) await takeTurn(context, resolution, progress, 'gzip')
+      const hasSkipped = await resolvePass(context, resolution, progress, 'none')
+      if (hasSkipped) await resolvePass(context, resolution, progress, 'gzip')
       break
     } catch (error) {
       if (!hasErrorCode(error, ...FENCED)) throw error
@@ -64,7 +64,7 @@ export async function resolveFailedJobs(context: QueueContext, resolution: Resol
 }
 
 /** Takes the transactional id, and resolves the wanted jobs. True if it has skipped some that need compression. */
-async function takeTurn(
+async function resolvePass(
   context: QueueContext,
   resolution: Resolution,
   progress: Progress,

@@ -41,7 +41,7 @@ interface Wanted {
 const SMALL_SEGMENTS = { 'segment.bytes': String(128 * 2 ** 20) }
 const DELAYS = { [DELAY_SETTING]: 'true' }
 const SIZE_SETTING = 'max.message.bytes'
-/** The room that a failed job needs for the headers with its error. */
+/** The space that a failed job needs for its error headers. */
 const ERROR_BYTES = 16 * 1024
 /**
  * How long `add` relies on a check of the topic, which somebody may alter or delete. A delayed job relies on no earlier
@@ -142,7 +142,7 @@ export class Setup {
 
   /**
    * Workers of other clients do not correct the group, and would begin after the jobs that wait. It is read until it
-   * was found in order, or may not be read.
+   * is found to be correct, or access is denied.
    */
   async #isGroupWrong(): Promise<boolean> {
     if (this.#hasCheckedGroup) return false
@@ -154,7 +154,7 @@ export class Setup {
     return !this.#hasCheckedGroup
   }
 
-  /** Also checks the rights whose lack would show only with the first failed job. */
+  /** Also checks the permissions that are not needed until the first job fails. */
   async prepareWorking(): Promise<void> {
     const { cluster, layout } = this.#context
     const asideTopic = setAsideTopic(layout.topic)
@@ -165,7 +165,7 @@ export class Setup {
       { topic: asideTopic, operation: 'WRITE', right: 'Write' }
     ] as const
 
-    // The rights are read beside the settings, and once more if the topics did not exist then.
+    // Permissions are read concurrently with the settings, and again if the topics did not exist yet.
     const [early] = await Promise.all([readRights(cluster, needs).catch(() => undefined), this.prepareAll()])
     const hasExisted = early?.described.has(layout.topic) && early.described.has(layout.failedTopic)
     const { denied } = early !== undefined && hasExisted ? early : await readRights(cluster, needs)

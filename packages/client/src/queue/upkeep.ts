@@ -10,7 +10,7 @@ const SETUP_PAUSE_MS = 1000
 const FIRST_TRIM_MS = 250
 const UPKEEP_INTERVAL_MS = 30_000
 
-/** Waits through an outage, as a running worker does. Rejects for a lasting error, or when the signal aborts. */
+/** Waits through an outage, as a running worker does. Rejects for a permanent error, or when the signal aborts. */
 export async function awaitSetup(context: QueueContext, setup: Setup, signal: AbortSignal): Promise<void> {
   for (;;) {
     signal.throwIfAborted()
@@ -18,7 +18,7 @@ export async function awaitSetup(context: QueueContext, setup: Setup, signal: Ab
       return await unlessAborted(setup.prepareWorking(), signal)
     } catch (error) {
       if (signal.aborted || toKafkaError(error).fatal) throw error
-      warn(context, `A worker of the queue ${context.layout.name} cannot begin yet: ${errorText(error)}`)
+      warn(context, `A worker of the queue ${context.layout.name} cannot start yet: ${errorText(error)}`)
     }
     await sleep(context.cluster.world, SETUP_PAUSE_MS, signal)
   }
@@ -26,7 +26,7 @@ export async function awaitSetup(context: QueueContext, setup: Setup, signal: Ab
 
 /**
  * Runs until the signal aborts, and never rejects. It begins with a trim, for workers that live only briefly. That
- * waits a moment for the first job, whose way it would slow down.
+ * trim waits briefly for the first job, so that it does not delay that job.
  */
 export async function keepUp(
   context: QueueContext,

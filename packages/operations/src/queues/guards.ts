@@ -1,4 +1,4 @@
-// Keeps the actions for consumer groups from running finished jobs again.
+// Prevents consumer group operations from running finished jobs again.
 import { topicPartitionKey } from '@odradek/base'
 import type { Admin, TopicPartition } from '@odradek/client'
 import type { RecordView } from '../records/contents.ts'
@@ -66,7 +66,7 @@ export async function requireNoQueueTopic(admin: Admin, topic: string): Promise<
   if (queue === undefined) return
   throw new Refusal(
     'CONFLICT',
-    `These are failed jobs of the queue ${queue}: run them again on its page under Queues. To correct one, discard it there and add a new job`
+    `These are failed jobs of the queue ${queue}: retry them on its page under Queues. To correct one, discard it there and add a new job`
   )
 }
 

@@ -1,4 +1,4 @@
-// How far a share group is. It has no position: it finishes records in any order, and the start offset that its
+// A share group's progress. It has no position: it finishes records in any order, and the start offset that its
 // coordinator reports may lie far before the first unfinished one. A change of that offset forgets all finished
 // records.
 import { topicPartitionKey } from '@odradek/base'
@@ -19,8 +19,8 @@ export interface ShareProgress {
   readonly hasLag: boolean
 }
 
-/** Records that arrive between two requests look like finished ones, so a busy partition needs several looks. */
-const LOOKS_MAX = 5
+/** Records that arrive between two requests look like finished ones, so a busy partition needs several reads. */
+const READS_MAX = 5
 const BACKLOG_TIMEOUT_MS = 5000
 
 /** undefined on Apache Kafka, without permission to read the topic, or without a leader. */
@@ -76,7 +76,7 @@ export async function readShareProgress(admin: Admin, groupId: string): Promise<
   }
 
   const progress = new Map<string, ShareProgress>()
-  for (let look = 0; look < LOOKS_MAX && unsure.length > 0; look++) {
+  for (let read = 0; read < READS_MAX && unsure.length > 0; read++) {
     // Without the leader's report, a lag below the number of offsets indicates finished records among them.
     const stored = await readStored()
     const ends = await admin.listOffsets(unsure.map(({ topic, partition }) => ({ topic, partition, spec: 'latest' })))
