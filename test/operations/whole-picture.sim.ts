@@ -82,7 +82,7 @@ scenario('groups that are closed or have no coordinator are not called healthy',
   assert.equal(await unchecked(site), '')
 
   await deny(site, { resourceType: 'GROUP', resourceName: 'billing', operation: 'DESCRIBE' })
-  assert.match(await unchecked(site), /right Describe on the group billing/)
+  assert.match(await unchecked(site), /Describe permission on the group billing/)
 
   await site.kill(2)
   assert.match(await unchecked(site), /no coordinator.*start broker 2/)

@@ -64,21 +64,21 @@ export async function groupFindings(
   const groupName = ({ listing }: Standing): string => listing.groupId
   return [
     ...createFinding('groups-without-members', 'warning', unread.map(describe), () => ({
-      what: `Records wait for ${counted(unread.length, 'group', 'groups')} without a running consumer`,
+      what: `Records are waiting for ${counted(unread.length, 'group', 'groups')} without a running consumer`,
       advice: 'Start the consumers. Delete a group that is no longer needed: odradek group delete ID.'
     })),
     ...createFinding('groups-partitions-unassigned', 'warning', unassigned.map(groupName), () => ({
-      what: `Records wait in partitions that no member of ${counted(unassigned.length, 'group', 'groups')} has`,
+      what: `Records are waiting in partitions that are not assigned to any member of ${counted(unassigned.length, 'group', 'groups')}`,
       advice:
         'Check that the members subscribe to that topic and are allowed to read it: odradek group describe ID shows their partitions.'
     })),
     ...createFinding('groups-behind-transaction', 'error', blocked.map(places), () => ({
-      what: `${counted(blocked.length, 'partition waits', 'partitions wait')} for an open transaction: consumers of committed records cannot pass it`,
+      what: `${counted(blocked.length, 'partition waits', 'partitions wait')} for an open transaction: read_committed consumers are blocked`,
       advice:
         'The transaction ends with its producer or its time limit; kafka-transactions find-hanging --topic TOPIC finds transactions that never will.'
     })),
     ...createFinding('groups-stuck', 'warning', stuck.map(places), () => ({
-      what: `${counted(stuck.length, 'partition does', 'partitions do')} not make progress, though ${stuck.length === 1 ? 'a member has it' : 'members have them'} and records have waited for more than 5 minutes`,
+      what: `${counted(stuck.length, 'partition does', 'partitions do')} not make progress, although ${stuck.length === 1 ? 'it is assigned to a member' : 'they are assigned to members'} and records have waited for more than 5 minutes`,
       advice: `Look at the log of that member, and at the record where it stopped: ${stuck[0] && recordCommand(stuck[0])}`
     })),
     ...(only === undefined
@@ -95,12 +95,12 @@ function passingFindings(rebalancing: readonly Standing[], waiting: readonly Wai
   const states = rebalancing.map(({ group }) => group.state)
   return [
     ...createFinding('groups-rebalancing', 'warning', states, () => ({
-      what: 'The group is rebalancing, and partitions that change their member are not read',
+      what: 'The group is rebalancing, so partitions that are being reassigned are not read',
       advice:
         'A rebalance waits for the slowest member, up to its max.poll.interval.ms. The list of rebalances shows the causes.'
     })),
     ...createFinding('groups-at-transaction', 'warning', waiting.filter(isBlocked).map(places), () => ({
-      what: 'The next record belongs to an open transaction: consumers of committed records wait for its end',
+      what: 'The next record belongs to an open transaction: read_committed consumers are blocked until it ends',
       advice: 'If this lasts, look for the oldest open transaction in that partition.'
     })),
     ...createFinding(
@@ -154,7 +154,7 @@ async function describeStanding(
   const group = await describeGroup(admin, listing.groupId).catch((error) => {
     const { code, message } = firstCause(error)
     if (code === 'GROUP_AUTHORIZATION_FAILED')
-      onUnchecked?.(`this user needs the right Describe on the group ${listing.groupId}`)
+      onUnchecked?.(`this user needs the Describe permission on the group ${listing.groupId}`)
     else if (code !== 'NOT_FOUND' && code !== 'GROUP_ID_NOT_FOUND') onUnchecked?.(`${listing.groupId}: ${message}`)
     return undefined
   })
