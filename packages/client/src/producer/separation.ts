@@ -1,5 +1,5 @@
 // Takes the refused records out of a shared producer's batch, so that all others go on together after one round trip.
-// The HTTP service and job queues use it.
+// Only the HTTP service imports it, which keeps it out of the bundles of applications.
 import { ErrorCode, type KafkaRecord, RECORD_BATCH_OVERHEAD } from '@odradek/protocol'
 import type { Clock } from '@odradek/world'
 import type { KafkaError } from '../errors.ts'

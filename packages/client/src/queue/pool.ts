@@ -1,13 +1,10 @@
 // The connections that all queues of one `Kafka` object share, so that `kafka.queue()` in a request handler opens no
 // sockets. A queue takes a lease at its first use, and the connections close with the last lease. The pool references
 // only busy queues, so an idle one that is never closed is garbage collected.
-import { ErrorCode } from '@odradek/protocol'
 import type { World } from '@odradek/world'
 import { closedError } from '../errors.ts'
 import type { Cluster } from '../network/cluster.ts'
 import type { Producer } from '../producer/producer.ts'
-import { createSeparation } from '../producer/separation.ts'
-import { SHARING } from '../producer/sharing.ts'
 import { ANY_SIZE, type QueueContext } from './context.ts'
 
 interface PoolOptions {
@@ -39,14 +36,7 @@ export class QueueConnections {
 
   get producer(): Producer {
     if (this.cluster.isClosed) throw closedError()
-    if (this.#producer === undefined) {
-      this.#producer = this.#options.clients.producer(ANY_SIZE)
-
-      // A delayed job that a full partition rejects must not fail the other jobs of its batch.
-      const separate = createSeparation(this.#options.world.clock)
-      this.#producer[SHARING].separate = (batch, error) =>
-        error.errorCode === ErrorCode.INVALID_RECORD ? separate(batch, error) : undefined
-    }
+    this.#producer ??= this.#options.clients.producer(ANY_SIZE)
     return this.#producer
   }
 

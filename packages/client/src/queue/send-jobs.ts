@@ -61,8 +61,8 @@ async function sendWithDetours(
       [DELIVERIES]: deliveries
     })
   } catch (error) {
-    // The delivery times were validated before, so an invalid delayed job means a full partition.
-    if (!hasErrorCode(error, ErrorCode.INVALID_RECORD) || !records.some(isDelayed)) throw error
+    // The delivery times are valid, so this means a full partition. It also rejects the other jobs of the batch.
+    if (!hasErrorCode(error, ErrorCode.INVALID_RECORD)) throw error
 
     // The search starts at the last partition, because added partitions are the emptiest.
     const [{ partitions }] = (await describeTopics(cluster, [layout.topic], { signal })).values()
