@@ -15,7 +15,7 @@ export const ruleMutants: readonly Mutant[] = [
   {
     name: 'rules: a restore resumes with a different time',
     breaks: '--as-of',
-    file: 'packages/backup/src/restore/marks.ts',
+    file: 'packages/backup/src/restore/plan/sentinel.ts',
     edits: [['manifest.timeMs, asOfMs, ', 'manifest.timeMs, ']],
     killedBy: {
       file: 'test/backup/resume.sim.ts',

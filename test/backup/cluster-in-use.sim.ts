@@ -49,7 +49,7 @@ scenario('what was removed since the backup returns only on request, also withou
   await site.backUp()
 
   await site.restore({ backup: 1 })
-  assert.match(site.story.join(), /log.retention.ms=5000000000 of all.*of workers.*User:ann.*quotas.*--with-settings/s)
+  assert.match(site.story.join(), /--with-settings.*log.retention.ms=5000000000 of all.*of workers.*User:ann.*quotas/s)
   assert.deepEqual(await listPresent(site), [])
   assertFields((await site.observe('orders')).settings, { 'retention.ms': '5000000000' })
 
@@ -91,17 +91,14 @@ scenario('the topics of another cluster keep their records when it gets the sett
   assertFields((await site.observe('orders')).effective, { 'cleanup.policy': 'compact' })
   await site.nodes.settle()
   assert.deepEqual((await site.observe('ledger')).effective, { ...effective, 'max.message.bytes': '2000000' })
-  assert.match(site.story.join(), /log.retention.ms=5000000 of all brokers is not restored/)
-  assert.match(site.story.join(), /All brokers get message.max.bytes=2000000, also for other topics/)
-  assert.match(site.story.join(), /also if it has revoked them: ACLs of User:ann/)
+  assert.match(site.story.join(), /could lose records:\s+log.retention.ms=5000000 of all brokers/)
+  assert.match(site.story.join(), /The cluster gets message.max.bytes=2000000/)
+  assert.match(site.story.join(), /ACLs of User:ann, from the backup/)
 
   await site.replaceCluster()
   await site.restore({ topics: ['ledger'] })
   await site.restore({ skipsExisting: true })
   assertFields((await site.observe('orders')).effective, { 'retention.ms': '5000000' })
   assertFields((await site.observe('ledger')).effective, { 'retention.ms': '604800000', 'cleanup.policy': 'compact' })
-  assert.match(
-    site.story.join(),
-    /ledger keeps retention.ms=604800000 as its own.*config unset topic ledger retention.ms/
-  )
+  assert.match(site.story.join(), /ledger gets retention.ms=604800000, its previous value/)
 })

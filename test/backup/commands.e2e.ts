@@ -188,7 +188,7 @@ test('the ACLs of the guide move a secured cluster, with its settings, ACLs and 
   assert.match(await target.run('restore secured --dry-run'), /Would restore 1 topic, 2 settings, 5 ACLs, 1 quota/)
   assert.match(
     await target.run('restore secured'),
-    /stays 7.*password of ann.*Restored 1 topic, 2 settings, 5 ACLs, 1 quota/s
+    /Skipping producer_byte_rate=5.*password of ann.*Restored 1 topic, 2 settings, 5 ACLs, 1 quota/s
   )
   assert.equal((await target.admin.describeAcls()).length, 14)
   assert.deepEqual(
@@ -231,7 +231,10 @@ test(
         if (value !== 'open') await (value === 'aborted' ? transaction.abort() : transaction.commit())
       }
       await shell('odradek backup apache', apache)
-      await assert.rejects(shell('odradek restore apache --topic orders --as copy', apache), /takes no restore/)
+      await assert.rejects(
+        shell('odradek restore apache --topic orders --as copy', apache),
+        /does not support restores/
+      )
       await producer.disconnect()
     }
     {
@@ -255,3 +258,16 @@ test(
     await eventually(() => assert.deepEqual(seen, ['4:b', '6:c', '9:d']), 60_000)
   }
 )
+
+test('a refusal lists all obstacles, and the command that it suggests works', LONG, async () => {
+  await using broker = await startKafka({ topics: [{ name: 'orders', partitions: 1 }] })
+  await using kafka = new Kafka({ brokers: broker.bootstrapServers })
+  const location = `"ann's \\$backups"`
+  await shell(`odradek backup ${location}`, broker)
+  await kafka.producer().send('orders', { value: 'tea' })
+
+  const refusal = await shell(`! odradek restore ${location} --topic orders --as-of ${Date.now()}`, broker)
+  assert.match(refusal, /TOPIC_EXISTS.*TIME_NOT_REACHED/s)
+  const command = refusal.trim().split('\n').at(-1)!
+  assert.match(await shell(command, broker), /"topic":"restored-orders","partitions":1,"offsets":1/)
+})

@@ -32,8 +32,8 @@ scenario('a restore keeps newer settings, and warns of records that retention wi
   await fixture.sleep(21_000)
   assert.equal((await fixture.restore()).added, undefined)
   assert.match(
-    fixture.warnings.join(),
-    /message.max.bytes of all brokers stays 3000000.*orders has records older than its retention/s
+    [...fixture.notes, ...fixture.warnings].join(),
+    /Skipping message.max.bytes=2000000 of all brokers.*orders: 3 of 3 records will expire/s
   )
 })
 
@@ -89,6 +89,6 @@ scenario('a restore does not write into a topic that somebody creates at the sam
     fixture.tool.suspend()
     void fixture.admin.createTopics(['orders']).then(() => fixture.tool.resume())
   }
-  await assert.rejects(fixture.restore({ topics: ['orders'] }), /never overwrites, and these topics exist: orders/)
+  await assert.rejects(fixture.restore({ topics: ['orders'] }), /during the restore: orders/)
   assert.deepEqual(await fixture.offsets('orders', 'latest'), [0])
 })

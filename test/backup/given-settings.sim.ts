@@ -12,12 +12,12 @@ scenario("a retention for all topics does not shorten a topic's own", {}, async 
   await site.replaceCluster()
 
   const configs = { 'retention.ms': String(DAY_MS) }
-  await site.assertRefused({ configs }, /orders has its own retention.ms=-1, .* --skip-topic orders/)
+  await site.assertRefused({ configs }, { code: 'SETTING_DELETES_RECORDS', topic: 'orders' })
   await site.restore({ configs, skippedTopics: ['orders'] })
   assert.deepEqual(await site.listTopics(), ['inheriting'])
 
   await site.restore({ configs, topics: ['orders'] })
-  assert.match(site.story.join(), /orders has records older than its retention.ms/)
+  assert.match(site.story.join(), /orders: 1 of 1 record will expire/)
 })
 
 const OPEN = { 'super.users': '', 'allow.everyone.if.no.acl.found': 'true' }
@@ -58,7 +58,7 @@ scenario('replaced values do not push the live keys over a limit of bytes', {}, 
   await site.backUp()
 
   const deleting = { configs: { 'cleanup.policy': 'compact,delete' } }
-  await site.assertRefused({ ...COPY, ...deleting }, /copy has more than its retention.bytes.*retention.bytes=-1/)
+  await site.assertRefused({ ...COPY, ...deleting }, { code: 'SETTING_DELETES_RECORDS', setting: 'retention.bytes' })
 
   await site.configure(ORDERS, { 'min.compaction.lag.ms': '0', 'retention.bytes': '-1' })
   while ((await site.contents()).includes('a1')) await site.sleep(1000)
@@ -87,12 +87,12 @@ scenario(
     await site.restore()
     assert.equal((await site.observe('orders')).replicationFactor, 3)
     assert.equal((await site.observe('scratch')).replicationFactor, 1)
-    assert.match(site.story.join(), /scratch gets 1 replica .*--replication-factor 3/)
+    assert.match(site.story.join(), /topic replicas scratch 3/)
 
     await site.replaceCluster({ brokers: 3 })
     await site.nodes.settle()
     await site.restore({ topics: ['scratch'] })
     await site.restore({ skipsExisting: true })
-    assert.match(site.story.join(), /scratch has fewer replicas .*odradek topic replicas scratch 2/)
+    assert.match(site.story.join(), /topic replicas scratch 2/)
   }
 )

@@ -1,10 +1,11 @@
 // A simulated cluster with one location of backups, for the scenarios of restores.
 import assert from 'node:assert/strict'
-import { type BackupOptions, backUp, type RestoreOptions, restore } from '@odradek/backup'
+import { type BackupOptions, backUp, type Finding, type RestoreOptions, restore } from '@odradek/backup'
 import { sweepSeeds } from '@odradek/testkit'
 import { Life } from '../cluster/life/life.ts'
 import { GROUP, type Settings } from '../cluster/life/model.ts'
 import { Nodes } from '../cluster/life/nodes.ts'
+import { blockedBy } from './findings.ts'
 
 export const FOLDER = '/backups'
 export const ORDERS = { topic: 'orders', partition: 0 }
@@ -51,7 +52,8 @@ export class Fixture extends Life {
   }
 
   restore(options?: RestoreOptions) {
-    return this.runJob((job) => restore(job, options), FOLDER)
+    const note = (text: string) => this.note(text)
+    return this.runJob((job) => restore({ ...job, reporter: { ...job.reporter, note } }, options), FOLDER)
   }
 
   async interruptRestore(options: RestoreOptions): Promise<void> {
@@ -73,11 +75,12 @@ export class Fixture extends Life {
     await assert.rejects(restoring, /interrupted/)
   }
 
-  async assertRefused(options: RestoreOptions, message: RegExp): Promise<void> {
+  async assertRefused(options: RestoreOptions, expected: RegExp | Partial<Finding>): Promise<void> {
     await this.nodes.settle()
     const before = this.nodes.image.provenance.offset
 
-    for (const isDryRun of [true, false]) await assert.rejects(this.restore({ ...options, isDryRun }), message)
+    const check = expected instanceof RegExp ? expected : blockedBy(expected)
+    for (const isDryRun of [true, false]) await assert.rejects(this.restore({ ...options, isDryRun }), check)
     assert.equal(this.nodes.image.provenance.offset, before, 'the metadata has not changed')
   }
 

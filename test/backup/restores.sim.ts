@@ -34,7 +34,7 @@ scenario(
 
     await site.restore({ skipsExisting: true })
     assert.equal(await site.contents(), '0:a')
-    assert.match(site.story.join(), /Backup 2 lacks orders, which comes from backup 1.*--skip-topic orders/)
+    assert.match(site.story.join(), /orders comes from backup 1/)
   }
 )
 
@@ -66,7 +66,7 @@ scenario('another cluster deletes nothing by a retention that a backup of versio
   assert.match(site.story.join(), /inheriting gets retention.ms=-1.*odradek config unset topic inheriting retention.ms/)
 
   await site.replaceCluster({ settings: { 'log.cleanup.policy': 'compact' } })
-  await site.assertRefused({}, /limited may lose records.*--config cleanup.policy=/)
+  await site.assertRefused({}, { code: 'SETTING_DELETES_RECORDS', topic: 'limited', setting: 'cleanup.policy' })
   await site.restore({ skippedTopics: ['limited'] })
   await site.restore({ topics: ['limited'], configs: { 'cleanup.policy': 'compact' } })
   assertFields((await site.observe('inheriting')).effective, { 'cleanup.policy': 'delete', 'retention.ms': '-1' })
@@ -91,10 +91,10 @@ scenario('a damaged chunk is refused, or left out with the transaction whose abo
   await site.backUp()
 
   site.operator.storage.flipBit((await site.chunks())[1], 70)
-  await site.assertRefused(COPY, /orders-0 with offset 2 does not match.*--partial/s)
+  await site.assertRefused(COPY, { code: 'DATA_DAMAGED' })
 
   const { gaps } = await site.restore({ ...COPY, isPartial: true })
-  assert.match(gaps.join(), /costs offsets 2 to 3/)
+  assert.match(gaps.join(), /orders-0, offsets 2 to 3/)
   assert.equal(await site.contents('copy'), '0:a 4:committed')
 })
 
@@ -113,7 +113,7 @@ scenario(
 
     site.operator.simulation.node('broker2').kill()
     await site.replaceCluster()
-    await site.assertRefused({}, /orders-0 lacks all from offset 1 on/)
+    await site.assertRefused({}, { code: 'RECORDS_MISSING', cause: 'unreadable', startOffset: 1 })
 
     await site.restore({ isPartial: true })
     assert.equal(await site.contents(), '0:a')
@@ -164,12 +164,12 @@ scenario('a time is refused when no backup has a record of it', {}, async (site)
   await site.backUp()
   await site.write('a2')
   const asOfMs = site.pause()
-  await site.assertRefused({ ...COPY, asOfMs }, /Nothing between backup 1 .* and that time is saved of orders/)
+  await site.assertRefused({ ...COPY, asOfMs }, { code: 'TIME_NOT_REACHED', cause: 'noBackup' })
 
   await site.write('a3', 'b3')
   await site.sleep(2000)
   await site.backUp()
-  await site.assertRefused({ ...COPY, asOfMs }, /orders-0 lacks records from offset 1 on that compaction removed/)
+  await site.assertRefused({ ...COPY, asOfMs }, { code: 'RECORDS_MISSING', cause: 'compacted', startOffset: 1 })
 
   await site.restore({ ...COPY, asOfMs, isPartial: true })
   assert.equal(await site.contents('copy'), '0:a1')
@@ -187,7 +187,7 @@ for (const hasLaterRecord of [true, false]) {
     if (hasLaterRecord) await site.write('d')
     await site.backUp()
 
-    await site.assertRefused({ ...COPY, asOfMs }, /orders-0 lacks the offsets 0 to 1/)
+    await site.assertRefused({ ...COPY, asOfMs }, { code: 'RECORDS_MISSING', cause: 'deleted', startOffset: 0 })
     await site.restore({ ...COPY, asOfMs, isPartial: true })
     assert.equal(await site.contents('copy'), '2:c')
   })
@@ -204,12 +204,12 @@ scenario('a time is refused when a topic was both compacted and trimmed between 
   await site.admin.deleteRecords([{ ...ORDERS, beforeOffset: 1 }])
   await site.backUp()
 
-  await site.assertRefused({ ...COPY, asOfMs }, /orders-0 lacks records from offset 2 on/)
+  await site.assertRefused({ ...COPY, asOfMs }, { code: 'RECORDS_MISSING', cause: 'compacted', startOffset: 2 })
   await site.restore({ ...COPY, asOfMs, isPartial: true, includesDeleted: true })
   assert.equal(await site.contents('copy'), '0:a 1:b 3:c2 4:d')
 })
 
-scenario('a time is refused when a group was deleted after it, and its commits are compacted', {}, async (site) => {
+scenario('a deleted group whose commits were compacted resumes from its last saved offset', {}, async (site) => {
   const configs = { ...COMPACTED, 'delete.retention.ms': '1000' }
   await site.admin.createTopics([{ name: '__consumer_offsets', replicasAssignments: { 0: [1] }, configs }])
   await site.create('orders')
@@ -231,14 +231,14 @@ scenario('a time is refused when a group was deleted after it, and its commits a
   await site.backUp()
 
   const options = { ...COPY, asOfMs, skippedGroups: ['other'] }
-  await site.assertRefused(options, /No backup has the position of group billing/)
-  await site.restore({ ...options, skippedGroups: ['other', GROUP] })
+  assertFields((await site.restore(options)).findings, [{ code: 'GROUP_REPEATS', group: GROUP }])
+  assert.deepEqual((await site.observe('copy')).positions, { 0: 1 })
 })
 
 const PRUNED_SHARES = { settings: { ...WITH_SHARES, 'share.coordinator.state.topic.prune.interval.ms': '100' } }
 
 scenario(
-  'a time is refused when a share group was deleted after it, and its state is gone',
+  'a deleted share group whose state was pruned resumes from its last saved state',
   PRUNED_SHARES,
   async (site) => {
     const move = (group: string, offset: number) => site.admin.alterShareGroupOffsets(group, [{ ...ORDERS, offset }])
@@ -261,7 +261,9 @@ scenario(
     while ((await listOffset('earliest')) < endOffset) await move('other', 0)
     await site.backUp()
 
-    await site.assertRefused({ ...COPY, asOfMs, skippedGroups: ['other'] }, /No backup has the position of group jobs/)
+    const { findings } = await site.restore({ ...COPY, asOfMs, skippedGroups: ['other'] })
+    assertFields(findings, [{ code: 'GROUP_REPEATS', group: 'jobs' }])
+    assert.equal((await site.admin.listShareGroupOffsets(['jobs'])).get('jobs')?.get('copy-0')?.startOffset, 1)
   }
 )
 
@@ -276,7 +278,7 @@ scenario('a time is refused when a new topic was compacted only before its first
   await site.nodes.settle()
   await site.backUp()
 
-  await site.assertRefused({ ...COPY, asOfMs }, /orders-0 lacks records from offset 0 on/)
+  await site.assertRefused({ ...COPY, asOfMs }, { code: 'RECORDS_MISSING', cause: 'compacted', startOffset: 0 })
 })
 
 scenario('a partial restore that goes on after a repair of the backup still names its gap', {}, async (site) => {
@@ -297,7 +299,7 @@ scenario('a partial restore that goes on after a repair of the backup still name
   site.operator.storage.flipBit(damaged, 65)
   const { gaps } = await site.restore(options)
   assert.equal(await site.contents('copy'), '0:a 2:c 3:d 4:e')
-  assert.match(gaps.join(), /copy may lack what an interrupted run has left out/)
+  assert.match(gaps.join(), /copy .*earlier restore of it did not finish/)
 })
 
 scenario('a restore that is repeated without --config has the settings of the backup', {}, async (site) => {
@@ -341,7 +343,7 @@ scenario('a restore names a topic that has another id than its last copy', {}, a
   await site.backUp({ topics: ['orders'] })
 
   await site.replaceCluster()
-  await site.assertRefused({}, /payments was restored or created again after backup 1/)
+  await site.assertRefused({}, { code: 'TOPIC_INCOMPLETE', cause: 'recreated', topic: 'payments', backup: 1 })
   await site.restore({ skippedTopics: ['payments'] })
   await site.restore({ topics: ['payments'] })
   assert.deepEqual(await site.listTopics(), ['orders', 'payments'])
@@ -355,7 +357,7 @@ scenario('a cluster without an authorizer gets no records whose ACLs it would dr
   await site.backUp()
 
   await site.replaceCluster({ settings: { 'authorizer.class.name': '' } })
-  await site.assertRefused({}, /no authorizer for the ACLs.*add --skip-acls\.\n--partial accepts that/)
+  await site.assertRefused({}, { code: 'PROTECTION_MISSING', protection: 'authorizer' })
   await site.restore({ skipsAcls: true })
   assert.deepEqual(await site.listTopics(), ['orders'])
 })
@@ -369,7 +371,7 @@ scenario('only the same command continues a restore, also after further backups'
   await site.backUp()
 
   for (const other of [{ backup: 2 }, { isPartial: true }, { replicationFactor: 2 }]) {
-    await site.assertRefused({ ...COPY, ...other }, /copy \(of another, unfinished restore\)/)
+    await site.assertRefused({ ...COPY, ...other }, { code: 'TOPIC_EXISTS', isUnfinished: true })
   }
   await site.assertRefused({ ...COPY, configs: { 'retention.bytes': 'many' } }, /retention.bytes/)
 
@@ -405,8 +407,8 @@ scenario('a cluster is as durable as its brokers made it', { brokers: 3, setting
   }
 
   await site.replaceCluster({ settings: DURABLE })
-  await site.assertRefused({}, /replication factor of 3, and this one has 1 broker/)
-  await site.assertRefused({ ...ONLY, replicationFactor: 1 }, /Groups need __consumer_offsets/)
+  await site.assertRefused({}, { code: 'CLUSTER_TOO_SMALL', unit: 'brokers', needed: 3 })
+  await site.assertRefused({ ...ONLY, replicationFactor: 1 }, { code: 'CLUSTER_TOO_SMALL', unit: 'running brokers' })
 
   await site.restore({ replicationFactor: 1 })
   await site.create('new')
@@ -426,7 +428,7 @@ scenario(
     assert.deepEqual((await site.observe('copy')).settings, COMPACTED)
 
     await site.replaceCluster()
-    await site.assertRefused({}, /tiered cannot be created/)
+    await site.assertRefused({}, { code: 'REQUEST_REJECTED', isTiered: true })
     await site.restore({ configs: { 'remote.storage.enable': 'false' } })
     assert.equal(await site.contents(), '0:a')
   }
@@ -579,7 +581,7 @@ scenario('saved ACLs that would stop the restore are refused before anything is 
   const ofAnn = { principal: 'User:ann', operation: 'ALL' } as const
   const cases: { lost?: RegExp; acls: AclBinding[] }[] = [
     {
-      lost: /User:ANONYMOUS.*WRITE on the topic orders/,
+      lost: /WRITE on the topic orders/,
       acls: [own, { ...own, operation: 'WRITE', permission: 'DENY' }]
     },
     { lost: /READ on the group billing/, acls: [{ ...ofAnn, resourceType: 'GROUP', resourceName: GROUP }] },
@@ -617,7 +619,7 @@ scenario('a hidden topic that a backup names can be skipped, and no deleted one 
   await site.backUp()
 
   await site.replaceCluster()
-  await site.assertRefused({}, /no right to read hidden/)
+  await site.assertRefused({}, { code: 'TOPIC_INCOMPLETE', cause: 'unreadable', topic: 'hidden' })
   await site.restore({ skippedTopics: ['hidden'] })
   assert.deepEqual(await site.listTopics(), ['orders'])
 })
@@ -635,7 +637,7 @@ scenario('a hidden topic that a backup cannot name is not taken for deleted', {}
   }, FOLDER)
 
   await site.replaceCluster()
-  await site.assertRefused({}, /topics that its user could not see/)
+  await site.assertRefused({}, { code: 'TOPIC_INCOMPLETE', cause: 'hidden' })
   await site.restore({ isPartial: true })
   assert.equal(await site.contents(), '0:a')
 })
@@ -672,7 +674,7 @@ scenario('the cores of one machine do not stand in for the machines of a topic',
 
   await site.replaceCluster()
   await site.nodes.addBroker(coreBrokerId({ nodeId: 1, core: 2 }), { 'broker.rack': 'rack1' })
-  await site.assertRefused({}, /orders had its replicas on 2 machines, and this cluster has 1/)
+  await site.assertRefused({}, { code: 'CLUSTER_TOO_SMALL', unit: 'machines', needed: 2 })
   await site.restore({ replicationFactor: 2 })
   assert.equal(await site.contents(), '0:a')
 

@@ -7,6 +7,7 @@ import { sweepSeeds } from '@odradek/testkit'
 import { savedLogs } from '../../packages/backup/src/archive/manifest.ts'
 import { appendBatches } from '../../packages/backup/src/leaders.ts'
 import { BackupFixture, FOLDER } from './backup-fixture.ts'
+import { blockedBy } from './findings.ts'
 
 const ORDERS = { topic: 'orders', partition: 0 }
 const ONLY = { topics: ['orders'] }
@@ -91,7 +92,7 @@ scenario('a group that cannot get its position stops the restore before anything
   await using member = fixture.kafka.consumer({ groupId: 'billing' })
   member.subscribe(['other'])
   await member.poll(2000)
-  await assert.rejects(fixture.restore(ONLY), /Groups with members .*billing/)
+  await assert.rejects(fixture.restore(ONLY), blockedBy({ code: 'GROUP_IN_USE', group: 'billing' }))
   assert.deepEqual(await fixture.topics(), ['other'])
   await fixture.restore({ ...ONLY, skippedGroups: ['billing'] })
   assert.deepEqual(await fixture.topics(), ['orders', 'other'])
@@ -140,7 +141,7 @@ scenario('progress belongs to the id of a topic, so a repeated restore writes al
     assert.deepEqual([await contents(fixture), await fixture.positions('billing')], [records, positions])
   }
   await fixture.restore({ ...ONLY, newName: 'copy', isDryRun: true })
-  assert.match(fixture.warnings.join(), /orders was deleted and created again.*--backup 1/)
+  assert.match(fixture.notes.join(), /earlier topic of that name, use --backup 1/)
 })
 
 scenario(
@@ -153,8 +154,11 @@ scenario(
     assert.equal(await fixture.tool.world.disk.exists(FOLDER), false)
     await fixture.backUp()
     await fixture.delete('other')
-    await assert.rejects(fixture.restore(), /never overwrites, and these topics exist: orders\./)
-    await assert.rejects(fixture.restore({ topics: ['other'], replicationFactor: 2 }), /other cannot be created/)
+    await assert.rejects(fixture.restore(), blockedBy({ code: 'TOPIC_EXISTS', topic: 'orders' }))
+    await assert.rejects(
+      fixture.restore({ topics: ['other'], replicationFactor: 2 }),
+      blockedBy({ code: 'CLUSTER_TOO_SMALL', unit: 'brokers' })
+    )
     await assert.rejects(fixture.restore({ topics: ['odrers'] }), /has a topic odrers/)
     assert.equal((await fixture.restore({ skipsExisting: true, isDryRun: true })).topics[0].topic, 'other')
     await assert.rejects(append(fixture, { baseOffset: 1 }), /not being restored/)
@@ -204,7 +208,7 @@ scenario('producers wait for an interrupted restore, and their markers take none
   const waiting = write(fixture, 'c')
   await fixture.sleep(3000)
   await fixture.admin.fenceProducers(['writer'])
-  await assert.rejects(fixture.restore({ backup: 1 }), /another, unfinished restore/)
+  await assert.rejects(fixture.restore({ backup: 1 }), blockedBy({ code: 'TOPIC_EXISTS', isUnfinished: true }))
   await fixture.restore()
   await Promise.all([waiting, fenced])
   assert.equal(await contents(fixture), '0:a 1:b 2:c')
@@ -215,7 +219,7 @@ scenario('a partial backup is named and continued, and damage is named before an
   await write(fixture, 'a')
   await interrupt(fixture, 'Copying', () => fixture.backUp())
   await assert.rejects(fixture.restore(), /has no finished backup/)
-  assert.match(fixture.warnings.join(), /Backup 1 is partial/)
+  assert.match(fixture.notes.join(), /Skipping backup 1/)
   assert.equal((await fixture.backUp()).bytes, 0)
   await fixture.delete('orders')
   const keys = await fixture.run(async ({ archive }) => {
@@ -229,7 +233,7 @@ scenario('a partial backup is named and continued, and damage is named before an
     // The eighth byte of a chunk is in a base offset, which the CRC of its batch does not cover.
     for (const damaged of [Buffer.from(whole).fill(9, 7, 8), whole.subarray(0, -1), undefined]) {
       await (damaged === undefined ? store.delete(key, signal) : store.put(key, damaged, signal))
-      await assert.rejects(fixture.restore(), { code: 'BACKUP_DAMAGED', message: /orders-0 with offset 0|\.json/ })
+      await assert.rejects(fixture.restore(), { code: 'BACKUP_DAMAGED', message: /orders-0, offsets 0|\.json/ })
       assert.deepEqual([(await fixture.run(verify)).problems.length, await fixture.topics()], [1, []])
     }
     await store.put(key, whole, signal)

@@ -1,5 +1,6 @@
 // What a restore does with the jobs that workers have set aside.
 import assert from 'node:assert/strict'
+import { blockedBy } from './findings.ts'
 import { type Fixture, scenario, WITH_SHARES } from './restore-fixture.ts'
 
 const QUEUE = ['mails.jobs', 'mails.jobs.failed']
@@ -33,7 +34,7 @@ scenario("a queue's topics come with the jobs that were set aside", { settings: 
   await site.backUp({ topics })
   await site.admin.deleteTopics(topics)
   await assert.rejects(site.restore({ topics }), /mails.jobs.set-aside/)
-  await assert.rejects(site.restore({ topics, skipsExisting: true }), /would lack the jobs that were set aside/)
+  await assert.rejects(site.restore({ topics, skipsExisting: true }), blockedBy({ code: 'JOBS_MISSING' }))
   await site.admin.deleteTopics(['mails.jobs.set-aside'])
   await site.restore({ topics })
 
@@ -55,7 +56,7 @@ scenario('a restore without the jobs that were set aside is refused', { settings
   await site.backUp()
   await site.admin.deleteTopics([...QUEUE, ASIDE])
 
-  const lack = /would lack 80 unfinished jobs in mails.jobs.set-aside/
+  const lack = /would lack 80 parked jobs/
   const copy = { topics: ['mails.jobs'], newName: 'copy' }
   await site.assertRefused(copy, lack)
   await site.assertRefused({ skippedTopics: [ASIDE] }, lack)
@@ -68,7 +69,7 @@ scenario('a backup without the jobs that were set aside is no whole one', { sett
   await site.backUp({ excluded: ['*.set-aside'] })
   await site.admin.deleteTopics([...QUEUE, ASIDE])
 
-  await site.assertRefused({ topics: QUEUE }, /may lack unfinished jobs: backup 1 left out mails.jobs.set-aside/)
+  await site.assertRefused({ topics: QUEUE }, { code: 'JOBS_MISSING', parkedTopic: ASIDE })
 })
 
 scenario('restored jobs that were set aside end with their topic', { settings: WITH_SHARES }, async (site) => {
@@ -141,7 +142,7 @@ scenario('no backup of a queue is whole while ACLs hide its set-aside topic', { 
   await assert.rejects(site.backUp({ topics: QUEUE }), { code: 'CLUSTER_AUTHORIZATION_FAILED' })
 
   await site.replaceCluster({ settings: WITH_SHARES })
-  await site.assertRefused({ topics: QUEUE }, /may lack unfinished jobs: backup 1 left out mails.jobs.set-aside/)
+  await site.assertRefused({ topics: QUEUE }, { code: 'JOBS_MISSING', parkedTopic: ASIDE })
 })
 
 scenario(
@@ -183,3 +184,32 @@ scenario('a queue that no worker has begun keeps its jobs for any client', { set
   await site.sleep(10_000)
   assert.deepEqual(taken, ['1', '2'])
 })
+
+scenario(
+  'a point in time has the delayed jobs that queue cleanup moved afterwards',
+  { settings: WITH_SHARES },
+  async (site) => {
+    const queue = site.kafka.queue<string>('mails', { partitions: 1 })
+    const delay = { delayMs: 3_600_000 }
+    await queue.add('saved', delay)
+    await site.backUp()
+    await queue.add('moved', delay)
+    await queue.add('finished')
+    const working = queue.work(() => {})
+    await site.sleep(3000)
+    await Promise.all([queue.close(), working])
+
+    const asOfMs = site.pause()
+    await site.kafka.queue<string>('mails').add('too late', delay)
+    await site.admin.deleteRecords([{ topic: 'mails.jobs', partition: 0, beforeOffset: -1 }], { cancelDelayed: false })
+    await site.backUp()
+    await site.restore({ topics: ['mails.jobs'], newName: 'then.jobs', asOfMs })
+
+    site.jump(delay.delayMs)
+    await using restored = site.kafka.queue<string>('then')
+    const run: string[] = []
+    void restored.work(({ value }) => run.push(value))
+    await site.sleep(70_000)
+    assert.deepEqual(run.sort(), ['moved', 'saved'])
+  }
+)

@@ -1,9 +1,15 @@
-// The records of __transaction_state and __consumer_offsets that a backup needs. Key and value begin with a version.
+// The records of the coordinators' topics that backup and restore need. Keys and values start with a version.
 import {
   decodeRecords,
+  decodeRecordType,
+  decodeVersioned,
   OffsetCommitKey,
   OffsetCommitValue,
   type RecordBatch,
+  ShareSnapshotKey,
+  ShareSnapshotValue,
+  ShareUpdateKey,
+  ShareUpdateValue,
   TransactionLogValue
 } from '@odradek/protocol'
 
@@ -36,7 +42,7 @@ export function* transactionChanges(batches: readonly RecordBatch[]): Generator<
 export interface OffsetCommit {
   readonly offset: number
   readonly key: OffsetCommitKey
-  /** Undefined deletes the position. */
+  /** Undefined deletes the committed offset. */
   readonly value: OffsetCommitValue | undefined
 }
 
@@ -47,6 +53,32 @@ export function* offsetCommits(batch: RecordBatch): Generator<OffsetCommit> {
       offset,
       key: OffsetCommitKey.decode(key.subarray(2), 0),
       value: value === null ? undefined : OffsetCommitValue.decode(value.subarray(2), value.readInt16BE(0))
+    }
+  }
+}
+
+/** The start offset is -1 before the group's first fetch, and in an update that does not move it. */
+export type ShareState = Pick<ShareSnapshotValue, 'startOffset' | 'stateBatches' | 'deliveryCompleteCount'>
+
+export interface ShareChange {
+  readonly offset: number
+  readonly key: ShareSnapshotKey
+  readonly isSnapshot: boolean
+  /** Undefined deletes the state. */
+  readonly value: ShareState | undefined
+}
+
+export function* shareChanges(batch: RecordBatch): Generator<ShareChange> {
+  for (const { offset, key, value } of batch.isControl ? [] : decodeRecords(batch)) {
+    if (key === null) continue
+
+    const type = decodeRecordType(key)
+    if (type === ShareSnapshotKey.apiKey) {
+      const snapshot = value === null ? undefined : decodeVersioned(ShareSnapshotValue, value).value
+      yield { offset, key: ShareSnapshotKey.decode(key.subarray(2), 0), isSnapshot: true, value: snapshot }
+    } else if (type === ShareUpdateKey.apiKey) {
+      const update = value === null ? undefined : decodeVersioned(ShareUpdateValue, value).value
+      yield { offset, key: ShareUpdateKey.decode(key.subarray(2), 0), isSnapshot: false, value: update }
     }
   }
 }

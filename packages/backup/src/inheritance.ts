@@ -12,3 +12,9 @@ export function toConfigs(entries: readonly Pick<ConfigEntry, 'name' | 'value'>[
 }
 
 export const TOPIC_DEFAULTS = inheritFrom({})
+
+export function filterConfigs(configs: Configs | undefined, isKept: (name: string, value: string) => boolean): Configs {
+  return Object.fromEntries(Object.entries(configs ?? {}).filter(([name, value]) => isKept(name, value)))
+}
+
+export const isEmpty = (values: object): boolean => Object.keys(values).length === 0

@@ -1,6 +1,6 @@
-// Whole batches from and to the leader of a partition. Requests name the topic by its id where the broker can, so that
-// a topic that was created again is never taken for the old one.
-import { type BufferPool, OdradekError } from '@odradek/base'
+// Reads and writes whole batches at the leader of a partition. Requests identify the topic by its id where possible, so
+// that a recreated topic is never mistaken for the old one.
+import type { BufferPool } from '@odradek/base'
 import { KafkaError } from '@odradek/client'
 import type { Cluster } from '@odradek/client/admin'
 import {
@@ -13,8 +13,7 @@ import {
   OffsetForLeaderEpochResponse,
   ProduceRequest,
   ProduceResponse,
-  type RecordBatch,
-  type RestoringUser
+  type RecordBatch
 } from '@odradek/protocol'
 import type { SavedLog } from './archive/manifest.ts'
 
@@ -22,7 +21,6 @@ export type LogName = Pick<SavedLog, 'topic' | 'topicId' | 'partition'>
 
 /** With its header, a response fits the largest buffer of a pool. */
 const FETCH_BYTES = 4 * 1024 * 1024 - 4096
-const LAST_PRODUCE_BY_NAME = 12
 
 function atLeader<T>(
   cluster: Cluster,
@@ -84,7 +82,7 @@ export function fetchBatches(
   })
 }
 
-/** The offset at which the leader's log goes on with a later epoch. It is -1 if the leader does not know. */
+/** The offset at which the leader's log continues with a later epoch. It is -1 if the leader does not know. */
 export function findEndOfEpoch(cluster: Cluster, log: LogName, leaderEpoch: number): Promise<number> {
   const { topic, partition } = log
   const request = { topics: [{ topic, partitions: [{ partition, leaderEpoch }] }] }
@@ -103,47 +101,19 @@ export function findEndOfEpoch(cluster: Cluster, log: LogName, leaderEpoch: numb
   })
 }
 
-/** Resolves when the in-sync replicas have the batches. The leader skips those that it has, so a retry is safe. */
-export function appendBatches(cluster: Cluster, log: LogName, records: Buffer): Promise<void> {
+/** Resolves when the in-sync replicas have the batches. By default they keep their offsets, so a retry is safe. */
+export function appendBatches(
+  cluster: Cluster,
+  log: LogName,
+  records: Buffer,
+  acks: number = ExtensionValue.RESTORE_ACKS
+): Promise<void> {
   const { topic: name, topicId, partition: index } = log
   const topicData = [{ name, topicId, partitionData: [{ index, records }] }]
   return atLeader(cluster, log, async (node, signal) => {
-    const request = { acks: ExtensionValue.RESTORE_ACKS, timeoutMs: cluster.requestTimeoutMs, topicData }
+    const request = { acks, timeoutMs: cluster.requestTimeoutMs, topicData }
     const { responses } = await cluster.attempt({ node }, ProduceRequest, ProduceResponse, request, { signal })
     const [{ errorCode, errorMessage }] = responses[0].partitionResponses
     check(errorCode, `${name}-${index} cannot be restored`, errorMessage)
   })
-}
-
-/** Asks each broker whether it would take these topics from this client, and who that is. Nothing is written. */
-export async function checkBrokersRestore(cluster: Cluster, names: readonly string[]): Promise<RestoringUser[]> {
-  const partitionData = [{ index: ExtensionValue.RESTORE_PROBE_PARTITION, records: Buffer.alloc(0) }]
-  const request = {
-    acks: ExtensionValue.RESTORE_ACKS,
-    timeoutMs: 0,
-    topicData: names.map((name) => ({ name, partitionData }))
-  }
-  const responses = await cluster.retry('Asking the brokers', {}, async (signal) => {
-    const { nodes } = await cluster.metadata([], { refresh: true, signal })
-    const options = { maxVersion: LAST_PRODUCE_BY_NAME, signal }
-    const ask = (node: number) => cluster.attempt({ node }, ProduceRequest, ProduceResponse, request, options)
-    return await Promise.all([...nodes.keys()].map(async (node) => ({ node, topics: (await ask(node)).responses })))
-  })
-
-  const users = new Set<string>()
-  for (const { node, topics } of responses) {
-    for (const { name, partitionResponses } of topics) {
-      const [{ errorCode, errorMessage }] = partitionResponses
-      if (errorCode === ErrorCode.CLUSTER_AUTHORIZATION_FAILED || errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED)
-        check(errorCode, `${name} cannot be restored`, 'this needs Alter on the cluster and Write on the topic')
-      if (errorCode === ErrorCode.NONE) {
-        if (errorMessage) users.add(errorMessage)
-        continue
-      }
-
-      const reason = 'it is Apache Kafka or an older Odradek, which cannot write records at given offsets'
-      throw new OdradekError('USAGE', `Broker ${node} takes no restore: ${reason}.`)
-    }
-  }
-  return Array.from(users, (text) => JSON.parse(text))
 }

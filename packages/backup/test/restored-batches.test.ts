@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { crc32 } from 'node:zlib'
 import { decodeRecords, encodeBatch, iterateBatches, RecordBatch } from '@odradek/protocol'
-import { restorePartition } from '../src/restore/partition-restore.ts'
+import { restorePartition } from '../src/restore/execute/partition.ts'
 
 async function restored(saved: Buffer[], { keptBelow = Infinity, fromOffset = 0 } = {}): Promise<RecordBatch[]> {
   const batches = iterateBatches(Buffer.concat(saved))

@@ -2,7 +2,8 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { createPrng, ZERO_UUID } from '@odradek/base'
 import { encodeBatch, encodeEndTransactionMarker, RecordBatch, TransactionLogValue } from '@odradek/protocol'
-import { Commits, Selection } from '../src/restore/selection.ts'
+import { Selection } from '../src/restore/plan/selection.ts'
+import { Commits } from '../src/restore/plan/transactions.ts'
 
 const OPEN_MS = 10
 const VERSION = Buffer.alloc(2)
@@ -15,6 +16,7 @@ const LOG = {
   startOffset: 0,
   certainOffset: 0,
   pieces: [],
+  findings: [],
   endOffset: 1000
 }
 
@@ -36,7 +38,14 @@ function createHistory(seed: number, { bumpsEpoch, skewMs }: { bumpsEpoch: boole
     const parts = logs.map((log, partition) => {
       const atMs = decidedMs + random.below(random.pick([3, 40]))
       const batch = new RecordBatch(
-        encodeBatch({ ...producer, baseOffset: log.length, isTransactional: true, baseSequence: 0, records: [{}] }),
+        encodeBatch({
+          ...producer,
+          baseOffset: log.length,
+          isTransactional: true,
+          baseSequence: 0,
+          timestamp: startMs + 1,
+          records: [{}]
+        }),
         0
       )
       const marker = encodeEndTransactionMarker({
@@ -60,13 +69,12 @@ function select(
 ): Selection[] {
   const cut = (log: typeof decisions) => ({ ...LOG, cutOffset: log.filter(({ atMs }) => atMs <= cutMs).length })
   const commits = new Commits(asOfMs)
-  commits.addDecisions(
-    cut(decisions),
-    decisions.map(({ batch }) => batch)
-  )
+  const visitor = commits.follow({ ...cut(decisions), endOffset: decisions.length })
+  for (const { batch } of decisions) visitor.add(batch)
+  visitor.end()
   const selections = logs.map((log) => new Selection(cut(log), commits))
   for (const [index, log] of logs.entries()) for (const { batch } of log) selections[index].add(batch)
-  for (const selection of selections) selection.settle()
+  Selection.settle(selections)
   return selections
 }
 
@@ -105,7 +113,15 @@ test('a batch that begins within the one before it is named and left out', () =>
   assert.deepEqual(selection.overlapping, new Set([2]))
 })
 
-test('a time is refused when compaction has removed the decisions around it', () => {
-  const history = { ...createHistory(1, { bumpsEpoch: false, skewMs: 0 }), decisions: [] }
-  assert.throws(() => select(history, { asOfMs: 1020 }), /cannot be divided at that time/)
+test("the markers decide atomically when compaction has removed the coordinator's decisions", () => {
+  for (let seed = 1; seed <= 4; seed++) {
+    const history = { ...createHistory(seed, { bumpsEpoch: false, skewMs: 0 }), decisions: [] }
+    for (let asOfMs = 1000; asOfMs <= history.endMs; asOfMs++) {
+      const selections = select(history, { asOfMs })
+      for (const { type, completeMs, parts } of history.transactions) {
+        const { length } = parts.filter((batch, index) => selections[index].keptBelow(batch) > batch.baseOffset)
+        assert.equal(length, type === 'COMMIT' && completeMs <= asOfMs ? 3 : 0, `seed ${seed} at ${asOfMs}`)
+      }
+    }
+  }
 })

@@ -17,6 +17,15 @@ export interface ErrorReasons {
    * that need another type there.
    */
   NEW_TABLE_ADVISED: { readonly retypedFields: readonly string[] }
+  /**
+   * A restore stopped before writing, because of `findings`. `addedArguments` are options that resolve some of them,
+   * or all of them if `isResolved` is true.
+   */
+  RESTORE_BLOCKED: {
+    readonly findings: readonly { readonly code: string; readonly isGap: boolean; readonly cause?: string }[]
+    readonly addedArguments: readonly string[]
+    readonly isResolved: boolean
+  }
   /** `setting` has an invalid value. `problem` explains why. */
   SETTING_INVALID: { readonly setting: string; readonly problem: string }
   /** `setting` is required, but is not set. */

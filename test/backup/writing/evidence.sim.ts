@@ -4,6 +4,7 @@ import { posix } from 'node:path'
 import { backUp, openArchive, release, verify } from '@odradek/backup'
 import type { Disk } from '@odradek/world'
 import { type BackupFixture, FOLDER } from '../backup-fixture.ts'
+import { blockedBy } from '../findings.ts'
 import {
   COMPACTED,
   chunkFiles,
@@ -340,7 +341,8 @@ for (const isLastWrite of [true, false]) {
       await fixture.backUp()
 
       if (isLastWrite) assert.equal(await restored(fixture, { asOfMs }), 'ann=1 bob=2 dan=1')
-      else await assert.rejects(restored(fixture, { asOfMs }), /orders-0 may mix two histories/)
+      else
+        await assert.rejects(restored(fixture, { asOfMs }), blockedBy({ code: 'RECORDS_MISSING', cause: 'unproven' }))
     },
     ONE_NODE
   )
@@ -362,13 +364,13 @@ for (const isCombined of [true, false]) {
         await write(fixture, 'bob=1')
         const asOfMs = await removeBob(fixture, removal)
         await fixture.backUp()
-        await assert.rejects(restored(fixture, { asOfMs }), /orders-0 may mix two histories/)
+        await assert.rejects(restored(fixture, { asOfMs }), blockedBy({ code: 'RECORDS_MISSING', cause: 'unproven' }))
 
         // The doubt outlasts the backup that had it.
         await fixture.backUp()
         const { disk } = fixture.tool.world
         await disk.unlink((await listFiles(disk, FOLDER)).filter((path) => path.endsWith('.done'))[1])
-        await assert.rejects(restored(fixture, { asOfMs }), /orders-0 may mix two histories/)
+        await assert.rejects(restored(fixture, { asOfMs }), blockedBy({ code: 'RECORDS_MISSING', cause: 'unproven' }))
       },
       { isCombined }
     )
@@ -401,7 +403,10 @@ scenario(
     await write(fixture, 'bob=1')
     const asOfMs = await removeBob(fixture, 'compaction')
     await fixture.backUp()
-    await assert.rejects(restored(fixture, { asOfMs }), /orders-0 lacks records from offset 1 on/)
+    await assert.rejects(
+      restored(fixture, { asOfMs }),
+      blockedBy({ code: 'RECORDS_MISSING', cause: 'compacted', startOffset: 1 })
+    )
   },
   ONE_NODE
 )
@@ -448,7 +453,10 @@ scenario('a time is refused when a topic was compacted only between two backups'
   const asOfMs = await removeBob(fixture, 'compaction')
   await configure(fixture, { 'cleanup.policy': 'delete' })
   await fixture.backUp()
-  await assert.rejects(restored(fixture, { asOfMs }), /orders-0 lacks records from offset 1 on/)
+  await assert.rejects(
+    restored(fixture, { asOfMs }),
+    blockedBy({ code: 'RECORDS_MISSING', cause: 'compacted', startOffset: 1 })
+  )
 })
 
 scenario(
@@ -463,7 +471,7 @@ scenario(
 
     await goBack()
     await fixture.backUp()
-    await assert.rejects(restored(fixture, { asOfMs }), /orders had 2 partitions in backup 1, and has 1 in backup 2/)
+    await assert.rejects(restored(fixture, { asOfMs }), blockedBy({ code: 'TOPIC_INCOMPLETE', cause: 'shrunk' }))
   },
   ONE_NODE
 )
@@ -485,9 +493,12 @@ for (const isTruncated of [false, true]) {
       await fixture.backUp()
 
       const options = { asOfMs, isPartial: isTruncated }
-      await assert.rejects(restored(fixture, options), /orders-0: offsets 0 to 0\n--with-deleted/)
+      await assert.rejects(
+        restored(fixture, options),
+        blockedBy({ code: 'RECORDS_ERASED', startOffset: 0, endOffset: 1 })
+      )
       assert.equal(await restored(fixture, { ...options, includesDeleted: true }), 'erased=1 a=1 b=1')
-      assert.match(fixture.warnings.at(-1)!, /^orders-0: offsets 0 to 0 were deleted/)
+      assert.match(fixture.notes.join(), /orders-0, offsets 0 to 0: restored/)
     },
     ONE_NODE
   )
@@ -559,7 +570,7 @@ scenario('a topic whose first records are compacted away is not taken for its de
   assert.equal(await restored(fixture, { asOfMs, isPartial: true }), 'ann=2')
   await assert.rejects(
     restored(fixture, { asOfMs: uncertainMs }),
-    /orders was deleted and created again, and nothing shows when/
+    blockedBy({ code: 'TOPIC_INCOMPLETE', cause: 'recreated' })
   )
 })
 
@@ -579,7 +590,7 @@ scenario(
     const asOfMs = fixture.now - 500
     await fixture.backUp()
 
-    const refusal = /restored between backups 2 and 3.* --partial takes the earlier topic.* use --backup 3 without/
+    const refusal = blockedBy({ code: 'TOPIC_INCOMPLETE', cause: 'recreated', backup: 2 })
     await assert.rejects(restored(fixture, { asOfMs }), refusal)
     assert.equal(await restored(fixture, { backup: 3 }), 'kept=1 new=1')
   }
@@ -655,7 +666,7 @@ scenario(
 
     await fixture.delete('orders', 'other')
     await fixture.restore()
-    assert.match(fixture.warnings.join(), /may have lost records of orders, which this restore .* --backup 1 --topic/)
+    assert.match(fixture.warnings.join(), /may have lost.* --backup 1 --topic orders/)
   },
   ONE_NODE
 )

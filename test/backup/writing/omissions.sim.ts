@@ -267,7 +267,7 @@ scenario(
       await create(fixture, { 'retention.ms': '-1' }, 'empty')
     }
     const restoring = paused(fixture, () => fixture.restore(), { step: 'Restoring', meanwhile })
-    await assert.rejects(restoring, /replaced or got another retention.ms during their restore: empty/)
+    await assert.rejects(restoring, /during the restore: empty/)
 
     const [{ entries }] = (await fixture.admin.describeConfigs([{ type: 'TOPIC', name: 'empty' }])).values()
     assert.equal(entries.get('retention.ms')?.value, '-1')

@@ -4,6 +4,7 @@ import { type BackupOptions, backUp, openArchive, prune, release, verify } from 
 import { Admin, Cluster } from '@odradek/client/admin'
 import { hostOf, PORT } from '../../cluster/sim-cluster.ts'
 import { type BackupFixture, FOLDER } from '../backup-fixture.ts'
+import { blockedBy } from '../findings.ts'
 import {
   chunkFiles,
   contents,
@@ -301,9 +302,18 @@ scenario('a time whose backups are pruned is refused, and --partial takes what i
   await fixture.backUp(KEEP_ONE)
   await fixture.delete('orders', 'whole')
 
-  await assert.rejects(restored(fixture, { asOfMs }), /orders-0 lacks the offsets 0 to/)
-  await assert.rejects(fixture.restore({ asOfMs, skippedTopics: ['orders'] }), /are pruned, so topics/)
-  await assert.rejects(restored(fixture, { asOfMs, topics: ['whole'] }), /nothing shows that whole was not deleted/)
+  await assert.rejects(
+    restored(fixture, { asOfMs }),
+    blockedBy({ code: 'RECORDS_MISSING', cause: 'deleted', startOffset: 0 })
+  )
+  await assert.rejects(
+    fixture.restore({ asOfMs, skippedTopics: ['orders'] }),
+    blockedBy({ code: 'TOPIC_INCOMPLETE', cause: 'pruned' })
+  )
+  await assert.rejects(
+    restored(fixture, { asOfMs, topics: ['whole'] }),
+    blockedBy({ code: 'TOPIC_INCOMPLETE', cause: 'pruned', topic: 'whole' })
+  )
   assert.equal(await restored(fixture, { asOfMs, topics: ['whole'], isPartial: true }), 'a=1 b=2')
   assert.equal(await restored(fixture, { asOfMs, isPartial: true }), 'b=2')
 })
@@ -322,14 +332,14 @@ scenario('a young topic that was set back is not taken for the one of a pruned b
 
   await fixture.delete('orders')
   await fixture.restore({ topics: ['orders'], asOfMs: setBackMs })
-  assert.match(
-    fixture.warnings.join('\n'),
-    /they come from backup 2. It gets cleanup.policy=delete, retention.ms=86400000/
-  )
+  assert.match(fixture.notes.join(), /retention.ms=86400000.* from the backup after that time/)
 
   await fixture.backUp()
   assert.ok((await fixture.backUp(hourly)).pruned.includes(2), 'the only backup of the earlier topic is pruned')
-  await assert.rejects(restored(fixture, { asOfMs }), /are pruned, so nothing shows that orders was not deleted/)
+  await assert.rejects(
+    restored(fixture, { asOfMs }),
+    blockedBy({ code: 'TOPIC_INCOMPLETE', cause: 'pruned', topic: 'orders' })
+  )
 })
 
 scenario('a restore of all as of a time names a topic that the next backup saw, and that none has', async (fixture) => {
@@ -342,7 +352,10 @@ scenario('a restore of all as of a time names a topic that the next backup saw, 
   await fixture.backUp({ topics: ['orders'] })
   await fixture.delete('orders', 'young')
 
-  await assert.rejects(fixture.restore({ asOfMs }), /Backup 2 has left out young, which may have existed at that time/)
+  await assert.rejects(
+    fixture.restore({ asOfMs }),
+    blockedBy({ code: 'TOPIC_INCOMPLETE', cause: 'unsaved', topic: 'young' })
+  )
   await fixture.restore({ asOfMs, skippedTopics: ['young'] })
   assert.equal(await contents(fixture, 'orders'), '')
 })
@@ -361,10 +374,7 @@ scenario(
     await fixture.backUp()
 
     assert.equal(await restored(fixture, { asOfMs }), 'a=1')
-    assert.match(
-      fixture.warnings.join('\n'),
-      /they come from backup 2. It gets cleanup.policy=delete, retention.ms=3600000/
-    )
+    assert.match(fixture.notes.join(), /retention.ms=3600000.* from the backup after that time/)
   }
 )
 
@@ -397,7 +407,10 @@ scenario('a time whose backups are pruned is refused between two kept backups to
   assert.deepEqual(await numbers(fixture), [1, 3])
   await fixture.delete('orders', 'logs')
 
-  await assert.rejects(fixture.restore({ asOfMs, skippedTopics: ['logs'] }), /are pruned, so topics/)
+  await assert.rejects(
+    fixture.restore({ asOfMs, skippedTopics: ['logs'] }),
+    blockedBy({ code: 'TOPIC_INCOMPLETE', cause: 'pruned' })
+  )
   assert.equal(await restored(fixture, { asOfMs }), 'a=1')
 })
 
@@ -418,7 +431,7 @@ scenario(
     assert.match(fixture.warnings.join(), /Backup 2 is not pruned, because it has data that no newer backup has/)
 
     await fixture.restore({ skipsAcls: true })
-    assert.match(fixture.warnings.join(), /orders is not restored.*--backup 2 --topic NAME/)
+    assert.match(fixture.warnings.join(), /lost rather than deleted.*--backup 2 --topic orders/)
   },
   {
     settings: {

@@ -1,5 +1,6 @@
 // A finding is a code plus data. Planners return findings, and only this table turns them into severities and messages.
 // docs/reference/backup-findings.md is generated from it.
+import type { Fix } from '../restore/options.ts'
 import { BACKUP_RULES, type BackupFindings } from './backup.ts'
 import { RESTORE_RULES, type RestoreFindings } from './restore.ts'
 import type { Rules, Severity } from './rule.ts'
@@ -20,7 +21,7 @@ export function describeFinding<Code extends keyof Data>(finding: Finding<Code>)
   return RULES[finding.code].message(finding)
 }
 
-/** The arguments with which a finding no longer stops the command. */
-export function findFix<Code extends keyof Data>(finding: Finding<Code>): readonly string[] | undefined {
+/** The options with which a finding no longer stops the command. */
+export function findFix<Code extends keyof Data>(finding: Finding<Code>): Fix | undefined {
   return RULES[finding.code].fix?.(finding)
 }

@@ -1,4 +1,5 @@
 // One row of the findings table.
+import type { Fix } from '../restore/options.ts'
 
 /**
  * - `error` stops the command before it writes.
@@ -15,8 +16,8 @@ export interface Rule<Data> {
   /** For the reference: the option or action that resolves the finding. */
   readonly override?: string
   readonly message: (data: Data) => string
-  /** The arguments to add to the command so that the finding no longer stops it. Undefined if there are none. */
-  readonly fix?: (data: Data) => readonly string[] | undefined
+  /** The options with which the finding no longer stops a restore. Undefined if there are none. */
+  readonly fix?: (data: Data) => Fix | undefined
 }
 
 /** `Data` maps each code to the fields of its findings. */

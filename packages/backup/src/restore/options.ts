@@ -1,36 +1,70 @@
+// The options of a restore, and their form on the command line.
+import { OdradekError } from '@odradek/base'
 import type { Configs } from '../archive/manifest.ts'
-import type { Job } from '../job.ts'
-import type { Gaps } from './gaps.ts'
 
 export interface RestoreOptions {
   /** Default: the whole cluster. */
   readonly topics?: readonly string[]
-  /** Another name for the only topic. */
+  /** Restores the only topic as a copy with this name. */
   readonly newName?: string
   /** Later backups are ignored. */
   readonly backup?: number
   readonly asOfMs?: number
-  /** Restores records that may have been deleted by `asOfMs`. Default: such a restore is refused. */
+  /** Also restores saved records that may have been deleted by `asOfMs`. */
   readonly includesDeleted?: boolean
   readonly replicationFactor?: number
-  /** Settings of the topics that replace the saved ones. */
+  /** Topic settings that replace the saved ones. */
   readonly configs?: Configs
   readonly skipsExisting?: boolean
-  /** A cluster in use gets the saved settings, ACLs and quotas that it lacks. Default: only other clusters do. */
+  /** Adds the saved settings, ACLs and quotas even to a cluster that is in use. */
   readonly includesSettings?: boolean
-  /** A restore of a whole cluster adds no ACLs. */
   readonly skipsAcls?: boolean
   readonly skippedTopics?: readonly string[]
   readonly skippedGroups?: readonly string[]
-  /** Takes what is intact where the result would be incomplete. */
+  /** Accepts findings of severity `gap`. */
   readonly isPartial?: boolean
   readonly isDryRun?: boolean
-  /** A local folder for the verified chunks of a location that is slow to read. Default: they are read twice. */
+  /** A local folder that caches the chunks of a slow location. Default: chunks are read twice. */
   readonly spoolFolder?: string
 }
 
-/** What the parts of a plan work with. */
-export interface Planning extends Job {
-  readonly options: RestoreOptions
-  readonly gaps: Gaps
+const FLAGS = {
+  newName: '--as',
+  replicationFactor: '--replication-factor',
+  configs: '--config',
+  skipsExisting: '--skip-existing',
+  skipsAcls: '--skip-acls',
+  skippedTopics: '--skip-topic',
+  skippedGroups: '--skip-group',
+  includesDeleted: '--with-deleted',
+  isPartial: '--partial'
+} as const
+
+/** Options that resolve a finding. */
+export type Fix = Pick<RestoreOptions, keyof typeof FLAGS>
+
+export function checkOptions({ topics, newName, asOfMs, includesDeleted, includesSettings }: RestoreOptions): void {
+  if (newName !== undefined && topics?.length !== 1) throw new OdradekError('USAGE', '--as needs exactly one --topic.')
+  if (includesDeleted && asOfMs === undefined) throw new OdradekError('USAGE', '--with-deleted needs --as-of.')
+  if (includesSettings && topics !== undefined) {
+    throw new OdradekError('USAGE', '--with-settings cannot be combined with --topic.')
+  }
+}
+
+/** Has the same effect as appending `toArguments(fix)` to the command. */
+export function applyFix(options: RestoreOptions, fix: Fix): RestoreOptions {
+  const join = (list: 'skippedTopics' | 'skippedGroups') => [...new Set([options[list] ?? [], fix[list] ?? []].flat())]
+  const configs = { ...options.configs, ...fix.configs }
+  return { ...options, ...fix, configs, skippedTopics: join('skippedTopics'), skippedGroups: join('skippedGroups') }
+}
+
+export function toArguments(fix: Fix): string[] {
+  const values = { ...fix, configs: Object.entries(fix.configs ?? {}).map((entry) => entry.join('=')) }
+
+  return Object.entries(FLAGS).flatMap(([option, flag]) =>
+    [values[option as keyof Fix] || []].flat().flatMap((value) => {
+      if (value === true) return flag
+      return String(value).startsWith('-') ? `${flag}=${value}` : [flag, String(value)]
+    })
+  )
 }

@@ -1,9 +1,9 @@
-// odradek restore: brings back topics or a whole cluster from a backup.
+// odradek restore: restores topics or a whole cluster from a backup.
 import { tmpdir } from 'node:os'
 import { sep } from 'node:path'
-import { restore as restoreFrom } from '@odradek/backup'
-import { counted } from '@odradek/base'
-import { type CommandSpec, outputOption, readArguments } from './support/arguments.ts'
+import { type RestoreOptions, restore as restoreFrom } from '@odradek/backup'
+import { counted, type ErrorReasons, hasReason } from '@odradek/base'
+import { type Arguments, type CommandSpec, outputOption, readArguments } from './support/arguments.ts'
 import { withJob } from './support/backup-job.ts'
 import type { CommandIo } from './support/io.ts'
 import { outputForm, print } from './support/output.ts'
@@ -12,24 +12,28 @@ import { parseTime, warnTo } from './support/positions.ts'
 export const spec: CommandSpec = {
   usage: 'restore LOCATION',
   about:
-    "Brings back topics with their offsets and their groups' positions, into a running cluster. It never overwrites.",
+    'Restores topics with their offsets, schemas and committed offsets into a running cluster. It never overwrites.',
   least: 1,
   most: 1,
+  exitCodes: {
+    0: 'the restore is complete, or --partial accepted its gaps',
+    1: 'the restore was refused, or did not finish'
+  },
   options: {
-    topic: { value: 'NAME', isMany: true, help: 'only this topic (default: all)' },
-    as: { value: 'NAME', help: 'another name for the one topic' },
-    'as-of': { value: 'TIME', help: 'leave out what came later: ISO 8601, or ms since 1970' },
-    'with-deleted': { help: 'also bring back records that may have been deleted by that time' },
+    topic: { value: 'NAME', isMany: true, help: 'restore only this topic (default: all)' },
+    as: { value: 'NAME', help: 'restore a single topic as a copy with this name' },
+    'as-of': { value: 'TIME', help: 'restore the state at this time: ISO 8601, or ms since 1970' },
+    'with-deleted': { help: 'include records that may have been deleted by that time' },
     backup: { value: 'NUMBER', help: 'ignore later backups (default: the last one that has the topic)' },
-    'replication-factor': { value: 'COUNT', help: 'replaces that of the backup' },
-    config: { value: 'KEY=VALUE', isMany: true, help: 'replaces a setting of the restored topics' },
-    'with-settings': { help: 'add the saved settings, ACLs and quotas to a cluster in use, as to a new one' },
-    'skip-acls': { help: 'add no ACLs, as for a cluster without an authorizer' },
-    'skip-existing': { help: 'leave out the topics that exist' },
-    'skip-topic': { value: 'NAME', isMany: true, help: 'leave out this topic' },
-    'skip-group': { value: 'NAME', isMany: true, help: 'leave out the positions of this group' },
-    partial: { help: 'take what is intact of a damaged or incomplete backup, and list what is missing' },
-    'dry-run': { help: 'check the backup and the cluster, write nothing' },
+    'replication-factor': { value: 'COUNT', help: 'override the saved replication factor' },
+    config: { value: 'KEY=VALUE', isMany: true, help: 'override a setting of the restored topics' },
+    'with-settings': { help: 'add the saved settings, ACLs and quotas even if the cluster is in use' },
+    'skip-acls': { help: 'do not restore ACLs' },
+    'skip-existing': { help: 'skip the topics that already exist' },
+    'skip-topic': { value: 'NAME', isMany: true, help: 'skip this topic' },
+    'skip-group': { value: 'NAME', isMany: true, help: 'skip the committed offsets of this group' },
+    partial: { help: 'accept an incomplete result, and list what is missing' },
+    'dry-run': { help: 'check the backup and the cluster without writing' },
     output: outputOption.output
   }
 }
@@ -69,5 +73,37 @@ export async function restore(argv: readonly string[], io: CommandIo): Promise<n
     io.err(options.isDryRun ? `Would restore ${what}. Nothing was written.\n` : `Restored ${what}.\n`)
     if (gaps.length > 0) io.err(`The result is incomplete:\n${gaps.map((gap) => `  ${gap}\n`).join('')}`)
     return 0
+  }).catch((error: unknown) => {
+    if (!hasReason(error, 'RESTORE_BLOCKED')) throw error
+    io.err(`${error.message}\n${suggestCommand(error.details, { argv, args, options })}`)
+    return 1
   })
+}
+
+const quote = (words: readonly string[]): string =>
+  words.map((word) => (/^[\w./-][\w.,:=/@+-]*$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`)).join(' ')
+
+/** The command with which a refused restore succeeds. */
+function suggestCommand(
+  { findings, addedArguments, isResolved }: ErrorReasons['RESTORE_BLOCKED'],
+  { argv, args, options }: { argv: readonly string[]; args: Arguments; options: RestoreOptions }
+): string {
+  if (addedArguments.length === 0) return ''
+  const intro = isResolved ? 'To proceed' : 'After you fix the problems that no option resolves'
+  // The output may end up in a log.
+  if (Object.keys(args.pairs('set')).some((name) => /password|secret|jaas|token|key$/i.test(name))) {
+    return `${intro}, repeat the command with: ${quote(addedArguments)}\n`
+  }
+
+  // A new backup reaches the requested time, which --partial would give up.
+  const gaps = findings.filter(({ isGap }) => isGap)
+  const needsBackup =
+    gaps.length > 0 && gaps.every(({ cause }) => cause === 'noBackup') && Number(options.asOfMs) < Date.now()
+  const shared = ['topic', 'brokers', 'profile', 'command-config', 'set'].flatMap((name) =>
+    [args.text(name) ?? args.texts(name)].flat().map((value) => `--${name}=${value}`)
+  )
+  const backup = needsBackup ? `odradek backup ${quote([...args.rest, ...shared])} && ` : ''
+  const added = addedArguments.filter((word) => !needsBackup || word !== '--partial')
+  const end = argv.includes('--') ? argv.indexOf('--') : argv.length
+  return `${intro}, run:\n  ${backup}odradek restore ${quote(argv.toSpliced(end, 0, ...added))}\n`
 }

@@ -1,7 +1,7 @@
 // One topic, or the whole cluster after its loss, is restored with all options and compared with the model.
 import assert from 'node:assert/strict'
-import { type RestoreOptions, restore } from '@odradek/backup'
-import { OdradekError } from '@odradek/base'
+import { describeFinding, type RestoreOptions, restore } from '@odradek/backup'
+import { hasReason } from '@odradek/base'
 import type { Drawn, Life, Step } from '../life.ts'
 import { assertSameContents, type Backup, GROUP, type Moment } from '../model.ts'
 import { Nodes } from '../nodes.ts'
@@ -17,7 +17,7 @@ interface Wish {
   readonly location: string
 }
 
-const CHOICE = '--with-deleted brings them back'
+const CHOICE = 'RECORDS_ERASED'
 const STRAY = 'stray'
 
 function drawWish(life: Life): Wish {
@@ -90,7 +90,8 @@ async function runRestore(life: Life, options: RestoreOptions, location: string)
 
   // Nobody repairs the backup between the two runs, so this doubt does not excuse a missing record.
   const result = await life.runJob((job) => restore(job, options), location)
-  return { ...result, gaps: result.gaps.filter((gap) => !gap.includes('an interrupted run has left out')) }
+  const resumed = result.findings.filter((each) => each.code === 'TOPIC_INCOMPLETE' && each.cause === 'unfinished')
+  return { ...result, gaps: result.gaps.filter((gap) => !resumed.map(describeFinding).includes(gap)) }
 }
 
 /** Undefined after a refusal, which needs a cause. */
@@ -99,11 +100,11 @@ async function attempt(life: Life, wish: Wish, isDryRun: boolean): Promise<Resul
   try {
     return await runRestore(life, { ...options, isDryRun }, location)
   } catch (error) {
-    if (!(error instanceof OdradekError)) throw error
+    if (!hasReason(error, 'RESTORE_BLOCKED')) throw error
 
     const isOfDamage = error.code === 'BACKUP_DAMAGED' && life.backups.some(({ mayBeDamaged }) => mayBeDamaged)
-    const isIncomplete = error.code === 'BACKUP_REFUSED' && error.message.startsWith('The restore would be incomplete')
-    const needsChoice = error.message.includes(CHOICE) && !options.includesDeleted
+    const isIncomplete = error.code === 'BACKUP_REFUSED' && error.details.findings.some(({ isGap }) => isGap)
+    const needsChoice = error.details.findings.some(({ code }) => code === CHOICE) && !options.includesDeleted
     const isOfTime = (isIncomplete || needsChoice) && options.asOfMs !== undefined
     const isOfNamesake = isIncomplete && lacksNamesake(life, wish)
     if (!isOfDamage && !isOfTime && !isOfNamesake) throw error
@@ -144,6 +145,25 @@ function assertGapsHaveCause(life: Life, wish: Wish): void {
   const names = wish.options.topics ?? expectedTopics(life, wish)
   const isDamaged = names.some((name) => findBackupBefore(life, wish, name)?.mayBeDamaged)
   assert.ok(isDamaged, 'a backup that finished after the last damage restores')
+}
+
+/** A point-in-time restore may report that the backups of a deleted topic end earlier, or lack a group's offsets. */
+async function checkResult(life: Life, wish: Wish, name: string, { gaps, topics, findings }: Result): Promise<void> {
+  const { options } = wish
+  if (gaps.length > 0) return await checkPartialTopic(life, wish, name)
+
+  const hasLaterBackup = findBackups(life, wish, name).some(({ timeMs }) => timeMs > wish.moment.timeMs)
+  const row = topics.find(({ topic }) => topic === (options.newName ?? name))
+  if (options.asOfMs === undefined || hasLaterBackup) {
+    const isInexact =
+      options.asOfMs !== undefined &&
+      findings.some(({ code }) => code === 'GROUP_REPEATS' || code === 'RECORDS_CLEANED_UP')
+    return await (isInexact ? checkPartialTopic : checkTopic)(life, wish, name)
+  }
+
+  assert.ok(row === undefined || row.timeMs < options.asOfMs, 'the result has the time reached')
+  const moment = life.backups.findLast(({ timeMs, copied }) => timeMs <= wish.moment.timeMs && copied.includes(name))!
+  await checkTopic(life, { ...wish, moment, options: { ...options, asOfMs: undefined } }, name)
 }
 
 async function checkTopic(life: Life, wish: Wish, name: string): Promise<void> {
@@ -208,8 +228,7 @@ const restoreTopic: Step = {
     const wish = { ...drawn, options: { ...drawn.options, topics: [name], newName } }
     const result = await carryOut(life, wish)
     if (result === undefined) return 'refused'
-    if (result.gaps.length > 0) await checkPartialTopic(life, wish, name)
-    else await checkTopic(life, wish, name)
+    await checkResult(life, wish, name, result)
 
     // Other steps count on a second replica.
     const isKept = newName === undefined && wish.options.replicationFactor === undefined && result.gaps.length === 0
@@ -266,7 +285,7 @@ const restoreMissing: Step = {
     )
 
     for (const { topic } of result.topics) {
-      await (result.gaps.length > 0 ? checkPartialTopic : checkTopic)(life, wish, topic)
+      await checkResult(life, wish, topic, result)
       await removeTopic(life, topic)
     }
     return 'done'
@@ -319,8 +338,7 @@ export const restoreCluster: Step = {
       assert.equal(restored.includes(name), !skippedTopics.includes(name), `${name} is restored unless it is skipped`)
     }
 
-    const check = result.gaps.length > 0 ? checkPartialTopic : checkTopic
-    for (const name of restored) await check(life, wish, name)
+    for (const name of restored) await checkResult(life, wish, name, result)
     await checkUsers(life, backup, wish.options)
 
     const [created] = (await life.admin.createTopics(['new'], { validateOnly: true })).values()
