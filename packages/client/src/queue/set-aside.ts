@@ -1,20 +1,20 @@
 // The unfinished jobs that workers have set aside. The broker counts their records as finished.
 import { ErrorCode } from '@odradek/protocol'
 import type { UnfinishedRecord } from '../admin/backlog.ts'
-import { AsideLog } from '../share/worker/aside-log.ts'
+import { ParkingLog } from '../share/worker/apache/parking-log.ts'
 import { lacksRight, needing, type QueueContext } from './context.ts'
 
-interface AsideJobs {
+interface ParkedJobs {
   readonly waiting: number
   readonly acquired: number
   /** The oldest `limit` of them. */
   readonly records: readonly UnfinishedRecord[]
 }
 
-export async function readAsideJobs(context: QueueContext, limit: number, signal: AbortSignal): Promise<AsideJobs> {
+export async function readAsideJobs(context: QueueContext, limit: number, signal: AbortSignal): Promise<ParkedJobs> {
   const { cluster, layout, clients } = context
   const { topic: jobsTopic, groupId } = layout
-  const log = new AsideLog({ cluster, jobsTopic, groupId, createReader: (options) => clients.consumer(options) })
+  const log = new ParkingLog({ cluster, jobsTopic, groupId, createReader: (options) => clients.consumer(options) })
 
   try {
     const right = `Read on the topic ${log.topic}`

@@ -34,7 +34,7 @@ import { ShareMembership } from './share-membership.ts'
 import { shareMetrics } from './share-metrics.ts'
 import type { SharePartition } from './share-partition.ts'
 import { listUnfinished } from './unfinished-offsets.ts'
-import { Aside, type AsideOptions } from './worker/aside.ts'
+import { ParkingLot, type ParkingLotOptions } from './worker/apache/parking-lot.ts'
 import {
   type AnyRunOptions,
   checkRetryTopics,
@@ -52,7 +52,7 @@ export interface ShareConsumerInit {
   readonly settings: ShareConsumerSettings
   readonly decompressedBytesMax?: number
   readonly deadLetters?: () => DeadLetterSender
-  readonly createReader?: AsideOptions['createReader']
+  readonly createReader?: ParkingLotOptions['createReader']
 }
 
 /** A run or stream in progress. */
@@ -60,7 +60,7 @@ interface Work {
   readonly worker: ShareWorker
   readonly isStream: boolean
   readonly failures: Failures
-  readonly aside: Aside | undefined
+  readonly aside: ParkingLot | undefined
   readonly unlink: () => void
   /** Resolves when all its jobs are acknowledged or given back. */
   settled?: Promise<void>
@@ -432,12 +432,12 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
     return this.#work
   }
 
-  #createAside(): Aside | undefined {
+  #createAside(): ParkingLot | undefined {
     const createSender = this.#deadLetters
     const createReader = this.#createReader
     if (createSender === undefined || createReader === undefined) return undefined
 
-    return new Aside({
+    return new ParkingLot({
       cluster: this.#cluster,
       groupId: this.#groupId,
       memberId: this.#membership.memberId,
@@ -450,7 +450,7 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
     })
   }
 
-  #takeArrival(aside: Aside | undefined): Arrival | undefined {
+  #takeArrival(aside: ParkingLot | undefined): Arrival | undefined {
     const deserializersOf = this.#deserializers.find
     const arrived = takeClaimed(aside) ?? this.#fetcher.takeArrived(deserializersOf)
     if (arrived === undefined) {
@@ -705,7 +705,7 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
 }
 
 /** The next job that was taken over from another worker, in the form of fetched records. */
-function takeClaimed(aside: Aside | undefined) {
+function takeClaimed(aside: ParkingLot | undefined) {
   const claimed = aside?.takeClaimed()
   if (claimed === undefined) return undefined
 

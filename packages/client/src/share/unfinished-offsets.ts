@@ -2,12 +2,12 @@
 import { listShareGroupOffsets } from '../admin/share-groups.ts'
 import type { GroupOffset } from '../consumer/run/former-retry-topics.ts'
 import type { Cluster } from '../network/cluster.ts'
-import { AsideLog, type AsideLogOptions } from './worker/aside-log.ts'
+import { ParkingLog, type ParkingLogOptions } from './worker/apache/parking-log.ts'
 
 interface Query {
   readonly cluster: Cluster
   readonly groupId: string
-  readonly createReader: AsideLogOptions['createReader'] | undefined
+  readonly createReader: ParkingLogOptions['createReader'] | undefined
   readonly isSkipped: (topic: string) => boolean
 }
 
@@ -28,16 +28,16 @@ export async function listUnfinished(query: Query, signal: AbortSignal): Promise
 
   // The offsets count a job that is set aside as finished. It moves there first, so this order misses none.
   for (const [topic, partitions] of finishedTopics) {
-    if (await mayHaveAsideJobs(query, topic, signal)) unfinished.push(...partitions)
+    if (await mayHaveParkedJobs(query, topic, signal)) unfinished.push(...partitions)
   }
   return unfinished
 }
 
-async function mayHaveAsideJobs(query: Query, jobsTopic: string, signal: AbortSignal): Promise<boolean> {
+async function mayHaveParkedJobs(query: Query, jobsTopic: string, signal: AbortSignal): Promise<boolean> {
   const { cluster, groupId, createReader } = query
   if (createReader === undefined) return false
 
-  const log = new AsideLog({ cluster, groupId, jobsTopic, createReader })
+  const log = new ParkingLog({ cluster, groupId, jobsTopic, createReader })
   try {
     await log.catchUp(signal)
     return log.entries.size > 0

@@ -2,16 +2,16 @@
 import { describeRecord } from '../../failures/failures.ts'
 import type { Cluster } from '../../network/cluster.ts'
 import { endsWithin } from '../../network/retry.ts'
-import { type Aside, AsideLock } from './aside.ts'
+import { type ParkingLot, ParkedLock } from './apache/parking-lot.ts'
 import type { GroupRules } from './group-rules.ts'
 import { isLocked, type Job, type Jobs, LOGGER } from './job.ts'
-import { findFullWindows } from './window-watch.ts'
+import { findFullWindows } from './apache/window-watch.ts'
 
 interface MoverOptions {
   readonly cluster: Cluster
   readonly groupId: string
   readonly jobs: Jobs
-  readonly aside: Aside | undefined
+  readonly aside: ParkingLot | undefined
   readonly wake: () => void
 }
 
@@ -29,7 +29,7 @@ const PAUSE_AFTER_FAILURE_MS = 30_000
 const GUARD_MS = 10_000
 
 export function isAside({ partition }: Pick<Job, 'partition'>): boolean {
-  return partition instanceof AsideLock
+  return partition instanceof ParkedLock
 }
 
 export class Mover {

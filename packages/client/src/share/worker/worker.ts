@@ -17,13 +17,13 @@ import type { ShareVerdict } from '../options.ts'
 import type { ShareFetcher } from '../share-fetcher.ts'
 import type { AnyRecord, SharePartition } from '../share-partition.ts'
 import { AcceptedJobs } from './accepted.ts'
-import type { Aside } from './aside.ts'
+import type { ParkingLot } from './apache/parking-lot.ts'
 import { DEFAULT_RULES, type DeliveryBudget, deliveryBudget, type GroupRules, readGroupRules } from './group-rules.ts'
 import { isLocked, type Job, Jobs, LOGGER, type Outcome } from './job.ts'
 import { isAside, Mover } from './mover.ts'
 import { Prefetch } from './prefetch.ts'
 import type { Rescue } from './rescue.ts'
-import { Suspects } from './suspects.ts'
+import { Suspects } from './isolation.ts'
 
 export interface Arrival {
   readonly partition: SharePartition
@@ -56,7 +56,7 @@ export interface WorkerOptions {
   readonly fetcher: ShareFetcher
   readonly runner: JobRunner
   readonly rescue: Rescue
-  readonly aside: Aside | undefined
+  readonly aside: ParkingLot | undefined
   readonly prefetchMax: number
   /** Returns the next fetched records of one partition. Throws the errors that a poll would. */
   readonly takeArrival: () => Arrival | undefined

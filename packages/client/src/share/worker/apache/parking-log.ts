@@ -7,19 +7,19 @@
 // A job ends with its topic. A restore writes it again with the new ids of both topics. A copy has neither of them.
 import { SET_ASIDE_STATE_HEADER, setAsideTopic } from '@odradek/base'
 import { ErrorCode, type RecordHeader, type TimestampType } from '@odradek/protocol'
-import { describeShareGroups } from '../../admin/share-groups.ts'
-import { describeTopics } from '../../admin/topics.ts'
-import type { Consumer } from '../../consumer/consumer.ts'
-import type { ConsumerOptions } from '../../consumer/options.ts'
-import type { ConsumerRecord } from '../../consumer/record.ts'
-import { illegalState, toKafkaError } from '../../errors.ts'
-import type { DeadLetter } from '../../failures/copies.ts'
-import type { Cluster } from '../../network/cluster.ts'
-import type { CallOptions } from '../../types.ts'
-import { createCompanion, readSetting } from './companion-topic.ts'
+import { describeShareGroups } from '../../../admin/share-groups.ts'
+import { describeTopics } from '../../../admin/topics.ts'
+import type { Consumer } from '../../../consumer/consumer.ts'
+import type { ConsumerOptions } from '../../../consumer/options.ts'
+import type { ConsumerRecord } from '../../../consumer/record.ts'
+import { illegalState, toKafkaError } from '../../../errors.ts'
+import type { DeadLetter } from '../../../failures/copies.ts'
+import type { Cluster } from '../../../network/cluster.ts'
+import type { CallOptions } from '../../../types.ts'
+import { createCompanion, readSetting } from '../companion-topic.ts'
 
 /** Where the job's record was, and who has the job. */
-export interface AsideState {
+export interface ParkedState {
   /** The id of a member, or '' for a job that was given back. */
   readonly owner: string
   readonly deliveryCount: number
@@ -33,23 +33,23 @@ export interface AsideState {
   readonly leaderEpoch: number
 }
 
-export interface AsideJob {
+export interface ParkedJob {
   /** Unique for each move, so that a tombstone never ends another worker's copy of the same record. */
   readonly id: string
-  readonly state: AsideState
+  readonly state: ParkedState
   readonly key: Buffer | null
   readonly value: Buffer | null
   readonly headers: readonly RecordHeader[]
 }
 
-export interface AsideLogOptions {
+export interface ParkingLogOptions {
   readonly cluster: Cluster
   readonly jobsTopic: string
   readonly groupId: string
   readonly createReader: (options: ConsumerOptions) => Consumer
 }
 
-interface Entry extends Pick<AsideState, 'owner' | 'timestamp' | 'topicId' | 'asideTopicId'> {
+interface Entry extends Pick<ParkedState, 'owner' | 'timestamp' | 'topicId' | 'asideTopicId'> {
   /** The offset of the job's newest record. */
   readonly offset: number
 }
@@ -67,19 +67,19 @@ const SETTINGS = {
 /** The room that a job needs for its key and state. */
 const STATE_BYTES = 16 * 1024
 
-export class AsideLog {
+export class ParkingLog {
   readonly topic: string
   /** The group's unfinished jobs by id, as of the last `catchUp`. */
   readonly entries = new Map<string, Entry>()
   /** True once ACLs have kept this client from knowing whether the topic exists. */
   isHidden = false
-  readonly #options: AsideLogOptions
+  readonly #options: ParkingLogOptions
   #topicId: string | undefined
   #jobsTopicId: string | undefined
   #position = 0
   #reader: Consumer | undefined
 
-  constructor(options: AsideLogOptions) {
+  constructor(options: ParkingLogOptions) {
     this.topic = setAsideTopic(options.jobsTopic)
     this.#options = options
   }
@@ -109,7 +109,7 @@ export class AsideLog {
   }
 
   /** Reads what is new. `onJob` gets each record of the group, with undefined for a tombstone. */
-  async catchUp(signal: AbortSignal, onJob?: (id: string, job: AsideJob | undefined) => void): Promise<void> {
+  async catchUp(signal: AbortSignal, onJob?: (id: string, job: ParkedJob | undefined) => void): Promise<void> {
     const topicId = (await this.#findTopic(this.topic, { signal }))?.topicId
     if (topicId !== this.#topicId) {
       this.#topicId = topicId
@@ -166,13 +166,13 @@ export class AsideLog {
   }
 
   /** Reads the jobs of these entries. One that has a newer record by now may be missing. */
-  async read(ids: readonly string[], signal: AbortSignal): Promise<AsideJob[]> {
+  async read(ids: readonly string[], signal: AbortSignal): Promise<ParkedJob[]> {
     const wanted = new Map(ids.map((id) => [this.entries.get(id)?.offset ?? -1, id]))
     wanted.delete(-1)
     if (wanted.size === 0) return []
 
     const offsets = [...wanted.keys()].sort((a, b) => a - b)
-    const jobs: AsideJob[] = []
+    const jobs: ParkedJob[] = []
     for await (const record of this.#readRange(offsets[0], offsets[offsets.length - 1] + 1, signal)) {
       const id = wanted.get(record.offset)
       const job = id === undefined ? undefined : decode(id, record)
@@ -182,7 +182,7 @@ export class AsideLog {
   }
 
   /** The record for a job, or the tombstone of a finished one. */
-  encode(id: string, job: AsideJob | undefined): DeadLetter {
+  encode(id: string, job: ParkedJob | undefined): DeadLetter {
     const address = { topic: this.topic, partition: 0, key: Buffer.from(`${this.#options.groupId}/${id}`) }
     if (job === undefined) return { ...address, value: null, headers: [] }
 
@@ -234,7 +234,7 @@ export class AsideLog {
   }
 }
 
-function decode(id: string, { rawValue, headers }: ConsumerRecord): AsideJob | undefined {
+function decode(id: string, { rawValue, headers }: ConsumerRecord): ParkedJob | undefined {
   if (rawValue === null) return undefined
 
   const [stateHeader, keyHeader, ...own] = headers

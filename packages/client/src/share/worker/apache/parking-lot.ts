@@ -1,20 +1,20 @@
 // Holds jobs in place of the broker: those that fill its window of locks, and those that Apache Kafka is about to drop.
 //
-// A job is written to the aside log (aside-log.ts) before its original is accepted, so one of the two always has it.
+// A job is written to the aside log (parking-log.ts) before its original is accepted, so one of the two always has it.
 // Its handler notices nothing. A job belongs to its worker while that is a member of the group. After a crash or a
 // stop another worker claims it by writing it again under its own name, and the first such record wins.
 // Races can run a job twice, but only the end of a job writes a tombstone.
 import { ErrorCode } from '@odradek/protocol'
-import type { Deserializers } from '../../consumer/fetch/fetched-records.ts'
-import { legacyRecord } from '../../consumer/record.ts'
-import { toKafkaError } from '../../errors.ts'
-import type { DeadLetterSender } from '../../failures/copies.ts'
-import { sleep, unlessAborted } from '../../network/retry.ts'
-import { type AnyRecord, type Settlement, SharePartition } from '../share-partition.ts'
-import { type AsideJob, AsideLog, type AsideLogOptions, type AsideState } from './aside-log.ts'
-import { type Job, LOGGER } from './job.ts'
+import type { Deserializers } from '../../../consumer/fetch/fetched-records.ts'
+import { legacyRecord } from '../../../consumer/record.ts'
+import { toKafkaError } from '../../../errors.ts'
+import type { DeadLetterSender } from '../../../failures/copies.ts'
+import { sleep, unlessAborted } from '../../../network/retry.ts'
+import { type AnyRecord, type Settlement, SharePartition } from '../../share-partition.ts'
+import { type ParkedJob, ParkingLog, type ParkingLogOptions, type ParkedState } from './parking-log.ts'
+import { type Job, LOGGER } from '../job.ts'
 
-export interface AsideOptions extends Omit<AsideLogOptions, 'jobsTopic'> {
+export interface ParkingLotOptions extends Omit<ParkingLogOptions, 'jobsTopic'> {
   readonly memberId: string
   readonly topics: () => Iterable<string>
   readonly deserializersOf: (topic: string) => Deserializers<unknown, unknown>
@@ -24,10 +24,10 @@ export interface AsideOptions extends Omit<AsideLogOptions, 'jobsTopic'> {
 }
 
 /** The lock of one job that is set aside. It never expires. */
-export class AsideLock extends SharePartition {
+export class ParkedLock extends SharePartition {
   readonly #onSettled: (type: Settlement) => void
 
-  constructor(topic: string, { topicId, partition }: AsideState, onSettled: (type: Settlement) => void) {
+  constructor(topic: string, { topicId, partition }: ParkedState, onSettled: (type: Settlement) => void) {
     super({ nodeId: -1, topic, topicId, partition })
     this.#onSettled = onSettled
   }
@@ -54,27 +54,27 @@ const SCAN_TIMEOUT_MS = 60_000
 const CLAIM_TIMEOUT_MS = 5000
 const WRITE_PAUSE_MS = 1000
 
-export class Aside {
-  readonly #options: AsideOptions
-  readonly #logs = new Map<string, AsideLog>()
-  readonly #preparing = new Map<AsideLog, Promise<string | undefined>>()
+export class ParkingLot {
+  readonly #options: ParkingLotOptions
+  readonly #logs = new Map<string, ParkingLog>()
+  readonly #preparing = new Map<ParkingLog, Promise<string | undefined>>()
   /** The jobs of this worker by id, until their last record is written. A move in progress has no lock yet. */
-  readonly #held = new Map<string, AsideLock | undefined>()
-  readonly #creating = new Map<AsideLog, Promise<void>>()
+  readonly #held = new Map<string, ParkedLock | undefined>()
+  readonly #creating = new Map<ParkingLog, Promise<void>>()
   /** The job of each lock that is not settled. */
-  readonly #unsettled = new WeakMap<AsideLock, AsideJob>()
+  readonly #unsettled = new WeakMap<ParkedLock, ParkedJob>()
   readonly #writes = new Set<Promise<void>>()
   readonly #closing = new AbortController()
   readonly #idPrefix: string
   #moveCount = 0
   #firstTries = 0
   #orphans: Orphans[] = []
-  #claimed: { readonly partition: AsideLock; readonly record: AnyRecord }[] = []
+  #claimed: { readonly partition: ParkedLock; readonly record: AnyRecord }[] = []
   #task: { readonly isClaim: boolean; readonly done: Promise<void> } | undefined
   #scanAtMs = 0
   #sender: DeadLetterSender | undefined
 
-  constructor(options: AsideOptions) {
+  constructor(options: ParkingLotOptions) {
     this.#options = options
     this.#idPrefix = Buffer.from(options.cluster.world.random.bytes(12)).toString('hex')
   }
@@ -88,12 +88,12 @@ export class Aside {
     return this.#task?.isClaim === true
   }
 
-  locks(): AsideLock[] {
+  locks(): ParkedLock[] {
     return [...this.#held.values()].filter((lock) => lock !== undefined)
   }
 
   /** Writes a copy of the job, and resolves to its lock. */
-  async put({ record, partition, deliveryCount }: Job): Promise<AsideLock> {
+  async put({ record, partition, deliveryCount }: Job): Promise<ParkedLock> {
     const { topic, topicId } = partition.location
     const { offset, timestamp, timestampType, leaderEpoch = -1, rawKey: key, rawValue: value, headers } = record
     const origin = { topicId, partition: record.partition, offset, timestamp, timestampType, leaderEpoch }
@@ -126,7 +126,7 @@ export class Aside {
     else if (this.#now() >= this.#scanAtMs) this.#begin(false, (signal) => this.#scan(signal))
   }
 
-  takeClaimed(): { readonly partition: AsideLock; readonly record: AnyRecord } | undefined {
+  takeClaimed(): { readonly partition: ParkedLock; readonly record: AnyRecord } | undefined {
     return this.#claimed.shift()
   }
 
@@ -251,13 +251,13 @@ export class Aside {
     )
     await unlessAborted(Promise.all(claims.map((job) => this.#send(log, job.id, job))), signal)
 
-    const newer = new Map<string, (AsideJob | undefined)[]>(claims.map(({ id }) => [id, []]))
+    const newer = new Map<string, (ParkedJob | undefined)[]>(claims.map(({ id }) => [id, []]))
     await log.catchUp(signal, (id, job) => newer.get(id)?.push(job))
 
-    const winners = new Map<string, AsideJob | undefined>()
+    const winners = new Map<string, ParkedJob | undefined>()
     for (const claim of claims) {
       const records = newer.get(claim.id) ?? []
-      const isOwn = (job: AsideJob | undefined) => job?.state.owner === memberId
+      const isOwn = (job: ParkedJob | undefined) => job?.state.owner === memberId
       if (isOwn(records[0])) this.#deliver(topic, claim)
       else if (isOwn(records.at(-1))) winners.set(claim.id, records.includes(undefined) ? undefined : records[0])
     }
@@ -265,7 +265,7 @@ export class Aside {
   }
 
   /** Writes the records that count again, because compaction would keep this worker's late claims in their place. */
-  async #undoClaims(log: AsideLog, winners: Map<string, AsideJob | undefined>, signal: AbortSignal): Promise<void> {
+  async #undoClaims(log: ParkingLog, winners: Map<string, ParkedJob | undefined>, signal: AbortSignal): Promise<void> {
     await unlessAborted(Promise.all(Array.from(winners, ([id, job]) => this.#send(log, id, job))), signal)
 
     // If the winner has finished a job meanwhile, that record has brought it back.
@@ -274,7 +274,7 @@ export class Aside {
     })
   }
 
-  #deliver(topic: string, job: AsideJob): void {
+  #deliver(topic: string, job: ParkedJob): void {
     const { deserializersOf, onAck } = this.#options
     const { state } = job
     const lock = this.#lock(topic, job)
@@ -287,8 +287,8 @@ export class Aside {
     this.#claimed.push({ partition: lock, record })
   }
 
-  #lock(topic: string, first: AsideJob): AsideLock {
-    const lock: AsideLock = new AsideLock(topic, first.state, (type) => {
+  #lock(topic: string, first: ParkedJob): ParkedLock {
+    const lock: ParkedLock = new ParkedLock(topic, first.state, (type) => {
       const job = this.#unsettled.get(lock) ?? first
       this.#unsettled.delete(lock)
 
@@ -302,7 +302,7 @@ export class Aside {
   }
 
   /** Writes this worker's last record of a job in the background, and repeats that through an outage. */
-  #write(log: AsideLog, id: string, job: AsideJob | undefined): void {
+  #write(log: ParkingLog, id: string, job: ParkedJob | undefined): void {
     const { signal } = this.#closing
     const tryOnce = () =>
       this.#create(log)
@@ -333,14 +333,14 @@ export class Aside {
     this.#writes.add(writing)
   }
 
-  async #send(log: AsideLog, id: string, job: AsideJob | undefined): Promise<void> {
+  async #send(log: ParkingLog, id: string, job: ParkedJob | undefined): Promise<void> {
     this.#closing.signal.throwIfAborted()
     this.#sender ??= this.#options.createSender()
     await this.#sender.send(log.encode(id, job))
   }
 
   /** Moves that begin together share one check. Later ones check again, because somebody may delete the topic. */
-  #prepare(log: AsideLog): Promise<string | undefined> {
+  #prepare(log: ParkingLog): Promise<string | undefined> {
     let preparing = this.#preparing.get(log)
     if (preparing === undefined) {
       preparing = log.prepare({ signal: this.#closing.signal }).finally(() => this.#preparing.delete(log))
@@ -350,7 +350,7 @@ export class Aside {
   }
 
   /** Writes that begin together share one check. They are tried also if it fails, so that no job is lost by it. */
-  #create(log: AsideLog): Promise<void> {
+  #create(log: ParkingLog): Promise<void> {
     let creating = this.#creating.get(log)
     if (creating === undefined) {
       creating = log
@@ -362,10 +362,10 @@ export class Aside {
     return creating
   }
 
-  #log(jobsTopic: string): AsideLog {
+  #log(jobsTopic: string): ParkingLog {
     let log = this.#logs.get(jobsTopic)
     if (log === undefined) {
-      log = new AsideLog({ ...this.#options, jobsTopic })
+      log = new ParkingLog({ ...this.#options, jobsTopic })
       this.#logs.set(jobsTopic, log)
     }
     return log
@@ -380,6 +380,6 @@ export class Aside {
   }
 }
 
-function withState(job: AsideJob, changes: Partial<AsideState>): AsideJob {
+function withState(job: ParkedJob, changes: Partial<ParkedState>): ParkedJob {
   return { ...job, state: { ...job.state, ...changes } }
 }

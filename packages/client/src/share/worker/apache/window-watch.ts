@@ -1,11 +1,11 @@
 // Finds the partitions that are about to stand still because of a worker's jobs. A broker locks a limited number of
 // records in a partition, and Apache Kafka counts all from the oldest unfinished one on, also the finished ones.
-import { describeBacklog } from '../../admin/backlog.ts'
-import { listOffsets } from '../../admin/offsets.ts'
-import { listShareGroupOffsets } from '../../admin/share-groups.ts'
-import { describeRecord } from '../../failures/failures.ts'
-import type { Cluster } from '../../network/cluster.ts'
-import type { Job } from './job.ts'
+import { describeBacklog } from '../../../admin/backlog.ts'
+import { listOffsets } from '../../../admin/offsets.ts'
+import { listShareGroupOffsets } from '../../../admin/share-groups.ts'
+import { describeRecord } from '../../../failures/failures.ts'
+import type { Cluster } from '../../../network/cluster.ts'
+import type { Job } from '../job.ts'
 
 interface WindowQuery {
   readonly groupId: string
