@@ -25,7 +25,7 @@ export const ruleMutants: readonly Mutant[] = [
   {
     name: 'rules: a worker identifies a job by its offset alone',
     breaks: 'at-least-once delivery',
-    file: 'packages/client/src/share/worker/worker.ts',
+    file: 'packages/client/src/share/worker/executor.ts',
     edits: [['known?.record.timestamp === record.timestamp', 'known !== undefined']],
     killedBy: {
       file: 'test/queue/reused-offsets.sim.ts',

@@ -1,6 +1,8 @@
 // What a restore does with the jobs that workers have set aside.
 import assert from 'node:assert/strict'
 import { blockedBy } from './findings.ts'
+import { backoff, Kafka } from '@odradek/client'
+import { withoutWorkerExtensions } from '../client/consumer/plain-member.ts'
 import { type Fixture, scenario, WITH_SHARES } from './restore-fixture.ts'
 
 const QUEUE = ['mails.jobs', 'mails.jobs.failed']
@@ -11,13 +13,15 @@ async function setJobsAside(site: Fixture, { workerLeadMs = 0 } = {}): Promise<v
   const ops = [{ name: 'share.partition.max.record.locks', value: '100' }]
   await site.admin.incrementalAlterConfigs([{ type: 'GROUP', name: 'mails.jobs', ops }])
   const queue = site.kafka.queue<number>('mails', { partitions: 1 })
-  await queue.addMany(Array.from({ length: 80 }, (_, value) => ({ value })))
+  await queue.addMany(Array.from({ length: 120 }, (_, value) => ({ value })))
 
   site.operator.clockOffsetMs += workerLeadMs
-  const working = queue.work(() => Promise.reject(new Error('no database')), { backoff: { initialMs: 60_000 } })
+  // A worker parks jobs only on a broker that behaves like Apache Kafka, and only when they block others.
+  const worker = new Kafka({ brokers: site.nodes.addresses, world: withoutWorkerExtensions(site.operator.world) })
+  const working = worker.shareConsumer({ groupId: 'mails.jobs' }).run('mails.jobs', ({ value }) => assert.ok(Number(value) >= 80), { concurrency: 100, retry: backoff(1, { initialMs: 60_000 }) })
   while (!(await site.admin.listTopics()).has(ASIDE)) await site.sleep(1000)
   await site.sleep(3000)
-  await Promise.all([queue.close(), working])
+  await Promise.all([queue.close(), worker.close(), working])
   site.operator.clockOffsetMs -= workerLeadMs
 }
 

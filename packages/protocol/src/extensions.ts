@@ -87,6 +87,14 @@ export const ExtensionTag = {
    */
   DELAYED_RECORDS: 20_315,
   /**
+   * ShareFetch request: a worker's lock requests. Its response: the broker's time, and their results. On acquired
+   * records: their failed attempts (uint32). ShareAcknowledge request, empty: it only ends the wait of the fetch with
+   * the same session epoch.
+   * Writer: a worker asks, and the leader responds. Reader: the leader and the worker.
+   * Without it: the worker treats the leader as Apache Kafka.
+   */
+  SHARE_LOCKS: 20_317,
+  /**
    * DescribeConfigs request, empty: a joined node reads a broker's settings.
    * Writer: a joined node. Reader: a broker.
    * Without it: the node needs DescribeConfigs on the cluster, beside ClusterAction.

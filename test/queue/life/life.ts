@@ -57,6 +57,8 @@ export class Life {
 
     const options = draw<QueueOptions<string>>(random, {
       value: [string()],
+      failedRetentionMs: [undefined],
+      interceptorClasses: [undefined],
       partitions: [undefined, 3],
       replicationFactor: [undefined, cluster.brokers.length]
     })

@@ -2,11 +2,14 @@
 import { topicIdPartitionKey } from '@odradek/base'
 
 import {
+  decodeLockRequests,
   ErrorCode,
   ExtensionTag,
+  encodeLockResults,
   extensionField,
   hasExtension,
   type Input,
+  readExtension,
   readShareWorker,
   ShareFetchRequest,
   ShareFetchResponse
@@ -18,10 +21,12 @@ import { currentLeader, isLeaderError, leaderEndpoints } from '../cluster/curren
 import type { BrokerContext } from '../node/broker-context.ts'
 import { defineHandler, type RequestContext } from '../request/handler.ts'
 import { acknowledge, hasAcknowledgements } from '../share/acknowledgements.ts'
+import { serveLockRequests } from '../share/lock-requests.ts'
 import { type SharedRead, ShareFetch } from '../share/share-fetch.ts'
 import { FINAL_EPOCH, INITIAL_EPOCH, type SharedTopicPartition, type ShareSession } from '../share/share-sessions.ts'
 import { shareSettings } from '../share/share-settings.ts'
 import { hasShareGroups, NO_SHARE_GROUPS } from '../share/share-version.ts'
+import type { AcquiredRange } from '../share/shared-records.ts'
 
 type Response = Input<ShareFetchResponse>
 type PartitionData = Input<ShareFetchResponse['responses'][number]['partitions'][number]> & { partitionIndex: number }
@@ -60,6 +65,12 @@ async function handleShareFetch(
   if (!hasShareGroups(broker)) return { errorCode: ErrorCode.UNSUPPORTED_VERSION, errorMessage: NO_SHARE_GROUPS }
   const errorMessage = memberProblem(request) ?? renewalProblem(request)
   if (errorMessage !== undefined) return { errorCode: ErrorCode.INVALID_REQUEST, errorMessage }
+
+  const worker = readShareWorker(request)
+  const lockData = worker && readExtension(request, ExtensionTag.SHARE_LOCKS)
+  const locks = lockData === undefined ? [] : decodeLockRequests(lockData)
+  if (locks === undefined) return { errorCode: ErrorCode.INVALID_REQUEST, errorMessage: 'Invalid lock requests.' }
+
   const begun = beginSession(broker, request, context)
   if (typeof begun === 'number') {
     dropPartitions(request)
@@ -72,18 +83,16 @@ async function handleShareFetch(
   const { apiVersion } = context
   const { isRenewAck } = request
   const { epoch } = session
-  const acknowledged = await acknowledge(broker, session, request.topics, {
-    apiVersion,
-    isRenewAck,
-    gate: createGate(broker, context)
-  })
+  const gate = createGate(broker, context)
+  const acknowledged = await acknowledge(broker, session, request.topics, { apiVersion, isRenewAck, gate })
   dropPartitions(request)
+  const results = locks.length === 0 ? [] : await serveLockRequests(broker, session, locks, gate)
 
   const isFinal = request.shareSessionEpoch === FINAL_EPOCH
   const { minBytes, maxBytes, maxRecords, batchSize, shareAcquireMode } = request
-  const worker = readShareWorker(request)
   const isOvertaken = worker !== undefined && session.epoch !== epoch
-  const maxWaitMs = isOvertaken ? 0 : request.maxWaitMs
+  const isInterrupted = session.interruptedEpoch === request.shareSessionEpoch
+  const maxWaitMs = isOvertaken || isInterrupted || locks.length > 0 ? 0 : request.maxWaitMs
   const isStrict = shareAcquireMode === RECORD_LIMIT
   const options = { maxWaitMs, minBytes, maxBytes, maxRecords, batchSize, isStrict, added, worker }
   const reads = isFinal || isRenewAck ? [] : await new ShareFetch(broker, session, options, context).run()
@@ -93,8 +102,24 @@ async function handleShareFetch(
   }
 
   const response = respond(broker, session, { acknowledged, reads }, context)
-  if (worker !== undefined) response.unknownTaggedFields = [extensionField(ExtensionTag.SHARE_WORKER)]
+  if (worker === undefined) return response
+
+  const fields = [extensionField(ExtensionTag.SHARE_WORKER)]
+  if (lockData !== undefined) {
+    fields.push(
+      extensionField(ExtensionTag.SHARE_LOCKS, encodeLockResults({ nowMs: broker.world.clock.now(), results }))
+    )
+  }
+  response.unknownTaggedFields = fields
   return response
+}
+
+function withAttempts(range: AcquiredRange) {
+  if (range.attempts === undefined) return range
+
+  const data = Buffer.alloc(4)
+  data.writeUInt32BE(range.attempts)
+  return { ...range, unknownTaggedFields: [extensionField(ExtensionTag.SHARE_LOCKS, data)] }
 }
 
 /** The dispatcher keeps the request for as long as its client wants to wait. */
@@ -191,7 +216,7 @@ function respond(
   }
   for (const read of reads) {
     const { errorCode, records, acquiredRecords } = read
-    Object.assign(partitionEntry(read), { errorCode, records, acquiredRecords })
+    Object.assign(partitionEntry(read), { errorCode, records, acquiredRecords: acquiredRecords.map(withAttempts) })
     nameLeader(read, errorCode)
   }
   for (const outcome of acknowledged) {

@@ -35,6 +35,11 @@ async function handleShareAcknowledge(
   const { shareSessionEpoch, topics, isRenewAck } = request
   if (shareSessionEpoch === INITIAL_EPOCH) return { errorCode: ErrorCode.INVALID_SHARE_SESSION_EPOCH }
   const { partitions } = broker.sharing
+  if (hasExtension(request, ExtensionTag.SHARE_LOCKS)) {
+    partitions.sessions.interrupt(request.groupId ?? '', request.memberId ?? '', shareSessionEpoch)
+    return {}
+  }
+
   const session = partitions.sessions.continue(request.groupId ?? '', request.memberId ?? '', shareSessionEpoch)
   if (typeof session === 'number') return { errorCode: session }
   // Topics are checked after the session, whose epoch advances even when all of them are refused.

@@ -109,6 +109,7 @@ export class Partition implements RestingSource {
   #state: PartitionState
   /** Undefined while this replica is a follower. */
   #leader: LeaderState | undefined
+  #epochStartMs = 0
   /** The error of a partition that serves no requests; NONE while it serves them. */
   #errorCode: number = ErrorCode.NONE
   readonly #appended = new AppendedBytes()
@@ -167,6 +168,11 @@ export class Partition implements RestingSource {
 
   get leaderEpoch(): number {
     return this.#state.leaderEpoch
+  }
+
+  /** How long this broker has been the leader in the current epoch. */
+  get leaderEpochAgeMs(): number {
+    return this.#host.nowMs() - this.#epochStartMs
   }
 
   get partitionEpoch(): number {
@@ -264,6 +270,7 @@ export class Partition implements RestingSource {
   #lead(nowMs: number): void {
     const { leaderEpoch, isr, replicas } = this.#state
     const epochStartOffset = this.log.logEndOffset
+    this.#epochStartMs = nowMs
     this.log.assignEpoch(leaderEpoch, epochStartOffset)
     this.#leader = new LeaderState({ nodeId: this.#host.nodeId, leaderEpoch, epochStartOffset, isr, replicas, nowMs })
   }

@@ -58,6 +58,8 @@ const READ_BYTES_MIN = { worker: 4096, other: 16_384 }
 const READ_BYTES_MAX = 1 << 20
 /** Sending a smaller batch whole costs less than taking records out of it. */
 const OPEN_BATCH_BYTES_MIN = 1024
+/** An idle worker's fetch waits for seconds, but must report a leader change promptly. */
+const ERROR_WAIT_MS_MAX = 500
 
 export class ShareFetch {
   readonly #broker: ShareFetchSources
@@ -114,7 +116,9 @@ export class ShareFetch {
   async #acquire(): Promise<SharedRead[]> {
     while (this.#isWanted) {
       const { readable, waiting, errors } = this.#open()
-      const isOver = this.#deadlineMs <= this.#broker.world.clock.monotonicMs() || readable.size + waiting.length === 0
+      const nowMs = this.#broker.world.clock.monotonicMs()
+      if (this.#isWorker && errors.length > 0) this.#deadlineMs = Math.min(this.#deadlineMs, nowMs + ERROR_WAIT_MS_MAX)
+      const isOver = this.#deadlineMs <= nowMs || readable.size + waiting.length === 0
       const maxRecords = this.#isWorker ? this.#fairShare(readable) : this.#options.maxRecords
 
       const fromMemory = this.#isWorker ? this.#takeFromOpenBatch(readable, maxRecords) : undefined
@@ -154,7 +158,7 @@ export class ShareFetch {
   }
 
   #nextOffset(partition: SharePartition): number | undefined {
-    return this.#isWorker ? partition.nextWorkerOffset : partition.nextOffset
+    return this.#isWorker ? partition.findNextWorkerOffset(this.#session.memberId) : partition.nextOffset
   }
 
   /** The most records for this worker, so that the others that are fetching get as many. */
@@ -233,6 +237,7 @@ export class ShareFetch {
       if (this.#isWorker && !this.#counted.has(opened)) {
         this.#counted.add(opened)
         opened.fetchingWorkers++
+        opened.workers.onFetch(this.#session.memberId, this.#broker.world.clock.monotonicMs())
       }
 
       const nextOffset = this.#nextOffset(opened)

@@ -1,11 +1,12 @@
 // One partition for one share group, at the partition's leader. It loads and saves the state of the group, and takes
 // records back from members that keep them too long. SharedRecords decides which member gets which records.
 import type { ShareStateStore, StateBatch } from '@odradek/coordinator'
-import { ErrorCode } from '@odradek/protocol'
+import { ErrorCode, LockAction, type LockRequest, LockResult } from '@odradek/protocol'
 import type { TimeRecorder } from '@odradek/transport'
 import type { TimerHandle, World } from '@odradek/world'
 import type { DelayedFetch, FetchSource } from '../fetch/delayed-fetch.ts'
 import type { Partition } from '../replica/partition.ts'
+import { ActiveWorkers, extendOffer } from './offers.ts'
 import type { ShareSettings } from './share-settings.ts'
 import {
   type Acknowledgement,
@@ -15,6 +16,7 @@ import {
   type BatchRun,
   type Change,
   type DeadLetter,
+  type Limits,
   SharedRecords,
   type UnfinishedRange
 } from './shared-records.ts'
@@ -50,6 +52,8 @@ const LOST: ReadonlySet<number> = new Set([
 const UNKNOWN_OFFSET = -1
 /** A job whose worker dies in its last delivery comes again, so that another worker can keep it as failed. */
 const WORKER_SPARE_DELIVERIES = 20
+/** A new leader does not know the previous leader's locks. Workers get this long to reclaim them. */
+const RECLAIM_PERIOD_MS = 3000
 
 export class SharePartition implements FetchSource {
   readonly groupId: string
@@ -63,6 +67,10 @@ export class SharePartition implements FetchSource {
   recordBytes: number | undefined
   /** The number of records whose lock has expired. */
   lockTimeouts = 0
+  readonly workers = new ActiveWorkers()
+  readonly #loaded: Promise<void>
+  /** Set during the reclaim period, in which workers acquire no records. */
+  #reclaimTimer: TimerHandle | undefined
   readonly #options: SharePartitionOptions
   readonly #writes = new Set<Promise<unknown>>()
   #records: SharedRecords | undefined
@@ -77,7 +85,7 @@ export class SharePartition implements FetchSource {
     this.groupId = options.groupId
     this.partition = options.partition
     this.leaderEpoch = options.partition.leaderEpoch
-    void this.#track(this.#load())
+    this.#loaded = this.#track(this.#load())
   }
 
   get hasFailedToLoad(): boolean {
@@ -105,21 +113,27 @@ export class SharePartition implements FetchSource {
 
   /** Undefined while the state is being loaded, and when no more records may be acquired. */
   get nextOffset(): number | undefined {
-    return this.#findNextOffset({ countsOnlyUnfinished: false })
+    return this.#findNextOffset(this.#options.settings())
   }
 
   /** Like `nextOffset`, but any number of finished records may follow an unfinished one. */
-  get nextWorkerOffset(): number | undefined {
-    return this.#findNextOffset({ countsOnlyUnfinished: true })
+  findNextWorkerOffset(memberId: string): number | undefined {
+    return this.#reclaimTimer === undefined ? this.#findNextOffset(this.#workerLimits(memberId)) : undefined
   }
 
-  #findNextOffset({ countsOnlyUnfinished }: { readonly countsOnlyUnfinished: boolean }): number | undefined {
+  #workerLimits(memberId: string): Limits {
+    const { recordsMax, deliveriesMax } = this.#options.settings()
+    const nowMs = this.#options.world.clock.monotonicMs()
+    const isWithheld: Limits['isWithheld'] = (offer) => this.workers.isWithheld(offer, memberId, nowMs)
+    return { recordsMax, deliveriesMax, countsOnlyUnfinished: true, isWithheld }
+  }
+
+  #findNextOffset(limits: Limits): number | undefined {
     const records = this.#records
     if (records === undefined || this.#isClosed) return undefined
 
     records.skipTo(this.partition.log.logStartOffset)
-    const { recordsMax, deliveriesMax } = this.#options.settings()
-    return records.canAcquire({ recordsMax, deliveriesMax, countsOnlyUnfinished }) ? records.nextOffset : undefined
+    return records.canAcquire(limits) ? records.findNextOffset(limits) : undefined
   }
 
   /** The number of offsets before `readableEnd` that wait for a member. */
@@ -137,6 +151,7 @@ export class SharePartition implements FetchSource {
   async #load(): Promise<void> {
     const { store, settings, world, loadTimes } = this.#options
     const startMs = world.clock.monotonicMs()
+    const reclaimMs = RECLAIM_PERIOD_MS - this.partition.leaderEpochAgeMs
     try {
       const { errorCode, state } = await store.read(this.#key, this.leaderEpoch)
       if (this.#isClosed) return
@@ -154,6 +169,7 @@ export class SharePartition implements FetchSource {
       const failure = reset === undefined || reset === 'earliest' ? ErrorCode.NONE : await this.#store(records, [])
       if (failure === ErrorCode.NONE) this.#records = records
       else this.#fail(failure)
+      if (reclaimMs > 0 && !this.#isClosed) this.#beginReclaimPeriod(records, reclaimMs)
       loadTimes?.record(world.clock.monotonicMs() - startMs, world.clock.monotonicMs())
       this.wake()
       if (failure === ErrorCode.NONE) await this.#finishArchiving(records)
@@ -166,6 +182,23 @@ export class SharePartition implements FetchSource {
       )
       this.#fail(ErrorCode.UNKNOWN_SERVER_ERROR)
     }
+  }
+
+  #beginReclaimPeriod({ startOffset }: SharedRecords, durationMs: number): void {
+    // Only unfinished records from an earlier epoch can have had a lock.
+    const epoch = this.#findEpoch(Math.max(startOffset, this.partition.log.logStartOffset))
+    if (epoch === undefined || epoch >= this.leaderEpoch) return
+
+    this.#reclaimTimer = this.#options.world.timers.schedule(durationMs, () => {
+      this.#reclaimTimer = undefined
+      this.wake()
+    })
+  }
+
+  /** The leader epoch in which the record at `offset` was appended. */
+  #findEpoch(offset: number): number | undefined {
+    const { leaderEpochs, logEndOffset } = this.partition.log
+    return offset < logEndOffset ? leaderEpochs.findLast(({ startOffset }) => startOffset <= offset)?.epoch : undefined
   }
 
   async #finishArchiving(records: SharedRecords): Promise<void> {
@@ -207,7 +240,7 @@ export class SharePartition implements FetchSource {
     const { lockDurationMs, recordsMax, deliveriesMax, hasDeadLetterTopic } = this.#options.settings()
     const spareDeliveries = isWorker && !hasDeadLetterTopic ? WORKER_SPARE_DELIVERIES : 0
     const lockEndMs = this.#options.world.clock.monotonicMs() + lockDurationMs
-    const limits = { recordsMax, deliveriesMax, countsOnlyUnfinished: isWorker }
+    const limits = isWorker ? this.#workerLimits(acquisition.memberId) : { recordsMax, deliveriesMax }
     const startBefore = records.startOffset
     const acquired = records.acquireRuns(runs, { ...acquisition, lockEndMs, spareDeliveries }, limits)
     this.#watchLocks()
@@ -235,6 +268,56 @@ export class SharePartition implements FetchSource {
     return this.#track(this.#write(this.#records, change))
   }
 
+  /** Resolves to one result for each request, or to undefined if the worker should repeat all of them. */
+  async serveLocks(memberId: string, requests: readonly LockRequest[]): Promise<number[] | undefined> {
+    if (this.#records === undefined) await this.#loaded
+    const records = this.#records
+    if (records === undefined || this.#isClosed) return undefined
+
+    records.skipTo(this.partition.log.logStartOffset)
+    const results = requests.map((request) => this.#serveLock(records, memberId, request))
+    this.#watchLocks()
+    if (requests.some(({ action }) => action !== LockAction.HOLD)) this.wake()
+
+    const writes = new Map<number, Acknowledgement>()
+    for (const [index, { action, offset }] of requests.entries()) {
+      const isStored = action === LockAction.STORE && this.#options.settings().canRenew
+      if (results[index] <= 0 || !(isStored || action === LockAction.ACCEPT)) continue
+
+      const types = [isStored ? AcknowledgeType.RENEW : AcknowledgeType.ACCEPT]
+      writes.set(offset, { firstOffset: offset, lastOffset: offset, types, isStored })
+    }
+    const inOrder = [...writes.values()].sort((a, b) => a.firstOffset - b.firstOffset)
+    return (await this.acknowledge(memberId, inOrder)) === ErrorCode.NONE ? results : undefined
+  }
+
+  #serveLock(records: SharedRecords, memberId: string, { offset, leaderEpoch, action, attempts }: LockRequest): number {
+    // No other member can acquire a record that retention has deleted, so its worker may finish it.
+    if (offset < this.partition.log.logStartOffset) return 1
+
+    const epoch = leaderEpoch < 0 ? undefined : this.#findEpoch(offset)
+    if (epoch !== undefined && epoch !== leaderEpoch) return LockResult.NOT_HELD
+
+    const settings = this.#options.settings()
+    const nowMs = this.#options.world.clock.monotonicMs()
+    const lockEndMs = nowMs + settings.lockDurationMs
+    if (epoch !== undefined && settings.canRenew) {
+      const spareDeliveries = settings.hasDeadLetterTopic ? 0 : WORKER_SPARE_DELIVERIES
+      records.reclaim(offset, { memberId, lockEndMs, spareDeliveries }, settings)
+    }
+
+    const isWaiting = action === LockAction.WAIT
+    const result = records.hold(memberId, offset, settings.canRenew ? { isWaiting, lockEndMs } : { isWaiting })
+    const isLastAttempt = action === LockAction.OFFER_LAST_ATTEMPT
+    if (result <= 0 || !(isLastAttempt || action === LockAction.OFFER)) return result
+
+    const offer = extendOffer(records.findOffer(offset), { memberId, attempts, isLastAttempt }, nowMs)
+    if (!this.workers.isWithheld(offer, memberId, nowMs)) return result
+
+    records.releaseOffered(offset, offer)
+    return LockResult.NOT_HELD
+  }
+
   /** Releases the records of a member without counting their delivery. */
   releaseUnseen(memberId: string): void {
     this.#records?.releaseUnseen(memberId)
@@ -244,7 +327,11 @@ export class SharePartition implements FetchSource {
   /** Releases the records of a member that has left, so that others get them. */
   async release(memberId: string | undefined): Promise<number> {
     if (this.#records === undefined) return ErrorCode.NONE
-    return this.#track(this.#write(this.#records, this.#records.beginRelease(memberId, this.#options.settings())))
+
+    const change = this.#records.beginRelease(memberId, this.#options.settings())
+    // Waiting records become available without a write.
+    this.wake()
+    return this.#track(this.#write(this.#records, change))
   }
 
   /** Releases the records of all members, and resolves when the earlier changes are written too. */
@@ -306,6 +393,7 @@ export class SharePartition implements FetchSource {
     if (records === undefined || this.#isClosed) return
     const change = records.expire(this.#options.world.clock.monotonicMs(), this.#options.settings())
     this.#watchLocks()
+    this.wake()
     if (change.batches.length === 0) return
     for (const { firstOffset, lastOffset } of change.batches) this.lockTimeouts += lastOffset - firstOffset + 1
     // If the state cannot be saved, the next leader sees a delivery count that is too low by one.
@@ -314,10 +402,9 @@ export class SharePartition implements FetchSource {
       records.settle(change, true)
       this.wake()
     })
-    this.wake()
   }
 
-  // ---- the end
+  // ---- closing
 
   /** Lets waiting fetches check again. */
   wake(): void {
@@ -333,6 +420,7 @@ export class SharePartition implements FetchSource {
 
   close(): void {
     this.#isClosed = true
+    this.#reclaimTimer?.cancel()
     this.#timer?.cancel()
     this.wake()
   }

@@ -103,6 +103,12 @@ export class SharePartitions {
   async end(session: ShareSession, { isUnseen = false } = {}): Promise<void> {
     const { groupId, memberId } = session
     if (!this.sessions.end(session)) return
+    for (const shared of this.#groups.get(groupId)?.values() ?? []) {
+      shared.workers.onSessionEnd(memberId)
+      // The member may reclaim its locks from the new leader, so a former leader must not count them as lost.
+      if (shared.leaderEpoch !== shared.partition.leaderEpoch) this.#forget(shared)
+    }
+
     const partitions = [...(this.#groups.get(groupId)?.values() ?? [])]
     if (isUnseen) {
       for (const partition of partitions) partition.releaseUnseen(memberId)

@@ -20,6 +20,8 @@ export interface ShareSession {
   readonly partitions: Map<string, SharedTopicPartition>
   /** Ends the wait of a worker's fetch. The next request of the session does so, from another connection. */
   endWait?: (() => void) | undefined
+  /** The fetch with this epoch must not wait. An interruption can overtake its fetch. */
+  interruptedEpoch?: number
 }
 
 export const INITIAL_EPOCH = 0
@@ -87,6 +89,15 @@ export class ShareSessions {
     session.epoch = epoch === 0x7fffffff ? 1 : epoch + 1
     session.endWait?.()
     return session
+  }
+
+  /** Ends the wait of a worker's fetch, without advancing the session. */
+  interrupt(groupId: string, memberId: string, epoch: number): void {
+    const session = this.#sessions.get(shareSessionKey(groupId, memberId))
+    if (session === undefined) return
+
+    session.interruptedEpoch = epoch
+    session.endWait?.()
   }
 
   /** False when the session has ended, or a newer one of its member has replaced it. */

@@ -6,7 +6,8 @@
 // the start are finished.
 import { assert } from '@odradek/base'
 import type { StateBatch } from '@odradek/coordinator'
-import { ErrorCode } from '@odradek/protocol'
+import { ErrorCode, LockResult } from '@odradek/protocol'
+import type { Offer } from './offers.ts'
 
 /** Only Apache Kafka stores ARCHIVING (share.version 2), for a record whose dead letter is not written yet. */
 export const RecordState = { AVAILABLE: 0, ACQUIRED: 1, ACKNOWLEDGED: 2, ARCHIVING: 3, ARCHIVED: 4 } as const
@@ -27,6 +28,9 @@ interface Span {
   readonly lockEndMs: number
   /** Those of the acquisition that holds the lock. */
   readonly spareDeliveries: number
+  /** True while the member holds the records only to retry them later. */
+  readonly isWaiting: boolean
+  readonly offer: Offer | undefined
   /** The pending change of the record, and its state afterwards. */
   readonly change: Change | undefined
   readonly nextState: number
@@ -51,6 +55,8 @@ export interface OffsetRange {
 
 export interface AcquiredRange extends OffsetRange {
   readonly deliveryCount: number
+  /** The failed attempts of a record that a worker has offered to others. */
+  readonly attempts?: number
 }
 
 export interface Acquisition {
@@ -86,6 +92,8 @@ export interface Limits {
   readonly recordsMax: number
   /** True for workers: finished records do not count towards `recordsMax`, so that a long job holds up no others. */
   readonly countsOnlyUnfinished?: boolean
+  /** True for an offered record that the fetching member must not get. */
+  readonly isWithheld?: (offer: Offer) => boolean
 }
 
 export interface Acknowledgement extends OffsetRange {
@@ -97,11 +105,15 @@ export interface Acknowledgement extends OffsetRange {
   readonly isStored?: boolean
 }
 
-const NOBODY = { memberId: '', lockEndMs: 0, spareDeliveries: 0, change: undefined, nextState: 0 }
+const NOBODY = { memberId: '', lockEndMs: 0, spareDeliveries: 0, isWaiting: false, change: undefined, nextState: 0 }
 /** From this number of deliveries on, a record may be the reason why its consumers crash. */
 const SUSPICIOUS_DELIVERIES_MIN = 2
 /** The stored state may have about this many more ranges than the state in memory. */
 const UNSTORED_MERGES_MAX = 64
+/** This many waiting or offered records do not count towards `recordsMax`. Each may take a range in the stored state. */
+const WAITING_RECORDS_MAX = 20_000
+/** Reclaiming ignores `recordsMax`, so it needs its own bound. */
+const SPANS_MAX = 100_000
 
 export class SharedRecords {
   #spans: Span[] = []
@@ -135,17 +147,24 @@ export class SharedRecords {
 
   /** The next offset to read; released records come first. */
   get nextOffset(): number {
-    return this.#spans.find(isFree)?.firstOffset ?? this.#endOffset
+    return this.findNextOffset({})
+  }
+
+  /** Like `nextOffset`, but skips withheld records. */
+  findNextOffset(limits: Pick<Limits, 'isWithheld'>): number {
+    return this.#spans.find((span) => isFreeFor(span, limits))?.firstOffset ?? this.#endOffset
   }
 
   canAcquire(limits: Limits): boolean {
-    return this.#room(limits) > 0 || this.#spans.some(isFree)
+    return this.#room(limits) > 0 || this.#spans.some((span) => isFreeFor(span, limits))
   }
 
   /** The number of records that may get their first delivery. */
   #room({ recordsMax, countsOnlyUnfinished }: Limits): number {
-    const used = countsOnlyUnfinished ? this.#count((span) => !isDone(span)) : this.#endOffset - this.#startOffset
-    return recordsMax - used
+    if (!countsOnlyUnfinished) return recordsMax - (this.#endOffset - this.#startOffset)
+
+    const waiting = this.#count((span) => span.isWaiting || (span.offer !== undefined && isFree(span)))
+    return recordsMax - this.#count((span) => !isDone(span)) + Math.min(waiting, WAITING_RECORDS_MAX)
   }
 
   #count(isCounted: (span: Span) => boolean): number {
@@ -249,7 +268,7 @@ export class SharedRecords {
         acquired.push(...ranges)
         for (const range of ranges) maxRecords -= rangeSize(range)
 
-        const hasLeftRecords = this.nextOffset <= lastOffset
+        const hasLeftRecords = this.findNextOffset(limits) <= lastOffset
         const hasSuspects = ranges.some(({ deliveryCount }) => deliveryCount > suspiciousFrom(limits))
         if (hasLeftRecords || hasSuspects) break
       } else {
@@ -276,16 +295,17 @@ export class SharedRecords {
    */
   #acquireAgain(
     { memberId, maxRecords, isStrict, lockEndMs, spareDeliveries = 0 }: Acquisition,
-    { deliveriesMax }: Limits,
+    limits: Limits,
     acquired: AcquiredRange[],
     range: OffsetRange
   ): { count: number; isFull: boolean } {
-    const suspicious = suspiciousFrom({ deliveriesMax })
+    const { deliveriesMax } = limits
+    const suspicious = suspiciousFrom(limits)
     let count = 0
     for (let index = this.#findSpan(range.firstOffset); index < this.#spans.length && count < maxRecords; index++) {
       const span = this.#spans[index]
       if (span.firstOffset > range.lastOffset) break
-      if (!isFree(span)) continue
+      if (!isFreeFor(span, limits)) continue
       const isSuspicious = span.deliveryCount >= suspicious
       if (isSuspicious && count > 0) return { count, isFull: true }
       let size = isStrict ? maxRecords - count : Number.POSITIVE_INFINITY
@@ -303,7 +323,7 @@ export class SharedRecords {
         lockEndMs,
         spareDeliveries
       }
-      acquired.push({ firstOffset, lastOffset, deliveryCount })
+      acquired.push({ firstOffset, lastOffset, deliveryCount, ...(span.offer && { attempts: span.offer.attempts }) })
       count += lastOffset - firstOffset + 1
       if (isSuspicious) return { count, isFull: true }
     }
@@ -351,6 +371,50 @@ export class SharedRecords {
       (span) => span.state === RecordState.ACQUIRED && span.memberId === memberId && span.change === undefined
     )
     this.#advance()
+  }
+
+  // ---- lock requests of workers
+
+  /** Locks a record that the member acquired from an earlier leader or session, if the record is still available. */
+  reclaim(offset: number, lock: Pick<Span, 'memberId' | 'lockEndMs' | 'spareDeliveries'>, limits: Limits): void {
+    if (offset < this.#startOffset || this.#spans.length >= SPANS_MAX) return
+    if (offset >= this.#endOffset) {
+      this.#push(this.#endOffset, offset, { state: RecordState.AVAILABLE, deliveryCount: 0 })
+    }
+
+    const span = this.#spans[this.#findSpan(offset)]
+    if (!isFree(span) || span.deliveryCount >= limits.deliveriesMax) return
+
+    const acquired = { ...lock, state: RecordState.ACQUIRED, deliveryCount: span.deliveryCount + 1 }
+    this.#eachWithin({ firstOffset: offset, lastOffset: offset }, (own) => ({ ...own, ...acquired }))
+  }
+
+  /** Updates the member's lock. Returns the delivery count, or a LockResult. */
+  hold(memberId: string, offset: number, lock: { readonly isWaiting: boolean; readonly lockEndMs?: number }): number {
+    if (offset < this.#startOffset || offset >= this.#endOffset) return LockResult.NOT_HELD
+
+    const { change, deliveryCount } = this.#spans[this.#findSpan(offset)]
+    if (change !== undefined) return LockResult.TRY_AGAIN
+    if (!this.#isHeldBy(memberId, offset, offset)) return LockResult.NOT_HELD
+
+    this.#eachWithin({ firstOffset: offset, lastOffset: offset }, (span) => ({ ...span, ...lock }))
+    return deliveryCount
+  }
+
+  findOffer(offset: number): Offer | undefined {
+    return this.#spans[this.#findSpan(offset)].offer
+  }
+
+  /** Releases an acquired record without counting its delivery. */
+  releaseOffered(offset: number, offer: Offer): void {
+    this.#eachWithin({ firstOffset: offset, lastOffset: offset }, (span) => ({ ...undelivered(span), offer }))
+  }
+
+  /** No handler was running a waiting record, so it did not cause the loss of its lock, and keeps its delivery. */
+  #releaseWaiting(isLost: (span: Span) => boolean): void {
+    this.#spans = this.#spans.map((span) =>
+      span.isWaiting && span.change === undefined && isLost(span) ? undelivered(span) : span
+    )
   }
 
   // ---- acknowledgement
@@ -411,6 +475,7 @@ export class SharedRecords {
 
   /** Begins to release all records that the member holds, or those of all members. */
   beginRelease(memberId: string | undefined, { deliveriesMax }: Pick<Limits, 'deliveriesMax'>): Change {
+    this.#releaseWaiting((span) => span.memberId === (memberId ?? span.memberId))
     const held = this.#spans.filter(
       (span) =>
         span.state === RecordState.ACQUIRED &&
@@ -472,6 +537,7 @@ export class SharedRecords {
    * Releases records whose lock has expired. Those without further deliveries are archived when the change is settled.
    */
   expire(nowMs: number, { deliveriesMax }: Pick<Limits, 'deliveriesMax'>): Change {
+    this.#releaseWaiting(({ lockEndMs }) => lockEndMs <= nowMs)
     const batches: StateBatch[] = []
     const deadLetters: DeadLetter[] = []
     const change: Change = { batches, deadLetters }
@@ -500,7 +566,8 @@ export class SharedRecords {
   // ---- spans
 
   #push(firstOffset: number, lastOffset: number, fields: Pick<Span, 'state' | 'deliveryCount'> & Partial<Span>): void {
-    this.#spans.push({ ...NOBODY, firstOffset, lastOffset, batchSize: lastOffset - firstOffset + 1, ...fields })
+    const batchSize = lastOffset - firstOffset + 1
+    this.#spans.push({ ...NOBODY, offer: undefined, firstOffset, lastOffset, batchSize, ...fields })
     this.#endOffset = lastOffset + 1
   }
 
@@ -600,6 +667,10 @@ function isFree({ state, change }: Span): boolean {
   return state === RecordState.AVAILABLE && change === undefined
 }
 
+function isFreeFor(span: Span, { isWithheld }: Pick<Limits, 'isWithheld'>): boolean {
+  return isFree(span) && (span.offer === undefined || isWithheld?.(span.offer) !== true)
+}
+
 function isDone({ state, change }: Span): boolean {
   return isFinal(state) && change === undefined
 }
@@ -643,6 +714,7 @@ function joined(ranges: readonly AcquiredRange[]): AcquiredRange[] {
       last !== undefined &&
       last.lastOffset + 1 === range.firstOffset &&
       last.deliveryCount === range.deliveryCount &&
+      last.attempts === range.attempts &&
       range.deliveryCount > 1
     if (isSame) result[result.length - 1] = { ...last, lastOffset: range.lastOffset }
     else result.push(range)

@@ -12,21 +12,12 @@ import { type DeadLetter, type DeadLetterSender, describeFailure, isTooLarge } f
 
 type AnyRecord = ConsumerRecord<unknown, unknown>
 
-const LOST_LOCK_PAUSE_MS = 1000
-
 /** A handler throws it when another attempt cannot help: the record skips its retries. */
 export class PermanentError extends Error {
   override name = 'PermanentError'
 }
 
-export const BEFORE_DEAD_LETTER = Symbol('beforeDeadLetter')
-
-/** An option of a run that is not public. A queue checks its topic of failed jobs with it. */
-export interface DeadLetterHook {
-  readonly [BEFORE_DEAD_LETTER]?: () => Promise<unknown>
-}
-
-export interface FailuresOptions extends Pick<RunOptions, 'retry' | 'deadLetter' | 'onFailure'>, DeadLetterHook {
+export interface FailuresOptions extends Pick<RunOptions, 'retry' | 'deadLetter' | 'onFailure'> {
   readonly world: World
   readonly groupId: string
   readonly loggerName: string
@@ -39,8 +30,13 @@ export interface FailedAttempt {
   readonly error: unknown
   /** From 1, and counted across retry topics. */
   readonly attempt: number
-  /** In a share group: resolves to false if the record has lost its lock. */
-  readonly confirmLock?: () => Promise<boolean>
+}
+
+/** What a queue knows about a failed job beyond its record. */
+export interface DeadLetterDetails {
+  readonly origin: Pick<AnyRecord, 'topic' | 'partition' | 'offset' | 'timestamp'>
+  readonly ownHeaders: DeadLetter['headers']
+  readonly errorHeaders: DeadLetter['headers']
 }
 
 export type NextStep =
@@ -72,25 +68,22 @@ export class Failures {
       return { kind: 'endRun' }
     }
 
-    // A record without its lock is delivered again. If it then succeeded, it would be both finished and failed.
-    if ((await failed.confirmLock?.()) === false) return this.#retryInPlace(failed, LOST_LOCK_PAUSE_MS)
-
     await this.sendDeadLetter(toTopicName(deadLetter), failed)
     return { kind: 'copied' }
   }
 
-  async sendDeadLetter(topic: string, failed: FailedAttempt): Promise<void> {
+  async sendDeadLetter(topic: string, failed: FailedAttempt, details?: DeadLetterDetails): Promise<void> {
     const { retries, groupId } = this.#options
     const { record, error, attempt } = failed
     const reason = describeFailure(error)
-    const origin = retries?.readOrigin(record) ?? record
+    const origin = details?.origin ?? retries?.readOrigin(record) ?? record
     if (origin.topic === topic) {
       throw invalidConfig(
         `This run reads its own dead letter topic ${topic}, and a record of it failed (${reason.message}): remove the topic from the subscription`
       )
     }
 
-    const ownHeaders = retries?.retryHeaders(record) ?? record.headers
+    const ownHeaders = details?.ownHeaders ?? retries?.retryHeaders(record) ?? record.headers
     const copy = { topic, key: record.rawKey, value: record.rawValue, headers: ownHeaders }
     const report = [
       { key: 'dlq.original.topic', value: origin.topic },
@@ -99,11 +92,11 @@ export class Failures {
       { key: 'dlq.group.id', value: groupId },
       { key: 'dlq.error.name', value: reason.name },
       { key: 'dlq.error.message', value: reason.message },
+      ...(details?.errorHeaders ?? []),
       { key: 'dlq.original.timestamp', value: String(origin.timestamp) },
       { key: 'dlq.attempts', value: String(attempt) }
     ]
 
-    await this.#options[BEFORE_DEAD_LETTER]?.()
     const hasFitted = await this.#sendIfItFits({ ...copy, headers: [...ownHeaders, ...report] })
     if (!hasFitted) await this.#sendInTwo(record, copy, report)
     this.#report(failed, { next: 'deadLetter', topic })
@@ -132,8 +125,12 @@ export class Failures {
     return { kind: 'copied' }
   }
 
-  #retryInPlace(failed: FailedAttempt, delayMs: number): NextStep {
+  reportRetry(failed: FailedAttempt): void {
     this.#report(failed, { next: 'retry' })
+  }
+
+  #retryInPlace(failed: FailedAttempt, delayMs: number): NextStep {
+    this.reportRetry(failed)
     return { kind: 'retry', delayMs }
   }
 
@@ -150,7 +147,7 @@ export class Failures {
     }
 
     // The report has a key of its own, so that compaction keeps both records.
-    await this.#send({
+    await this.send({
       topic,
       partition: 0,
       key: Buffer.from(describeRecord(record)),
@@ -164,7 +161,7 @@ export class Failures {
 
   async #sendIfItFits(letter: DeadLetter): Promise<boolean> {
     try {
-      await this.#send(letter)
+      await this.send(letter)
       return true
     } catch (error) {
       if (isTooLarge(error)) return false
@@ -172,7 +169,7 @@ export class Failures {
     }
   }
 
-  #send(letter: DeadLetter): Promise<unknown> {
+  send(letter: DeadLetter): Promise<unknown> {
     const { createSender } = this.#options
     if (createSender === undefined)
       throw invalidConfig('Dead letters and retry topics need a consumer created by a Kafka object')

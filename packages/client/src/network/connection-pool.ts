@@ -11,7 +11,8 @@ import type { Endpoint } from './bootstrap.ts'
 import type { KnownGeneration } from './generation.ts'
 import { type Backoff, backoffMs, sleep, unlessAborted } from './retry.ts'
 
-export type Purpose = 'data' | 'coordinator'
+const PURPOSES = ['data', 'coordinator', 'longPoll'] as const
+export type Purpose = (typeof PURPOSES)[number]
 
 export interface PoolOptions {
   readonly world: World
@@ -101,14 +102,14 @@ export class ConnectionPool {
   retain(endpoints: Iterable<Endpoint>): void {
     const wanted = new Set<string>()
     for (const endpoint of endpoints) {
-      for (const purpose of ['data', 'coordinator'] as const) wanted.add(connectionKey(endpoint, purpose))
+      for (const purpose of PURPOSES) wanted.add(connectionKey(endpoint, purpose))
     }
     for (const [key, slot] of this.#slots) {
       if (wanted.has(key) || slot.opening !== undefined || (slot.connection?.inFlight ?? 0) > 0) continue
       this.#slots.delete(key)
       slot.connection?.close()
       const address = key.slice(key.indexOf('@') + 1)
-      if (!this.#slots.has(`data@${address}`) && !this.#slots.has(`coordinator@${address}`))
+      if (!PURPOSES.some((purpose) => this.#slots.has(`${purpose}@${address}`)))
         this.#options.metrics.forgetNode(address)
     }
   }

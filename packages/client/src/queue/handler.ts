@@ -1,24 +1,24 @@
 // Translates the handler and the options of `work` into those of a share consumer's `run`, which is the worker's loop.
 import { errorText } from '@odradek/base'
-import { DELIVER_AT_HEADER } from '@odradek/protocol'
 import type { World } from '@odradek/world'
 import type { ConsumerRecord } from '../consumer/record.ts'
 import { backoff } from '../consumer/run/run.ts'
-import { BEFORE_DEAD_LETTER, type DeadLetterHook, PermanentError } from '../failures/failures.ts'
+import { PermanentError } from '../failures/failures.ts'
 import { linked } from '../network/retry.ts'
-import type { ShareHandler, ShareRunOptions } from '../share/options.ts'
+import type { ShareHandler } from '../share/options.ts'
+import { QUEUE_STORE, type QueueStore, type WorkerRunOptions } from '../share/worker/job-store.ts'
 import { type Job, jobId, toKeyText } from './jobs.ts'
+import { callerHeaders, readRetryState } from './retry-header.ts'
 import type { JobHandler, WorkOptions } from './work-options.ts'
 
 const DEFAULT_ATTEMPTS = 5
 const DEFAULT_BACKOFF = { initialMs: 1000, maxMs: 60_000 }
 
-/** `prepareFailing` checks the topic of failed jobs, which a dead letter would otherwise create with a retention. */
 export function toRunOptions<V>(
   options: WorkOptions,
   failedTopic: string,
-  prepareFailing: () => Promise<unknown>
-): ShareRunOptions<string, V> & DeadLetterHook {
+  store: QueueStore
+): WorkerRunOptions<string, V> {
   const { concurrency, signal, endTimeoutMs, attempts = DEFAULT_ATTEMPTS, onFailure } = options
   const { initialMs = DEFAULT_BACKOFF.initialMs, maxMs = Math.max(DEFAULT_BACKOFF.maxMs, initialMs) } =
     options.backoff ?? {}
@@ -29,8 +29,7 @@ export function toRunOptions<V>(
     endTimeoutMs,
     retry: backoff(attempts - 1, { initialMs, maxMs }),
     deadLetter: failedTopic,
-    // The worker's upkeep repeats a check that fails here, and reports it.
-    [BEFORE_DEAD_LETTER]: () => prepareFailing().catch(() => {}),
+    [QUEUE_STORE]: store,
     onFailure(error, record, { attempt, next }) {
       const key = toKeyText(record.rawKey)
       return onFailure?.(error, { id: jobId(record), key, attempt, isFinal: next === 'deadLetter' })
@@ -39,24 +38,26 @@ export function toRunOptions<V>(
 }
 
 interface Hooks {
+  readonly queue: string
   /** False for a serde that loads schemas. It may read at the next attempt what it cannot read now. */
   readonly isReadingPure: boolean
   readonly onJob: () => void
   readonly markResolved: (id: string) => Promise<void>
 }
 
-/** The result of `handler` is dropped, because `run` would take the text 'reject' for a verdict. */
-export function toShareHandler<V>(
-  handler: JobHandler<V>,
-  { isReadingPure, onJob, markResolved }: Hooks
-): ShareHandler<string, V> {
+/** The result of `handler` is dropped, because `run` would take the string 'reject' for a verdict. */
+export function toShareHandler<V>(handler: JobHandler<V>, hooks: Hooks): ShareHandler<string, V> {
   return async (record, context) => {
-    onJob()
-    const wasDeliveredBefore = (record.deliveryCount ?? 1) > context.attempt
-    await handler(readJob(record, isReadingPure), context)
+    hooks.onJob()
+    const hasCrashed = (record.deliveryCount ?? 1) > 1 || (readRetryState(record.headers)?.crashes ?? 0) > 0
+    await handler(readJob(record, hooks), context)
+    if (!hasCrashed) return
 
-    // The earlier worker may have written a dead letter just before it died, which must not be retried now.
-    if (wasDeliveredBefore) await markResolved(jobId(record))
+    // An earlier worker may have written a dead letter just before it crashed, which must not be retried now.
+    // A worker of release 0.5 identifies a retry by its own record instead of the job's first one.
+    const { partition, offset, timestamp } = record
+    const ids = new Set([jobId(record), jobId({ partition, offset, timestamp })])
+    await Promise.all(Array.from(ids, (id) => hooks.markResolved(id)))
   }
 }
 
@@ -84,13 +85,14 @@ export function withTimeLimit<V>(world: World, handler: JobHandler<V>, timeoutMs
   }
 }
 
-/** Throws a PermanentError for a record that is no job of this queue. */
-function readJob<V>(record: ConsumerRecord<string, V>, isReadingPure: boolean): Job<V> {
+/** Throws a PermanentError for a record that is not a job of this queue. */
+function readJob<V>(record: ConsumerRecord<string, V>, { queue, isReadingPure }: Hooks): Job<V> {
   try {
-    const { rawKey, value, timestamp } = record
-    const headers = record.headers.filter(({ key }) => key !== DELIVER_AT_HEADER)
+    const { rawKey, value } = record
+    const { timestamp } = readRetryState(record.headers) ?? record
+    const headers = callerHeaders(record.headers)
     if (value === null) throw new Error('its value is null')
-    return { id: jobId(record), value, key: toKeyText(rawKey), rawKey, headers, timestamp }
+    return { id: jobId(record), queue, value, key: toKeyText(rawKey), rawKey, headers, timestamp }
   } catch (cause) {
     if (!isReadingPure && record.rawValue !== null) throw cause
     throw new PermanentError(`The job cannot be read: ${errorText(cause)}`, { cause })

@@ -2,16 +2,19 @@
 import { isUtf8 } from 'node:buffer'
 import type { RecordHeader } from '@odradek/protocol'
 import type { Deserializer } from '../serdes/serde.ts'
+import { type JobOrigin, readRetryState, withoutRetryHeader } from './retry-header.ts'
 
 export interface Job<V> {
   /** The same in every attempt and worker. `retryFailed` adds a job with a new id. */
   readonly id: string
+  /** The name of the queue. A worker always sets it. */
+  readonly queue?: string
   readonly value: V
   /** null also for a key that is not UTF-8, which only another producer can write. */
   readonly key: string | null
   readonly rawKey: Buffer | null
   readonly headers: readonly RecordHeader[]
-  /** The timestamp of the job's record, ms. */
+  /** The timestamp of the job's first record, ms. */
   readonly timestamp: number
 }
 
@@ -43,8 +46,9 @@ export interface FailedJob<V> extends ListedJob<V> {
 
 export interface JobCounts {
   readonly waiting: number
-  /** Jobs that workers hold: they run, or wait for their next attempt. */
+  /** Jobs that workers hold. They are running, or their retry could not be stored and waits in memory. */
   readonly active: number
+  /** Jobs that are not due yet, including retries in backoff. */
   readonly delayed: number
   readonly failed: number
   /** False on Apache Kafka. There `waiting` also counts active jobs, aborted ones and the markers of transactions. */
@@ -57,7 +61,8 @@ export interface RawJob extends Pick<Job<unknown>, 'headers' | 'timestamp'> {
 }
 
 /** The timestamp is a part of the id, because offsets repeat in a topic that is deleted and created again. */
-export function jobId({ partition, offset, timestamp }: Record<'partition' | 'offset' | 'timestamp', number>): string {
+export function jobId(record: JobOrigin & Partial<Pick<RawJob, 'headers'>>): string {
+  const { partition, offset, timestamp } = readRetryState(record.headers ?? []) ?? record
   return `${partition}-${offset}-${timestamp}`
 }
 
@@ -66,7 +71,9 @@ export function toKeyText(key: Buffer | null): string | null {
 }
 
 export async function toListedJob<V>(raw: RawJob, serde: Deserializer<V>, topic: string): Promise<ListedJob<V>> {
-  const { key, value: rawValue, headers, timestamp } = raw
+  const { key, value: rawValue } = raw
+  const { timestamp } = readRetryState(raw.headers) ?? raw
+  const headers = withoutRetryHeader(raw.headers)
   const value = await readValue(raw, serde, topic).catch(() => undefined)
   return { key: toKeyText(key), rawKey: key, value, rawValue, headers, timestamp }
 }

@@ -1,4 +1,4 @@
-// The unfinished jobs that workers have set aside. The broker counts their records as finished.
+// The unfinished jobs that workers have parked. The broker counts their records as finished.
 import { ErrorCode } from '@odradek/protocol'
 import type { UnfinishedRecord } from '../admin/backlog.ts'
 import { ParkingLog } from '../share/worker/apache/parking-log.ts'

@@ -5,9 +5,12 @@ import type { Job } from './jobs.ts'
 import { requireCount, requireOptions } from './options.ts'
 
 export interface JobContext {
-  /** Aborts at the time limit, and when the worker stops. A handler that gives up must throw. */
+  /**
+   * Aborts when the worker is losing the job: its lock is lost, `timeoutMs` is over, or the shutdown grace period has
+   * ended. A handler that gives up must throw.
+   */
   readonly signal: AbortSignal
-  /** Starts at 1 with each delivery, so that a restart of the worker or of the broker costs no attempt. */
+  /** Starts at 1, and continues across workers. A crash, a shutdown or a lost lock does not use an attempt. */
   readonly attempt: number
 }
 
@@ -26,7 +29,7 @@ export interface WorkOptions {
   readonly concurrency?: number
   /** How often a job is tried before it is kept as failed. A `PermanentError` fails it at once. Default 5. */
   readonly attempts?: number
-  /** `{ initialMs, maxMs }`: the pause after a failed attempt, which doubles each time. Default: from 1 s to 60 s. */
+  /** `{ initialMs, maxMs }`: the exponential backoff after a failed attempt. Default: from 1 s to 60 s. */
   readonly backoff?: { readonly initialMs?: number; readonly maxMs?: number }
   /** The time limit of one attempt. Then its signal aborts, and it fails with a TimeoutError. Default: none. */
   readonly timeoutMs?: number

@@ -2,7 +2,7 @@
 import { errorText } from '@odradek/base'
 import { ErrorCode } from '@odradek/protocol'
 import { toKafkaError } from '../errors.ts'
-import { linked, unlessAborted } from '../network/retry.ts'
+import { linked } from '../network/retry.ts'
 import { aKind, invalidConfig } from '../options.ts'
 import type { Producer } from '../producer/producer.ts'
 import type { ShareConsumer } from '../share/share-consumer.ts'
@@ -10,6 +10,7 @@ import type { Topic } from '../topic.ts'
 import { hasErrorCode, lacksRight, type QueueContext, warn } from './context.ts'
 import { createMark } from './failed-log.ts'
 import { toRunOptions, toShareHandler, withTimeLimit } from './handler.ts'
+import { RetryStore } from './retry-store.ts'
 import type { Setup } from './setup.ts'
 import { awaitSetup, keepUp } from './upkeep.ts'
 import { checkWorkOptions, type JobHandler, type WorkOptions } from './work-options.ts'
@@ -26,30 +27,33 @@ interface WorkerHost<V> {
   readonly producer: () => Producer
 }
 
+/** The longest wait of an idle worker's fetch. A new job ends the wait immediately. */
+const LONG_POLL_MS = 10_000
+
 export async function runWorker<V>(host: WorkerHost<V>, handler: JobHandler<V>, options: WorkOptions): Promise<void> {
   if (typeof handler !== 'function') throw invalidConfig(`work() takes a function, not ${aKind(handler)}`)
   const context = host.context
   const { groupId, failedTopic } = context.layout
   const checked = checkWorkOptions(options)
-  const prepareFailing = () => unlessAborted(host.setup.prepareAdding('failed'), controller.signal)
-  const runOptions = toRunOptions<V>(checked, failedTopic, prepareFailing)
+  const runOptions = toRunOptions<V>(checked, failedTopic, new RetryStore(context, host.setup))
   const limited = withTimeLimit(context.cluster.world, handler, checked.timeoutMs)
   const firstJob = Promise.withResolvers<void>()
   const shareHandler = toShareHandler(limited, {
+    queue: context.layout.name,
     isReadingPure: host.topic.value.load === undefined,
     onJob: firstJob.resolve,
     markResolved: (id) => markResolved(host, id)
   })
   host.closed.throwIfAborted()
 
-  const consumer = context.clients.shareConsumer({ groupId })
+  const consumer = context.clients.shareConsumer({ groupId, fetchMaxWaitMs: LONG_POLL_MS })
   const { controller, unlink } = linked(options.signal, host.closed)
   host.workers.add(consumer)
   try {
     await awaitSetup(context, host.setup, controller.signal)
     void keepUp(context, host.setup, firstJob.promise, controller.signal)
     await consumer.run(host.topic, shareHandler, runOptions).catch(async (error) => {
-      // The check of the start names a right that was withdrawn since.
+      // Repeat the startup check, which reports the permission that was revoked.
       if (hasErrorCode(error, ErrorCode.TOPIC_AUTHORIZATION_FAILED)) await host.setup.prepareWorking()
       if (!hasErrorCode(error, ErrorCode.GROUP_AUTHORIZATION_FAILED)) throw error
       throw lacksRight(context, error.errorCode, `Read on the group ${groupId}`)

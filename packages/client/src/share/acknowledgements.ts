@@ -19,7 +19,7 @@ export interface AcknowledgementRun {
   readonly type: number
   /** Acquired, but never delivered. */
   readonly isUnseen: boolean
-  /** For a renewal: Odradek stores the delivery, so that it counts under the next leader too. */
+  /** For a renewal: a broker of release 0.5 stores the delivery, so that it counts under the next leader too. */
   readonly isStored?: boolean
 }
 

@@ -1,6 +1,6 @@
 // The records of one partition in one response to ShareFetch. The data may contain more records than this consumer has
 // acquired, and an acquired offset may have no record (a gap, which is reported to the broker). Synchronous and lazy.
-import type { ShareFetchResponse } from '@odradek/protocol'
+import { ExtensionTag, readExtension, type ShareFetchResponse } from '@odradek/protocol'
 import type { Taken } from '../consumer/consumer-records.ts'
 import { type Deserializers, FetchedRecords } from '../consumer/fetch/fetched-records.ts'
 import { PartitionState } from '../consumer/fetch/partition-state.ts'
@@ -51,7 +51,7 @@ export class AcquiredRecords {
     const ranges = this.#ranges
     const hooks = {
       onAck: (offset: number) => options.onAck(partition, offset),
-      deliveryCountOf: (offset: number) => findDeliveryCount(ranges, offset)
+      deliveryCountOf: (offset: number) => findRange(ranges, offset)?.deliveryCount ?? 1
     }
     const settings = { ...options, isReadCommitted: false }
     this.#fetched = new FetchedRecords(
@@ -62,6 +62,13 @@ export class AcquiredRecords {
       hooks
     )
     this.sizeInBytes = this.#fetched.sizeInBytes
+  }
+
+  /** The failed attempts of a record that another worker has offered. */
+  readAttempts(offset: number): number {
+    const range = findRange(this.#ranges, offset)
+    const data = range && readExtension(range, ExtensionTag.SHARE_LOCKS)
+    return data?.length === 4 ? data.readUInt32BE() : 0
   }
 
   get isDrained(): boolean {
@@ -149,7 +156,7 @@ function inOrder(ranges: Ranges): Ranges {
   })
 }
 
-function findDeliveryCount(ranges: Ranges, offset: number): number {
+function findRange(ranges: Ranges, offset: number): Ranges[number] | undefined {
   let low = 0
   let high = ranges.length - 1
   while (low < high) {
@@ -157,5 +164,5 @@ function findDeliveryCount(ranges: Ranges, offset: number): number {
     if (ranges[middle].firstOffset <= offset) low = middle
     else high = middle - 1
   }
-  return ranges[low]?.deliveryCount ?? 1
+  return ranges[low]
 }

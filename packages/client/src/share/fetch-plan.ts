@@ -1,6 +1,6 @@
 // Divides the number of records that a worker may lock among the leaders, and chooses how long each fetch may wait.
-// Synchronous. A fetch cannot be called back: until it returns, it keeps its part of that number, and the
-// acknowledgements for its leader wait behind it.
+// Synchronous. Until a fetch returns, it keeps its part of that number, and the acknowledgements for its leader wait
+// behind it. Only Odradek can interrupt a fetch, so only there does an idle worker use long polls.
 
 export interface Demand {
   /** The number of further records that may be locked, over all leaders. */
@@ -26,11 +26,21 @@ export interface FetchLimits {
 }
 
 const WAIT_MS_MIN = 10
-const WAIT_MS_MAX = 500
+export const WAIT_MS_MAX = 500
+const IDLE_AFTER_MS = 3000
 /** The longest wait when there is not room to ask all leaders at once, so that they take turns. */
 const TURN_MS = 150
 /** How often leaders without records are asked while another has a backlog. */
 const PROBE_MS = 200
+
+export function isIdle({ room, holdsRecords, quietMs }: Demand): boolean {
+  return room > 0 && !holdsRecords && quietMs >= IDLE_AFTER_MS
+}
+
+/** Asks every leader for one record. If several respond, the worker returns the surplus without using a delivery. */
+export function planLongPolls<L extends LeaderLoad>(leaders: readonly L[], maxWaitMs: number): Map<L, FetchLimits> {
+  return new Map(leaders.filter(({ isReady }) => isReady).map((leader) => [leader, { maxRecords: 1, maxWaitMs }]))
+}
 
 /** `reserved` is the number of records that fetches in flight may still bring. */
 export function planFetches<L extends LeaderLoad>(

@@ -28,7 +28,7 @@ export interface AcknowledgedOffsets extends TopicPartition {
 }
 
 /**
- * Called when the broker has answered an acknowledgement. After an error the records are redelivered, possibly to
+ * Called when the broker has responded to an acknowledgement. After an error the records are redelivered, possibly to
  * another consumer.
  */
 export type AcknowledgementCommitCallback = (acknowledged: AcknowledgedOffsets, error: KafkaError | undefined) => void
@@ -45,9 +45,9 @@ export interface ShareStreamOptions {
 
 /** A test that calls a handler directly can pass `{ signal, attempt: 1 }`. */
 export interface ShareHandlerContext {
-  /** Aborts when the run ends. */
+  /** Aborts if the run stops, or the worker loses the job's lock, while the handler is running. */
   readonly signal: AbortSignal
-  /** Starts at 1 in each worker, and continues across retry topics. */
+  /** Starts at 1. It continues across retry topics, but an in-memory count restarts when its worker stops. */
   readonly attempt: number
 }
 
@@ -62,11 +62,11 @@ export interface ShareRunOptions<K = Buffer, V = Buffer> {
   readonly concurrency?: number
   /**
    * `backoff(count)` or `retryTopics(…)`; a `PermanentError` skips them. A job waits for its retry under its lock, and
-   * takes no handler. Default: none with `deadLetter`, else until the job succeeds, with pauses from 100 ms to 30 s.
+   * takes no handler. Default: none with `deadLetter`, else until the job succeeds, with backoff from 100 ms to 30 s.
    */
   readonly retry?: RunOptions['retry']
   /**
-   * The topic for jobs that fail finally or keep killing their workers, with the same headers as for a consumer.
+   * The topic for jobs that fail finally or keep crashing their workers, with the same headers as for a consumer.
    * Without it a final failure ends the run.
    */
   readonly deadLetter?: RunOptions['deadLetter']

@@ -18,7 +18,6 @@ import { isRetryTopics, type RetryTopicsRun, withRetryTopics } from '../consumer
 import type { PollOptions } from '../consumer/types.ts'
 import { closedError, illegalState, type KafkaError, timedOut, toKafkaError } from '../errors.ts'
 import type { DeadLetterSender } from '../failures/copies.ts'
-import { BEFORE_DEAD_LETTER, Failures } from '../failures/failures.ts'
 import { MeasuredClient } from '../metrics/measured-client.ts'
 import { Closing } from '../network/closing.ts'
 import type { Cluster } from '../network/cluster.ts'
@@ -26,26 +25,22 @@ import { END_TIMEOUT_MS, Ending, workBudgetMs } from '../network/ending.ts'
 import { endsWithin, unlessAborted } from '../network/retry.ts'
 import { invalidConfig } from '../options.ts'
 import type { Topic } from '../topic.ts'
-import { type CallOptions, partitionKey, type TopicPartition, toTopicName } from '../types.ts'
+import { type CallOptions, partitionKey, type TopicPartition } from '../types.ts'
 import type { Acknowledgement } from './acknowledgements.ts'
 import type { AcknowledgementCommitCallback, ShareHandler, ShareRunOptions, ShareStreamOptions } from './options.ts'
 import { ShareFetcher } from './share-fetcher.ts'
 import { ShareMembership } from './share-membership.ts'
 import { shareMetrics } from './share-metrics.ts'
-import type { SharePartition } from './share-partition.ts'
+import type { AnyRecord, SharePartition } from './share-partition.ts'
 import { listUnfinished } from './unfinished-offsets.ts'
 import { ParkingLot, type ParkingLotOptions } from './worker/apache/parking-lot.ts'
-import {
-  type AnyRunOptions,
-  checkRetryTopics,
-  checkRunOptions,
-  HandlerRunner,
-  retryOrDefault
-} from './worker/handler-runner.ts'
-import { LOGGER } from './worker/job.ts'
-import { Rescue } from './worker/rescue.ts'
+import { BrokerLock, type Delivery, LOGGER } from './worker/delivery.ts'
+import type { Acquired } from './worker/executor.ts'
+import { checkRetryTopics, checkRunOptions, HandlerRunner } from './worker/handler-runner.ts'
+import { JobStore, QUEUE_STORE, type WorkerRunOptions } from './worker/job-store.ts'
+import type { JobRunner } from './worker/runner.ts'
 import { StreamRunner } from './worker/stream-runner.ts'
-import { type Arrival, type JobRunner, ShareWorker } from './worker/worker.ts'
+import { ShareWorker } from './worker/worker.ts'
 
 export interface ShareConsumerInit {
   readonly cluster: Cluster
@@ -59,10 +54,8 @@ export interface ShareConsumerInit {
 interface Work {
   readonly worker: ShareWorker
   readonly isStream: boolean
-  readonly failures: Failures
-  readonly aside: ParkingLot | undefined
   readonly unlink: () => void
-  /** Resolves when all its jobs are acknowledged or given back. */
+  /** Resolves when all its jobs are acknowledged or released. */
   settled?: Promise<void>
 }
 
@@ -71,7 +64,7 @@ export type ShareSubscribeTo = Exclude<SubscribeTo, RegExp | { readonly regex: s
 type Typed<K, V> = Topic<K, V, never, never> | ShareSubscribeTo
 
 const POLL_TIMEOUT_MS = 1000
-const LEFT_ALONE =
+const LEAVE_FAILED =
   'The coordinator could not be notified that this member left, and may not have its last acknowledgements'
 
 export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implements AsyncDisposable {
@@ -172,14 +165,14 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
     const work = this.#work
     const left =
       work === undefined ? this.#unsubscribe(ending) : this.#settle(work, ending).then(() => this.#unsubscribe(ending))
-    await unlessAborted(left, signal).finally(() => ending.done(LEFT_ALONE))
+    await unlessAborted(left, signal).finally(() => ending.done(LEAVE_FAILED))
   }
 
   async #unsubscribe({ signal, leftMs: timeoutMs }: Ending): Promise<void> {
     const isSubscribed = this.#subscriber.isAutomatic
     this.#pollTimer.cancel()
     this.#subscriber.unsubscribe()
-    this.#giveBack()
+    this.#releaseAll()
     await this.#flush('Committing acknowledgements', { timeoutMs, signal }).finally(
       () => isSubscribed && this.#membership.leave({ signal })
     )
@@ -212,10 +205,11 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
   acknowledge(record: TopicPartition & { readonly offset: number }, type: Acknowledgement = 'accept'): void {
     const { topic, partition, offset } = record
     const key = partitionKey(topic, partition)
-    const isHolder = (each: SharePartition) => each.key === key && each.holds(offset)
-    const holder = [...this.#fetcher.partitions()].find(isHolder) ?? this.#work?.aside?.locks().find(isHolder)
-    if (holder === undefined) throw illegalState(`The record ${key} at offset ${offset} is not held by this consumer`)
-    this.#acknowledge(holder, offset, type)
+    const delivery = this.#work?.worker.deliveries.findByTopicName(record)
+    const holder = [...this.#fetcher.partitions()].find((each) => each.key === key && each.holds(offset))
+    if (delivery !== undefined) this.#acknowledgeJob(delivery, type)
+    else if (holder !== undefined) this.#acknowledge(holder, offset, type)
+    else throw illegalState(`The record ${key} at offset ${offset} is not held by this consumer`)
   }
 
   /**
@@ -270,7 +264,7 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
     handler: ShareHandler<NoInfer<SK>, NoInfer<SV>>,
     options: ShareRunOptions<SK, SV> = {}
   ): Promise<void> {
-    const untyped = options as AnyRunOptions
+    const untyped = options as WorkerRunOptions
     checkRunOptions(untyped)
     this.#ensureOpen()
 
@@ -290,7 +284,7 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
         const running = this.#run(handler as ShareHandler<unknown, unknown>, untyped, retries, to !== undefined)
 
         // Only a queue passes this option. It uses no retry topics, so there are none to look for.
-        if (BEFORE_DEAD_LETTER in options) return await running
+        if (QUEUE_STORE in options) return await running
         await withFormerRetryTopics(running, {
           cluster: this.#cluster,
           subscriber: this.#subscriber,
@@ -331,22 +325,23 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
 
   async #run(
     handler: ShareHandler<unknown, unknown>,
-    options: AnyRunOptions,
+    options: WorkerRunOptions,
     retries: RetryTopicsRun | undefined,
     ownsSubscription: boolean
   ): Promise<void> {
     const { endTimeoutMs = END_TIMEOUT_MS } = options
     const closing = this.#closing
-    const failures = this.#createFailures(options, retries)
-    const runner = new HandlerRunner({ cluster: this.#cluster, closing, handler, options, failures, retries })
-    const work = this.#beginWork(runner, failures, options)
+    const store = this.#createStore(options, retries)
+    const runner = new HandlerRunner({ cluster: this.#cluster, closing, handler, options, store })
+    const work = this.#beginWork(runner, store, options)
     const { worker } = work
     closing.runTimeoutMs = options.endTimeoutMs
 
-    await worker.stopped
+    await worker.drain.stopped
     const deadlineMs = this.#deadline(endTimeoutMs)
     const workMs = workBudgetMs(endTimeoutMs)
-    const isInTime = await closing.awaitHandlers(worker.drained, workMs)
+    if (this.#closed === undefined) worker.drain.setDeadline(workMs)
+    const isInTime = await closing.awaitHandlers(worker.drain.drained, workMs)
     if (!isInTime && worker.hasOverdueHandlers && this.#closed === undefined) {
       worker.fail(timedOut('Ending handlers that still run', workMs))
     }
@@ -363,9 +358,9 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
 
     const isManual = options.ack === 'manual'
     const runner = new StreamRunner({ isManual, unacknowledgedMax: this.#settings['max.poll.records'] })
-    const work = this.#beginWork(runner, this.#createFailures({}, undefined), options)
+    const work = this.#beginWork(runner, this.#createStore({}, undefined), options)
     const { worker } = work
-    void worker.stopped.then(() => runner.stop())
+    void worker.drain.stopped.then(() => runner.stop())
 
     try {
       for (let record = await runner.next(); record !== undefined; record = await runner.next()) {
@@ -377,41 +372,34 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
       this.#loopRecord = undefined
       worker.stop()
       runner.leave()
-      await worker.drained
+      await worker.drain.drained
       await this.#endWork(work, ownsSubscription, END_TIMEOUT_MS)
     }
   }
 
-  #createFailures(options: AnyRunOptions, retries: RetryTopicsRun | undefined): Failures {
-    return new Failures({
-      ...options,
-      retry: retryOrDefault(options),
-      world: this.#cluster.world,
-      groupId: this.#groupId,
-      loggerName: LOGGER,
-      retries,
-      createSender: this.#deadLetters
-    })
+  #createStore(options: WorkerRunOptions, retries: RetryTopicsRun | undefined): JobStore {
+    const createSender = this.#deadLetters
+    return new JobStore({ cluster: this.#cluster, groupId: this.#groupId, options, retries, createSender })
   }
 
-  #beginWork(runner: JobRunner, failures: Failures, { signal, deadLetter }: AnyRunOptions): Work {
+  #beginWork(runner: JobRunner, store: JobStore, { signal, [QUEUE_STORE]: queue }: WorkerRunOptions): Work {
     this.#requireNoWork()
     this.#requireReadable()
     this.#requireAcknowledged()
 
     const isRecordLimit = this.#settings['share.acquire.mode'].toLowerCase() === 'record_limit'
-    const deadLetterTopic = deadLetter === undefined ? undefined : toTopicName(deadLetter)
-    const aside = this.#createAside()
+    const parking = this.#createParkingLot()
     const worker = new ShareWorker({
       cluster: this.#cluster,
       closing: this.#closing,
       groupId: this.#groupId,
       fetcher: this.#fetcher,
       runner,
-      rescue: new Rescue({ cluster: this.#cluster, failures, deadLetterTopic }),
-      aside,
+      store,
+      parking,
+      isQueue: queue !== undefined,
       prefetchMax: isRecordLimit ? 0 : this.#settings['max.poll.records'] - 1,
-      takeArrival: () => this.#takeArrival(aside)
+      takeAcquired: () => this.#takeAcquired(parking)
     })
 
     const onAbort = (): void => worker.stop(signal?.reason)
@@ -421,8 +409,6 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
     this.#work = {
       worker,
       isStream: runner instanceof StreamRunner,
-      failures,
-      aside,
       unlink: () => signal?.removeEventListener('abort', onAbort)
     }
     this.#fetcher.workerSinceMs = this.#cluster.world.clock.now()
@@ -432,7 +418,7 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
     return this.#work
   }
 
-  #createAside(): ParkingLot | undefined {
+  #createParkingLot(): ParkingLot | undefined {
     const createSender = this.#deadLetters
     const createReader = this.#createReader
     if (createSender === undefined || createReader === undefined) return undefined
@@ -445,25 +431,40 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
       deserializersOf: this.#deserializers.find,
       createSender,
       createReader,
-      onAck: (partition, offset) => this.#acknowledge(partition, offset, 'accept'),
+      onAck: (id, offset) => this.#acknowledgeJob(this.#work?.worker.deliveries.find(id, offset), 'accept'),
       wake: () => this.#wait.wake()
     })
   }
 
-  #takeArrival(aside: ParkingLot | undefined): Arrival | undefined {
-    const deserializersOf = this.#deserializers.find
-    const arrived = takeClaimed(aside) ?? this.#fetcher.takeArrived(deserializersOf)
+  #takeAcquired(parking: ParkingLot | undefined): Acquired[] | undefined {
+    const claimed = parking?.takeClaimed()
+    if (claimed !== undefined) {
+      const { record } = claimed
+      const taken = { state: new PartitionState(record.topic, record.partition), from: 0, to: 1 }
+      return [{ ...claimed, inheritedAttempts: 0, loading: this.#loadSchemas([record], taken) }]
+    }
+
+    const arrived = this.#fetcher.takeArrived(this.#deserializers.find)
     if (arrived === undefined) {
       this.#metrics.polled()
       this.#wait.throwPending()
       return undefined
     }
 
-    const { partition, records, taken } = arrived
-    const { world, requestTimeoutMs } = this.#cluster
-    const loading = warmUp(records, [taken], deserializersOf)
+    const { acquired, records, taken } = arrived
+    const loading = this.#loadSchemas(records, taken)
+    return records.map((record) => ({
+      record,
+      lock: new BrokerLock(acquired.partition, record),
+      inheritedAttempts: acquired.readAttempts(record.offset),
+      loading
+    }))
+  }
+
+  #loadSchemas(records: readonly AnyRecord[], taken: Taken): Promise<unknown> | undefined {
+    const loading = warmUp(records, [taken], this.#deserializers.find)
     this.#metrics.handedOut(records.length)
-    return { partition, records, loading: loading && endsWithin(world, loading, requestTimeoutMs) }
+    return loading && endsWithin(this.#cluster.world, loading, this.#cluster.requestTimeoutMs)
   }
 
   /** Ends a run or stream whose worker has stopped, and throws the error that stopped it. */
@@ -475,27 +476,24 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
       if (this.#closed !== undefined) await this.#closed
       else if (ownsSubscription) await this.#unsubscribe(ending)
       else {
-        this.#giveBack()
+        this.#releaseAll()
         await this.#flush('Committing acknowledgements', { timeoutMs: ending.leftMs, signal: ending.signal })
       }
     } catch (error) {
       if (!ending.signal.aborted) work.worker.fail(error)
     }
 
-    ending.done(this.#closed === undefined ? LEFT_ALONE : undefined)
+    ending.done(this.#closed === undefined ? LEAVE_FAILED : undefined)
     this.#wait.onWake(undefined)
     this.#work = undefined
-    if (work.worker.failure !== undefined) throw work.worker.failure.error
+    if (work.worker.drain.failure !== undefined) throw work.worker.drain.failure.error
   }
 
-  /** Ends the worker without waiting for its handlers, and gives back or copies its unfinished jobs. Idempotent. */
+  /** Ends the worker without waiting for its handlers, and releases or copies its unfinished jobs. Idempotent. */
   #settle(work: Work, ending: Ending): Promise<void> {
-    const { worker, failures } = work
     const settle = async (): Promise<void> => {
       work.unlink()
-      await worker.end(ending.signal)
-      // A copy that is still unsent belongs to a job that was given back.
-      await failures.close(0)
+      await work.worker.exit(ending.signal)
 
       // The acknowledgement of a job waits for the response to its renewal.
       const isRenewing = [...this.#fetcher.partitions()].some((partition) => partition.isRenewing)
@@ -609,17 +607,23 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
         'Acknowledgement is implicit here: set share.acknowledgement.mode to explicit, or use stream or run'
       )
 
-    // A worker renews its locks by itself.
     if (this.#work === undefined) partition.acknowledge(offset, type)
-    else if (type !== 'renew') this.#work.worker.acknowledge(partition, offset, type)
+    else this.#acknowledgeJob(this.#work.worker.deliveries.find(partition.id, offset), type)
+  }
 
+  #acknowledgeJob(delivery: Delivery | undefined, type: Acknowledgement): void {
+    // A worker renews its locks by itself.
+    if (delivery === undefined || type === 'renew') return
+    this.#work?.worker.acknowledge(delivery, type)
+
+    const { topic, partition, offset } = delivery.record
     const current = this.#loopRecord
-    const isCurrent = current?.offset === offset && partitionKey(current.topic, current.partition) === partition.key
-    if (isCurrent && type !== 'renew') this.#closing.onLoopRecord('acknowledged')
+    const isCurrent = current?.offset === offset && current.topic === topic && current.partition === partition
+    if (isCurrent) this.#closing.onLoopRecord('acknowledged')
   }
 
   /** Releases delivered and buffered records for other members. */
-  #giveBack(): void {
+  #releaseAll(): void {
     this.#acceptImplicitly()
     this.#acknowledgeAll('release')
     this.#fetcher.release()
@@ -627,11 +631,11 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
 
   #onAcknowledged(partition: SharePartition, offsets: readonly number[], error: KafkaError | undefined): void {
     const { topic, partition: index } = partition.location
-    if (error !== undefined && this.#callback === undefined)
-      this.#log(
-        `${offsets.length} acknowledgements of ${partition.key} failed: the records will be delivered again`,
-        error
-      )
+    const failed =
+      error === undefined ? 0 : (this.#work?.worker.recoverAcknowledgements(partition, offsets) ?? offsets.length)
+    if (failed > 0 && this.#callback === undefined) {
+      this.#log(`${failed} acknowledgements of ${partition.key} failed: the records will be delivered again`, error)
+    }
     try {
       this.#callback?.({ topic, partition: index, offsets }, error)
     } catch (thrown) {
@@ -668,7 +672,7 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
       if (signal?.aborted) ending.abort(error)
       if (!ending.signal.aborted) this.#log('The consumer did not close cleanly', error)
     }
-    ending.done(LEFT_ALONE)
+    ending.done(LEAVE_FAILED)
     this.#subscriber.close()
     this.#cluster.close({ isOverdue: ending.signal.aborted })
   }
@@ -677,7 +681,8 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
     const work = this.#work
     if (work !== undefined) {
       const workMs = work.isStream ? this.#closing.loopMs(ending.workMs) : ending.workMs
-      await endsWithin(this.#cluster.world, work.worker.drained, workMs)
+      work.worker.drain.setDeadline(workMs)
+      await endsWithin(this.#cluster.world, work.worker.drain.drained, workMs)
       await this.#settle(work, ending)
     }
 
@@ -702,14 +707,4 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
   #log(message: string, error?: unknown): void {
     this.#cluster.world.logger.log('WARN', LOGGER, message, error)
   }
-}
-
-/** The next job that was taken over from another worker, in the form of fetched records. */
-function takeClaimed(aside: ParkingLot | undefined) {
-  const claimed = aside?.takeClaimed()
-  if (claimed === undefined) return undefined
-
-  const { partition, record } = claimed
-  const taken: Taken = { state: new PartitionState(record.topic, record.partition), from: 0, to: 1 }
-  return { partition, records: [record], taken }
 }

@@ -1,17 +1,17 @@
 // Fetches records and sends acknowledgements, with one request in flight and one share session for each leader.
 //
 // Records are fetched only while a poll waits and nothing is buffered, because the locks of buffered records expire.
-// The size of all answers together is limited by `maxBytes`. Acknowledgements taken by `flush` are in the outbox of
-// their leader until the broker has answered; they are sent with the next fetch or separately. An acknowledgement that
+// The size of all responses together is limited by `maxBytes`. Acknowledgements taken by `flush` are in the outbox of
+// their leader until the broker has responded; they are sent with the next fetch or separately. An acknowledgement that
 // may be lost is not sent again in a new session, because the locks ended with the old one: it fails, and the record is
 // delivered again.
 //
 // A worker (a run or a stream) does not poll. It calls `exchange` with the number of records that it has room for.
 import { topicIdPartitionKey } from '@odradek/base'
 import {
-  AcknowledgeType,
   ErrorCode,
   ExtensionTag,
+  encodeLockRequests,
   extensionField,
   hasExtension,
   ShareAcknowledgeRequest,
@@ -29,14 +29,25 @@ import type { TopicIdPartitions } from '../consumer/group/consumer-member.ts'
 import type { ConsumerRecord } from '../consumer/record.ts'
 import { KafkaError, toKafkaError } from '../errors.ts'
 import type { Cluster } from '../network/cluster.ts'
+import type { Purpose } from '../network/connection-pool.ts'
 import type { LeaderHint } from '../network/metadata.ts'
 import { backoffMs, sleep } from '../network/retry.ts'
 import { addTo } from '../types.ts'
-import { type AcknowledgementRun, isRenewal, mergeRuns } from './acknowledgements.ts'
+import { isRenewal } from './acknowledgements.ts'
 import { AcquiredRecords, type ShareFetchedPartition } from './acquired-records.ts'
-import { type Demand, type FetchLimits, lingerMs, planFetches } from './fetch-plan.ts'
+import {
+  type Demand,
+  type FetchLimits,
+  isIdle,
+  lingerMs,
+  planFetches,
+  planLongPolls,
+  WAIT_MS_MAX
+} from './fetch-plan.ts'
+import { LockRequests } from './lock-requests.ts'
 import { Outbox, type Parcel } from './outbox.ts'
-import { SharePartition } from './share-partition.ts'
+import { toForgottenTopics, toRequestTopics, UNSEEN_FIELDS } from './request-topics.ts'
+import { type PartitionLocation, SharePartition } from './share-partition.ts'
 import { ShareSession } from './share-session.ts'
 
 export interface ShareFetcherOptions {
@@ -78,6 +89,9 @@ interface Leader {
   askedAtMs: number
   /** True if the last fetch returned records. */
   hasBacklog: boolean
+  hasLockRequests: boolean
+  /** How long the fetch in flight may wait, or 0 if it cannot be interrupted. */
+  interruptibleMs: number
 }
 
 interface Wanted {
@@ -87,10 +101,10 @@ interface Wanted {
 }
 
 const OVERDUE_MS = 1000
+/** A lock request waits for a fetch that returns this soon, instead of interrupting it. */
+const SHORT_WAIT_MS = 50
 /** How long a worker leaves out a partition that is not assigned to it, after an error. */
 const AVOID_MS = 5000
-const UNSEEN_FIELDS = [extensionField(ExtensionTag.SHARE_UNSEEN)]
-const STORED_FIELDS = [extensionField(ExtensionTag.SHARE_WORKER)]
 
 const noSuchLeader: ReadonlySet<number> = new Set([
   ErrorCode.NOT_LEADER_OR_FOLLOWER,
@@ -118,13 +132,16 @@ export class ShareFetcher {
   acquisitionLockTimeoutMs: number | undefined
   /** When the last run or stream began, ms since 1970. Undefined after a poll. */
   workerSinceMs: number | undefined
-  /** True if the brokers are Odradek's, which count no refunded delivery and let jobs pass an unfinished one. */
-  hasWorkerExtensions = false
+  readonly locks: LockRequests
+  /** Long polls have their own connection, because other requests would wait behind them. */
+  readonly #purpose: Purpose
   /** The number of a worker's fetches that have returned or failed. */
   fetchCount = 0
 
   constructor(options: ShareFetcherOptions) {
     this.#options = options
+    this.#purpose = options.maxWaitMs > WAIT_MS_MAX ? 'longPoll' : 'data'
+    this.locks = new LockRequests({ ...options, openPartition: (location) => this.#partition(location) })
     this.#alarms = new Alarms(options.cluster.world, () => this.onChange())
   }
 
@@ -135,6 +152,7 @@ export class ShareFetcher {
 
   /** Looks again at what can be sent: the assignment or the metadata has changed, or a backoff is over. */
   onChange(): void {
+    this.#interruptLongPolls()
     this.pump()
     if (this.#servesWorker) this.#options.wake()
   }
@@ -178,10 +196,14 @@ export class ShareFetcher {
       const { partition } = acquired
       const records: ConsumerRecord<K, V>[] = []
       const taken = acquired.take(Number.POSITIVE_INFINITY, deserializersOf(partition.location.topic), records)
-      if (taken !== undefined) return { partition, records, taken }
+      if (taken !== undefined) return { acquired, records, taken }
       this.#arrived.shift()
     }
     return undefined
+  }
+
+  get isLongPolling(): boolean {
+    return this.#leaders.values().some(({ interruptibleMs }) => interruptibleMs > WAIT_MS_MAX)
   }
 
   get hasBacklog(): boolean {
@@ -211,8 +233,34 @@ export class ShareFetcher {
       outbox.put(partition, partition.takePending(), now + this.#options.cluster.apiTimeoutMs)
     }
 
+    if (!isIdle(demand)) this.#interruptLongPolls()
     if (demand.room > 0) this.#fetchForWorker(demand, now)
+    this.#sendLockRequests(now)
     this.pump()
+  }
+
+  /** Lock requests are part of a fetch. A leader that gets no regular fetch gets one for no records. */
+  #sendLockRequests(now: number): void {
+    for (const [id, { isUrgent }] of this.locks.route()) {
+      const leader = this.#leader(id)
+      if (isUrgent && leader.interruptibleMs > SHORT_WAIT_MS) this.#interrupt(leader)
+      if (leader.isBusy || leader.retryAtMs > now || leader.outbox.hasRenewals) continue
+
+      const wanted = this.#wanted(this.#workerPartitions(now)).get(id) ?? []
+      this.#send(leader, (connection) => this.#fetch(leader, connection, wanted, 1, { maxRecords: 0, maxWaitMs: 0 }))
+    }
+  }
+
+  #interruptLongPolls(): void {
+    for (const leader of this.#leaders.values()) {
+      if (leader.interruptibleMs > WAIT_MS_MAX) this.#interrupt(leader)
+    }
+  }
+
+  #interrupt(leader: Leader): void {
+    leader.interruptibleMs = 0
+    leader.overdueAtMs = Math.min(leader.overdueAtMs, this.#now() + OVERDUE_MS)
+    void this.locks.interruptFetch({ nodeId: leader.id, epoch: leader.session.epoch }, this.#closing.signal)
   }
 
   #fetchForWorker(demand: Demand, now: number): void {
@@ -221,7 +269,8 @@ export class ShareFetcher {
       if (now < leader.overdueAtMs) reserved += leader.reserved
       else if (leader.isBusy) leader.hasBacklog = false
     }
-    if (reserved >= demand.room) return
+    const mayPollLong = this.#purpose === 'longPoll' && isIdle(demand)
+    if (reserved >= demand.room && !mayPollLong) return
 
     const byLeader = this.#wanted(this.#workerPartitions(now))
     for (const leader of this.#leaders.values()) {
@@ -233,7 +282,12 @@ export class ShareFetcher {
       const isReady = !leader.isBusy && leader.retryAtMs <= now && !leader.outbox.hasRenewals
       return { leader, wanted, isReady, hasBacklog: leader.hasBacklog, unaskedMs: now - leader.askedAtMs }
     })
-    for (const [{ leader, wanted }, limits] of planFetches(loads, demand, reserved, this.#options)) {
+    const { maxWaitMs, cluster } = this.#options
+    const plan =
+      mayPollLong && loads.every(({ leader }) => leader.hasLockRequests && leader.session.isOpen)
+        ? planLongPolls(loads, Math.floor(Math.min(maxWaitMs, demand.quietMs, cluster.requestTimeoutMs / 2)))
+        : planFetches(loads, demand, reserved, this.#options)
+    for (const [{ leader, wanted }, limits] of plan) {
       this.#send(leader, (connection) => this.#fetch(leader, connection, wanted, loads.length, limits))
       leader.reserved = limits.maxRecords
       leader.askedAtMs = now
@@ -351,6 +405,7 @@ export class ShareFetcher {
   async close(timeoutMs: number): Promise<void> {
     if (this.#isClosed) return
     this.#isClosed = true
+    this.#interruptLongPolls()
     this.#arrived = []
     const deadlineMs = this.#now() + timeoutMs
     this.#pack(deadlineMs)
@@ -390,7 +445,9 @@ export class ShareFetcher {
         overdueAtMs: 0,
         reserved: 0,
         askedAtMs: 0,
-        hasBacklog: false
+        hasBacklog: false,
+        hasLockRequests: false,
+        interruptibleMs: 0
       }
       this.#leaders.set(id, leader)
     }
@@ -424,13 +481,15 @@ export class ShareFetcher {
     leader.isBusy = true
     leader.overdueAtMs = this.#now() + OVERDUE_MS
     const { signal } = this.#closing
-    const connection = cluster.peek(leader.id)
+    const purpose = this.#purpose
+    const connection = cluster.peek(leader.id, purpose)
     const sent =
-      connection === undefined ? cluster.connection(leader.id, { signal }).then(request) : request(connection)
+      connection === undefined ? cluster.connection(leader.id, { signal, purpose }).then(request) : request(connection)
     sent
       .catch((error) => this.#onFailure(leader, error))
       .finally(() => {
         leader.isBusy = false
+        leader.interruptibleMs = 0
         if (leader.reserved > 0) this.fetchCount++
         leader.reserved = 0
         this.pump()
@@ -445,12 +504,15 @@ export class ShareFetcher {
     leaders: number,
     { maxRecords, maxWaitMs }: FetchLimits
   ): Promise<void> {
-    const { cluster, groupId, memberId, minBytes, maxBytes, isRecordLimit } = this.#options
+    const { groupId, memberId, minBytes, maxBytes, isRecordLimit } = this.#options
     const { session } = leader
     if (!session.isOpen) this.#fail(leader.outbox.takeAll(), lostSession())
     const parcels = leader.outbox.takeAll()
     const { added, forgotten } = session.next(wanted)
-    const topics = byTopic(added, parcels, this.#servesWorker)
+    const topics = toRequestTopics(added, parcels, this.#servesWorker)
+    const locks = this.locks.select(leader.id)
+    if (leader.hasLockRequests && session.isOpen && locks.requests.length === 0) leader.interruptibleMs = maxWaitMs
+    const lockField = extensionField(ExtensionTag.SHARE_LOCKS, encodeLockRequests(locks.requests))
     const body = {
       groupId,
       memberId,
@@ -461,12 +523,10 @@ export class ShareFetcher {
       maxRecords,
       batchSize: maxRecords,
       shareAcquireMode: isRecordLimit || this.#servesWorker ? 1 : 0,
-      unknownTaggedFields: this.workerSinceMs === undefined ? undefined : [shareWorkerField(this.workerSinceMs)],
+      unknownTaggedFields:
+        this.workerSinceMs === undefined ? undefined : [shareWorkerField(this.workerSinceMs), lockField],
       topics,
-      forgottenTopicsData: [...Map.groupBy(forgotten, ({ topicId }) => topicId)].map(([topicId, list]) => ({
-        topicId,
-        partitions: list.map(({ partition }) => partition)
-      }))
+      forgottenTopicsData: toForgottenTopics(forgotten)
     }
     let response: ShareFetchResponse
     try {
@@ -478,10 +538,19 @@ export class ShareFetcher {
       this.#fail(parcels, toKafkaError(error))
       throw error
     }
+    leader.interruptibleMs = 0
     if (!this.#isGood(leader, response, parcels)) return
-    this.hasWorkerExtensions = hasExtension(response, ExtensionTag.SHARE_WORKER)
-    leader.hasBacklog = false
+    if (maxRecords > 0) leader.hasBacklog = false
 
+    leader.hasLockRequests = hasExtension(response, ExtensionTag.SHARE_LOCKS)
+    const areLocksServed = this.locks.onResponse(locks, response)
+    if (!this.#onFetched(leader, response, wanted, parcels) || !areLocksServed) this.#backOff(leader)
+    else if (this.#servesWorker) await this.#linger(response, maxRecords)
+  }
+
+  /** False if a partition has an error. */
+  #onFetched(leader: Leader, response: ShareFetchResponse, wanted: readonly Wanted[], parcels: Parcel[]): boolean {
+    const { cluster } = this.#options
     const names = new Map(wanted.map(({ topicId, topic }) => [topicId, topic]))
     const hints: LeaderHint[] = []
     let hasErrors = false
@@ -501,8 +570,7 @@ export class ShareFetcher {
     }
     this.#failWithoutResponse(parcels)
     this.#learn(hints, response.nodeEndpoints)
-    if (hasErrors) this.#backOff(leader)
-    else if (this.#servesWorker) await this.#linger(response, maxRecords)
+    return !hasErrors
   }
 
   /** Keeps a leader busy for a moment, while the worker begins the jobs of its response. */
@@ -546,7 +614,7 @@ export class ShareFetcher {
       const body = {
         ...head,
         isRenewAck,
-        topics: byTopic([], parcels, this.#servesWorker),
+        topics: toRequestTopics([], parcels, this.#servesWorker),
         unknownTaggedFields: refundsRest ? UNSEEN_FIELDS : undefined
       }
       return await connection.send(ShareAcknowledgeRequest, ShareAcknowledgeResponse, body, {
@@ -613,14 +681,17 @@ export class ShareFetcher {
     if (data.acquiredRecords.length === 0) return
     leader.hasBacklog = true
 
-    const key = `${leader.id}/${topicIdPartitionKey({ topicId, partition: data.partitionIndex })}`
-    let partition = this.#partitions.get(key)
-    if (partition === undefined) {
-      partition = new SharePartition({ nodeId: leader.id, topic, topicId, partition: data.partitionIndex })
-      this.#partitions.set(key, partition)
-    }
+    const partition = this.#partition({ nodeId: leader.id, topic, topicId, partition: data.partitionIndex })
     if (this.#isClosed) return
     this.#arrived.push(new AcquiredRecords(partition, data, { ...this.#options, keepsDamaged: this.#servesWorker }))
+  }
+
+  #partition(location: PartitionLocation): SharePartition {
+    const key = `${location.nodeId}/${topicIdPartitionKey(location)}`
+    const partition = this.#partitions.get(key) ?? new SharePartition(location)
+    partition.hasLockRequests = this.#leader(location.nodeId).hasLockRequests
+    this.#partitions.set(key, partition)
+    return partition
   }
 
   #onResponse(leader: Leader, parcel: Parcel, errorCode: number, message: string | null): void {
@@ -643,7 +714,7 @@ export class ShareFetcher {
   #failWithoutResponse(parcels: readonly Parcel[]): void {
     const left = parcels.filter(({ hasResponse }) => !hasResponse)
     if (left.length > 0) {
-      const message = 'The broker did not answer for an acknowledgement'
+      const message = 'The broker did not respond to an acknowledgement'
       const details = { code: 'PROTOCOL_VIOLATION', message, retriable: false } as const
       this.#fail(left, new KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, details))
     }
@@ -696,7 +767,7 @@ export class ShareFetcher {
 
   async #end(leader: Leader, timeoutMs: number): Promise<void> {
     const { cluster, groupId, memberId } = this.#options
-    const connection = cluster.peek(leader.id)
+    const connection = cluster.peek(leader.id, this.#purpose)
     if (!leader.session.isOpen || connection === undefined) return
     const parcels = leader.outbox.takeAll()
     const head = { groupId, memberId, shareSessionEpoch: leader.session.finalEpoch }
@@ -716,31 +787,4 @@ export class ShareFetcher {
 
 function lostSession(): KafkaError {
   return new KafkaError(ErrorCode.SHARE_SESSION_NOT_FOUND)
-}
-
-function byTopic(
-  added: readonly { topicId: string; partition: number }[],
-  parcels: readonly Parcel[],
-  asksRefunds: boolean
-) {
-  const rows = new Map<string, { topicId: string; partition: number; runs: AcknowledgementRun[] }>()
-  for (const each of added) rows.set(topicIdPartitionKey(each), { ...each, runs: [] })
-  for (const { partition, runs } of parcels) {
-    const { topicId, partition: index } = partition.location
-    const key = topicIdPartitionKey({ topicId, partition: index })
-    rows.set(key, { topicId, partition: index, runs: mergeRuns([...(rows.get(key)?.runs ?? []), ...runs]) })
-  }
-  return [...Map.groupBy(rows.values(), ({ topicId }) => topicId)].map(([topicId, list]) => ({
-    topicId,
-    partitions: list.map(({ partition, runs }) => ({
-      partitionIndex: partition,
-      acknowledgementBatches: runs.map(({ firstOffset, lastOffset, type, isUnseen, isStored }) => ({
-        firstOffset,
-        lastOffset,
-        acknowledgeTypes: [type],
-        ...(asksRefunds && isUnseen && type === AcknowledgeType.RELEASE && { unknownTaggedFields: UNSEEN_FIELDS }),
-        ...(isStored && { unknownTaggedFields: STORED_FIELDS })
-      }))
-    }))
-  }))
 }

@@ -19,14 +19,14 @@ import {
 export type AnyRecord = ConsumerRecord<unknown, unknown>
 
 /** `refund` is a release that asks the broker not to count the delivery. */
-export type Settlement = Acknowledgement | 'refund'
+type Settlement = Acknowledgement | 'refund'
 
 interface Renewal {
   readonly record: AnyRecord
   /** True if the next poll returns the record again. */
   readonly isReturned: boolean
   next: Settlement | undefined
-  onEnd?: () => void
+  ended?: PromiseWithResolvers<void>
 }
 
 export interface PartitionLocation {
@@ -41,6 +41,8 @@ export class SharePartition {
   readonly key: string
   /** Unlike `key`, it changes when the topic is deleted and created again. */
   readonly id: string
+  /** True if the leader serves lock requests, as Odradek does. */
+  hasLockRequests = false
   readonly #held = new Map<number, AnyRecord>()
   readonly #renewing = new Map<number, Renewal>()
   #pending: AcknowledgementRun[] = []
@@ -79,6 +81,11 @@ export class SharePartition {
     return this.#held.has(offset) || this.#renewing.has(offset)
   }
 
+  /** False if the offset is held for a later delivery. */
+  holdsRecord(record: AnyRecord): boolean {
+    return (this.#held.get(record.offset) ?? this.#renewing.get(record.offset)?.record) === record
+  }
+
   acknowledge(offset: number, type: Settlement): void {
     const renewal = this.#renewing.get(offset)
     if (renewal !== undefined) {
@@ -104,13 +111,13 @@ export class SharePartition {
     this.#renewing.set(offset, { record, isReturned: false, next: undefined })
   }
 
-  /** Resolves when the record's renewal has succeeded or failed. For one caller at a time. */
+  /** Resolves when the record's renewal has succeeded or failed. */
   untilRenewed(offset: number): Promise<void> {
     const renewal = this.#renewing.get(offset)
-    return new Promise((resolve) => {
-      if (renewal === undefined) resolve()
-      else renewal.onEnd = resolve
-    })
+    if (renewal === undefined) return Promise.resolve()
+
+    renewal.ended ??= Promise.withResolvers()
+    return renewal.ended.promise
   }
 
   /** Forgets the held records, whose locks have ended. One of them would make the broker refuse a whole request. */
@@ -168,7 +175,7 @@ export class SharePartition {
   #onRenewal(offset: number, isDone: boolean): void {
     const renewal = this.#renewing.get(offset)
     this.#renewing.delete(offset)
-    renewal?.onEnd?.()
+    renewal?.ended?.resolve()
     if (renewal === undefined || !isDone) return
     this.#held.set(offset, renewal.record)
     if (renewal.next !== undefined) this.acknowledge(offset, renewal.next)

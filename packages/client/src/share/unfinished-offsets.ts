@@ -26,7 +26,7 @@ export async function listUnfinished(query: Query, signal: AbortSignal): Promise
     else unfinished.push({ ...first, offset: known?.startOffset ?? 0 })
   }
 
-  // The offsets count a job that is set aside as finished. It moves there first, so this order misses none.
+  // The offsets count a parked job as finished. It moves there first, so this order misses none.
   for (const [topic, partitions] of finishedTopics) {
     if (await mayHaveParkedJobs(query, topic, signal)) unfinished.push(...partitions)
   }

@@ -3,11 +3,12 @@ import { describeConfigs } from '../../admin/configs.ts'
 import { toKafkaError } from '../../errors.ts'
 import type { Cluster } from '../../network/cluster.ts'
 import type { CallOptions } from '../../types.ts'
+import type { JobPolicy } from './job.ts'
 
 export interface GroupRules {
   /** The broker drops a record that is not finished in this number of deliveries. */
   readonly deliveriesMax: number
-  /** True if the broker has not named that number. */
+  /** True if the broker has not reported that number. */
   readonly isAssumed: boolean
   /** The window of a partition: Apache Kafka delivers no record that is further from the oldest unfinished one. */
   readonly locksMax: number
@@ -26,12 +27,23 @@ export const DEFAULT_RULES: GroupRules = {
   autoOffsetReset: 'latest'
 }
 
-/** Resolves to Kafka's defaults when the broker refuses, as it does without the right DescribeConfigs on the group. */
+const NAMES = [
+  'share.delivery.count.limit',
+  'share.partition.max.record.locks',
+  'errors.deadletterqueue.topic.name',
+  'share.renew.acknowledge.enable',
+  'share.auto.offset.reset'
+] as const
+
+/** Resolves to Kafka's defaults when the broker refuses, as it does without DescribeConfigs on the group. */
 export async function readGroupRules(cluster: Cluster, groupId: string, options: CallOptions): Promise<GroupRules> {
   try {
-    const described = await describeConfigs(cluster, [{ type: 'GROUP', name: groupId }], options)
+    const described = await describeConfigs(cluster, [{ type: 'GROUP', name: groupId }], {
+      ...options,
+      names: [...NAMES]
+    })
     const [{ entries }] = described.values()
-    const setting = (name: string) => entries.get(name)?.value
+    const setting = (name: (typeof NAMES)[number]) => entries.get(name)?.value
 
     const limit = setting('share.delivery.count.limit') || (await readBrokerLimit(cluster, options))
 
@@ -49,7 +61,7 @@ export async function readGroupRules(cluster: Cluster, groupId: string, options:
   }
 }
 
-/** Apache Kafka 4.2 has the limit only as a setting of its brokers. Undefined without the right to read those. */
+/** Apache Kafka 4.2 has the limit only as a setting of its brokers. Undefined without permission to read those. */
 async function readBrokerLimit(cluster: Cluster, options: CallOptions): Promise<string | null | undefined> {
   const name = 'group.share.delivery.count.limit'
   const [brokerId] = (await cluster.metadata([], options)).nodes.keys()
@@ -58,29 +70,28 @@ async function readBrokerLimit(cluster: Cluster, options: CallOptions): Promise<
   return [...values.values()][0]?.entries.get(name)?.value
 }
 
-/** How the deliveries of a job are spent. */
-export interface DeliveryBudget {
-  /** From this delivery on, a job is suspected of killing its workers. Earlier deliveries are spare. */
-  readonly firstSuspect: number
-  /** The last delivery in which a job is sure to be run. */
+export interface WorkerRules extends GroupRules, Pick<JobPolicy, 'crashesToIsolate' | 'crashesMax'> {
+  /** The last delivery in which the handler is certain to be called. */
   readonly lastRun: number
-  /** From this delivery on, a job is copied instead of run. Odradek delivers beyond its limit for that purpose. */
-  readonly firstCopy: number
-  /** From this delivery on, a job on Apache Kafka is set aside before it runs, so that a crash cannot drop it. */
-  readonly firstAside: number
 }
 
 /** The highest value of group.share.delivery.count.limit. */
 const DELIVERIES_MAX = 10
 
-export function deliveryBudget({ deliveriesMax, isAssumed }: GroupRules, hasDeadLetterTopic: boolean): DeliveryBudget {
-  const firstSuspect = Math.max(2, Math.ceil(deliveriesMax / 2))
+/** Derives the crash limits from the group's delivery limit. */
+export function toWorkerRules(group: GroupRules, hasDeadLetterTopic: boolean): WorkerRules {
+  const { deliveriesMax, isAssumed } = group
+  const crashesToIsolate = Math.max(1, Math.ceil(deliveriesMax / 2) - 1)
   if (!hasDeadLetterTopic) {
-    const firstCopy = (isAssumed ? DELIVERIES_MAX : deliveriesMax) + 1
-    return { firstSuspect, lastRun: deliveriesMax, firstCopy, firstAside: Math.max(2, deliveriesMax - 1) }
+    return {
+      ...group,
+      crashesToIsolate,
+      lastRun: deliveriesMax,
+      crashesMax: isAssumed ? DELIVERIES_MAX : deliveriesMax
+    }
   }
 
-  // A generous limit has room for a second try at the dead letter, in case the worker dies during the first.
+  // A high limit leaves room for a second try at the dead letter, in case the worker crashes during the first.
   const lastRun = deliveriesMax - (deliveriesMax >= 8 ? 2 : 1)
-  return { firstSuspect, lastRun, firstCopy: lastRun + 1, firstAside: Math.max(2, lastRun) }
+  return { ...group, crashesToIsolate, lastRun, crashesMax: lastRun }
 }

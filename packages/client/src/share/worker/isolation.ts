@@ -1,113 +1,81 @@
-// Jobs that have come back so often that one of them may be killing its workers. A crash costs every locked job a
-// delivery, so suspects are fetched one at a time and run one at a time, before all other jobs.
-import type { DeliveryBudget } from './group-rules.ts'
-import type { Job } from './job.ts'
+// Isolates suspected poison jobs. A crash counts against every job that the worker is running, so jobs with many
+// crashes are fetched one at a time and run one at a time, before all others.
+import type { Delivery } from './delivery.ts'
 
-/** How long a suspect has the worker to itself. It is limited, because an innocent job may take an hour. */
+/** How long a job has the worker to itself. The time is limited, because a healthy job may take an hour. */
 const ALONE_MS = 1000
 const LAST_RUN_ALONE_MS = 60_000
-/** A job that has lost two deliveries may be a killer, although it is no suspect yet. */
-const FIRST_DOUBTFUL = 3
-const EXCUSES_MAX = 10_000
+/** From this many crashes on, starting a job suspends fetching, which might acquire a job that is in its last run. */
+const CRASHES_TO_SUSPEND_FETCHING = 2
 
-interface Trial {
-  readonly job: Job
+interface Period {
+  readonly delivery: Delivery
   readonly untilMs: number
 }
 
-export class Suspects {
-  #waiting: Job[] = []
-  #trial: Trial | undefined
-  /** The last job that began in a doubtful delivery. */
-  #doubtful: Trial | undefined
-  /** The jobs that have begun their last run, and have not been spared. */
-  #inLastRun: Job[] = []
-  /** Deliveries that follow a release by this worker, and thus no crash. */
-  readonly #excused = new Set<string>()
+export class PoisonJobIsolation {
+  #waiting: Delivery[] = []
+  #alone: Period | undefined
+  #withoutFetching: Period | undefined
 
   get hasWaiting(): boolean {
     return this.#waiting.length > 0
   }
 
   isOneRunningAlone(nowMs: number): boolean {
-    return isUnderWay(this.#trial, nowMs)
+    return this.#alone !== undefined && nowMs < this.#alone.untilMs
   }
 
-  /** True while no further job should be locked: it might be one that has no delivery to lose in a crash. */
-  holdsUpFetches(nowMs: number): boolean {
-    return this.hasWaiting || isUnderWay(this.#trial, nowMs) || isUnderWay(this.#doubtful, nowMs)
+  suspendsFetching(nowMs: number): boolean {
+    return this.hasWaiting || this.isOneRunningAlone(nowMs) || nowMs < (this.#withoutFetching?.untilMs ?? -Infinity)
   }
 
-  onBegin(job: Job, nowMs: number): void {
-    const isDoubtful = job.deliveryCount >= FIRST_DOUBTFUL && job.attempts === 0
-    if (isDoubtful && !this.#isExcused(job)) this.#doubtful = { job, untilMs: nowMs + ALONE_MS }
+  add(delivery: Delivery): void {
+    this.#waiting.push(delivery)
   }
 
-  /** Returns once each job that waits for a retry in its last run. A crash by the next job would end that run. */
-  takeEndangered(): readonly Job[] {
-    if (this.#inLastRun.length === 0) return this.#inLastRun
-
-    const isRetried = ({ state, error }: Job) => error !== undefined && (state === 'waiting' || state === 'ready')
-    const endangered = this.#inLastRun.filter(isRetried)
-    this.#inLastRun = this.#inLastRun.filter((job) => job.state !== 'finished' && !isRetried(job))
-    return endangered
-  }
-
-  excuseNextDelivery(job: Job): void {
-    if (this.#excused.size >= EXCUSES_MAX) this.#excused.clear()
-    this.#excused.add(deliveryKey(job, job.deliveryCount + 1))
-  }
-
-  isSuspect(job: Job, { firstSuspect }: DeliveryBudget): boolean {
-    return job.deliveryCount >= firstSuspect && !this.#isExcused(job)
-  }
-
-  add(job: Job): void {
-    this.#waiting.push(job)
-  }
-
-  /** The suspects that would lose a delivery if the next one killed the worker. */
-  behindNext(): Job[] {
+  /** The jobs that would be charged if the next one crashed the worker. */
+  behindNext(): Delivery[] {
     this.#sort()
     return this.#waiting.slice(1)
   }
 
-  takeNext(nowMs: number, { lastRun }: DeliveryBudget): Job | undefined {
+  takeNext(): Delivery | undefined {
     this.#sort()
-    const job = this.#waiting.shift()
-    if (job === undefined) return undefined
-
-    if (job.deliveryCount === lastRun) this.#inLastRun.push(job)
-    this.#trial = { job, untilMs: nowMs + (job.deliveryCount >= lastRun ? LAST_RUN_ALONE_MS : ALONE_MS) }
-    return job
+    return this.#waiting.shift()
   }
 
-  #isExcused(job: Job): boolean {
-    return this.#excused.has(deliveryKey(job, job.deliveryCount))
+  onStart(delivery: Delivery, nowMs: number, lastRun: number): void {
+    const { state, crashes } = delivery.job
+    if (state === 'isolated') {
+      this.#alone = { delivery, untilMs: nowMs + (crashes + 1 >= lastRun ? LAST_RUN_ALONE_MS : ALONE_MS) }
+    } else if (crashes >= CRASHES_TO_SUSPEND_FETCHING) {
+      this.#withoutFetching = { delivery, untilMs: nowMs + ALONE_MS }
+    }
+  }
+
+  /** True if the job was running alone. */
+  onEnd(delivery: Delivery): boolean {
+    if (this.#withoutFetching?.delivery === delivery) this.#withoutFetching = undefined
+    if (this.#alone?.delivery !== delivery) return false
+
+    this.#alone = undefined
+    return true
   }
 
   #sort(): void {
-    this.#waiting = this.#waiting.filter(({ state }) => state === 'ready').sort(compareSuspects)
+    this.#waiting = this.#waiting.filter(({ job }) => job.state === 'isolated').sort(compareIsolated)
   }
 }
 
-function isUnderWay(trial: Trial | undefined, nowMs: number): boolean {
-  return trial?.job.state === 'running' && nowMs < trial.untilMs
-}
-
 /**
- * Puts the jobs with the fewest deliveries left first. Among equals the direction changes with each delivery: the jobs
- * that died waiting behind a killer are ahead of it the next time.
+ * Puts the jobs with the most crashes first. Among equals, the order reverses with each crash, so that the jobs that
+ * were queued behind a poison job precede it the next time.
  */
-function compareSuspects(a: Job, b: Job): number {
-  if (a.deliveryCount !== b.deliveryCount) return b.deliveryCount - a.deliveryCount
+function compareIsolated(a: Delivery, b: Delivery): number {
+  if (a.job.crashes !== b.job.crashes) return b.job.crashes - a.job.crashes
 
-  const isBefore =
-    a.partition.id === b.partition.id ? a.record.offset < b.record.offset : a.partition.id < b.partition.id
-  const isForwards = a.deliveryCount % 2 === 1
-  return isBefore === isForwards ? -1 : 1
-}
-
-function deliveryKey({ partition, record }: Job, deliveryCount: number): string {
-  return `${partition.id}/${record.offset}/${deliveryCount}`
+  const isSamePartition = a.lock.partitionId === b.lock.partitionId
+  const isBefore = isSamePartition ? a.record.offset < b.record.offset : a.lock.partitionId < b.lock.partitionId
+  return isBefore === (a.job.crashes % 2 === 0) ? -1 : 1
 }

@@ -1,96 +1,208 @@
-// A job is a record that a worker has locked.
+// The state machine of one job in one worker. `step` is pure: executor.ts feeds it events and executes its effects.
+// docs/internals/queue.md describes the model.
 //
-//   ready ──► running ──► finished
-//               │  ▲
-//               ▼  │
-//   waiting ──► ready again (a retry), or finished (a release, or the program's own acknowledgement)
-import type { TimerHandle } from '@odradek/world'
-import type { ShareVerdict } from '../options.ts'
-import type { AnyRecord, SharePartition } from '../share-partition.ts'
+// Invariant: a job is acknowledged only after the program has settled it, or after a durable copy exists.
+import { assert } from '@odradek/base'
 
-export const LOGGER = 'odradek.client.ShareConsumer'
+export type JobState =
+  | 'new'
+  /** Waits for a free handler. */
+  | 'ready'
+  /** A suspected poison job, which waits to run alone. */
+  | 'isolated'
+  /** Has a handler, and waits for the broker to confirm that this worker should run it. */
+  | 'confirming'
+  | 'running'
+  /** The handler still runs, but its signal has aborted because the lock was lost. */
+  | 'lost'
+  /** The handler still runs, but its signal has aborted because the shutdown grace period has ended. */
+  | 'cancelled'
+  | 'storingRetry'
+  /** Waits in memory for its next attempt. */
+  | 'backoff'
+  /** Its in-memory backoff is over. */
+  | 'due'
+  | 'storingFailure'
+  /** Its dead letter could not be written, and will be tried again. */
+  | 'failureUnstored'
+  /** The program has released it, and the release waits for a backoff. */
+  | 'releasing'
+  /** Stays locked until the program acknowledges it, or the worker exits. */
+  | 'held'
+  /** No longer belongs to this worker. */
+  | 'gone'
 
 export interface Job {
-  readonly record: AnyRecord
-  readonly arrivedAtMs: number
-  /** Settles when the record's deserializers have loaded their schemas. */
-  readonly loading: Promise<unknown> | undefined
-  /** Holds the lock. It changes, with the count, when a lost lock comes back to this worker. */
-  partition: SharePartition
-  deliveryCount: number
-  state: 'ready' | 'running' | 'waiting' | 'finished'
-  /** The number of times that this worker has given the job to the program. */
-  attempts: number
-  /** What the last attempt threw. */
-  error: unknown
-  /** True when the program has given the job back, as opposed to the worker. That always counts as a delivery. */
-  isReleased: boolean
-  timer: TimerHandle | undefined
+  readonly state: JobState
+  /** The attempts in which a handler threw. Only these count towards `attemptsMax`. */
+  readonly attempts: number
+  /** The workers that have lost the job during its current attempt. Only these count towards `crashesMax`. */
+  readonly crashes: number
 }
 
-/** The result of one attempt. */
-export type Outcome =
-  | ShareVerdict
-  /** The job stays locked until the program acknowledges it, or the worker ends. */
-  | 'keep'
-  | { readonly retryInMs: number }
+export interface JobPolicy {
+  readonly attemptsMax: number
+  /** The backoff after this many failed attempts. */
+  readonly backoffMs: (attempts: number) => number
+  readonly storesRetries: boolean
+  readonly hasDeadLetterTopic: boolean
+  /** From this many crashes on, a job runs alone. */
+  readonly crashesToIsolate: number
+  /** At this many crashes, a job fails without another run. */
+  readonly crashesMax: number
+}
 
-/** A failing database must not pull a whole backlog into memory. */
-const JOBS_MAX = 20_000
-const BYTES_MAX = 256 * 2 ** 20
+/** Which attempt a worker proposes to leave to other workers. */
+export type Offer = 'none' | 'retry' | 'lastAttempt'
 
-/** The unfinished jobs of a worker. */
-export class Jobs {
-  readonly #byPartition = new Map<string, Map<number, Job>>()
-  readonly #newestOffsets = new Map<string, number>()
-  #size = 0
-  #bytes = 0
+/** `isLastDelivery` means that the job would not run again if it went back to the broker. */
+export type JobEvent =
+  | { readonly type: 'acquired'; readonly dueInMs: number }
+  | { readonly type: 'scheduled'; readonly isLockHeld: boolean; readonly mayBeWorkersFault: boolean }
+  | { readonly type: 'confirmed' }
+  | { readonly type: 'settled'; readonly verdict: 'accept' | 'reject' }
+  | { readonly type: 'threw'; readonly isPermanent: boolean }
+  | { readonly type: 'released'; readonly delayMs: number; readonly isLastDelivery: boolean }
+  /** The loop of a stream has exited at this job. */
+  | { readonly type: 'abandoned'; readonly isLastDelivery: boolean }
+  /** The attempt is over, or did not start, and has no outcome. */
+  | { readonly type: 'kept' }
+  | { readonly type: 'copied' }
+  | { readonly type: 'copyFailed' }
+  | { readonly type: 'timerFired' }
+  | { readonly type: 'lockLost' }
+  | { readonly type: 'graceEnded' }
+  /** The worker exits, or has no handler for the job. */
+  | { readonly type: 'evicted'; readonly isLastDelivery: boolean }
 
-  get size(): number {
-    return this.#size
-  }
+export type JobEffect =
+  | { readonly type: 'enqueue' }
+  | { readonly type: 'confirm'; readonly offer: Offer }
+  | { readonly type: 'run' }
+  | { readonly type: 'abort'; readonly cause: 'lockLost' | 'shutdown' }
+  | { readonly type: 'storeRetry'; readonly delayMs: number }
+  | { readonly type: 'reportRetry' }
+  | { readonly type: 'storeFailure' }
+  | { readonly type: 'wait'; readonly delayMs: number }
+  | { readonly type: 'acknowledge'; readonly verdict: 'accept' | 'reject' }
+  /** Returns the job to the broker, and uses a delivery. */
+  | { readonly type: 'release' }
+  /** Returns the job to the broker, without using a delivery where that is possible. */
+  | { readonly type: 'requeue' }
+  | { readonly type: 'stopWorker' }
 
-  get isFull(): boolean {
-    return this.#size >= JOBS_MAX || this.#bytes >= BYTES_MAX
-  }
+export interface Transition {
+  readonly job: Job
+  readonly effects: readonly JobEffect[]
+}
 
-  find(partition: SharePartition, offset: number): Job | undefined {
-    return this.#byPartition.get(partition.id)?.get(offset)
-  }
+const STORE_AGAIN_MS = 2000
 
-  /** The highest offset of all jobs that the partition has had. */
-  newestOffset(partition: SharePartition): number {
-    return this.#newestOffsets.get(partition.id) ?? -1
-  }
+export function step(job: Job, event: JobEvent, policy: JobPolicy): Transition {
+  const next = (job.state === 'gone' ? undefined : decide(job, event, policy)) ?? { job, effects: [] }
 
-  all(): Job[] {
-    return [...this.#byPartition.values()].flatMap((byOffset) => [...byOffset.values()])
-  }
+  const isSafe = event.type === 'settled' || (event.type === 'copied' && isStoring(job))
+  assert(
+    isSafe || next.effects.every(({ type }) => type !== 'acknowledge'),
+    'a job is acknowledged only after it is settled or durably copied'
+  )
+  return next
+}
 
-  add(job: Job): void {
-    let byOffset = this.#byPartition.get(job.partition.id)
-    if (byOffset === undefined) {
-      byOffset = new Map()
-      this.#byPartition.set(job.partition.id, byOffset)
-    }
+export function hasHandler({ state }: Job): boolean {
+  return state === 'running' || state === 'lost' || state === 'cancelled'
+}
 
-    byOffset.set(job.record.offset, job)
-    this.#newestOffsets.set(job.partition.id, Math.max(job.record.offset, this.newestOffset(job.partition)))
-    this.#size++
-    this.#bytes += job.record.serializedValueSize
-  }
+export function isAwaitingRetry({ state }: Job): boolean {
+  return state === 'backoff' || state === 'due'
+}
 
-  finish(job: Job): void {
-    if (job.state === 'finished') return
-    job.state = 'finished'
-    job.timer?.cancel()
+function isStoring({ state }: Job): boolean {
+  return state === 'storingRetry' || state === 'storingFailure'
+}
 
-    this.#byPartition.get(job.partition.id)?.delete(job.record.offset)
-    this.#size--
-    this.#bytes -= job.record.serializedValueSize
+/** Undefined if the event has no effect in the job's state, such as a timer that fires after an acknowledgement. */
+function decide(job: Job, event: JobEvent, policy: JobPolicy): Transition | undefined {
+  const { state } = job
+  switch (event.type) {
+    case 'acquired':
+      return state === 'new' ? onAcquired(job, event.dueInMs, policy) : undefined
+    case 'scheduled':
+      return state === 'ready' || state === 'isolated' || state === 'due' ? onScheduled(job, event, policy) : undefined
+    case 'confirmed':
+      return state === 'confirming' ? to(job, 'running', { type: 'run' }) : undefined
+    case 'settled':
+      return to(job, 'gone', { type: 'acknowledge', verdict: event.verdict })
+    case 'threw':
+      return hasHandler(job) ? onThrew(job, event.isPermanent, policy) : undefined
+    case 'released':
+      if (isStoring(job)) return undefined
+      if (!event.isLastDelivery) return to(job, 'releasing', { type: 'wait', delayMs: event.delayMs })
+      return policy.hasDeadLetterTopic ? fail(job) : to(job, 'gone', { type: 'release' })
+    case 'abandoned':
+      return event.isLastDelivery ? fail(job) : to(job, 'gone', { type: 'release' })
+    case 'kept':
+      return hasHandler(job) || state === 'confirming' ? to(job, 'held') : undefined
+    case 'copied':
+      return isStoring(job) ? to(job, 'gone', { type: 'acknowledge', verdict: 'accept' }) : undefined
+    case 'copyFailed':
+      if (state === 'storingRetry') return to(job, 'backoff', { type: 'wait', delayMs: policy.backoffMs(job.attempts) })
+      return isStoring(job) ? to(job, 'failureUnstored', { type: 'wait', delayMs: STORE_AGAIN_MS }) : undefined
+    case 'timerFired':
+      if (state === 'backoff') return enqueue(job, 'due', policy)
+      if (state === 'failureUnstored') return fail(job)
+      return state === 'releasing' ? to(job, 'gone', { type: 'release' }) : undefined
+    case 'lockLost':
+      if (state === 'running') return to(job, 'lost', { type: 'abort', cause: 'lockLost' })
+      return hasHandler(job) || isStoring(job) ? undefined : to(job, 'gone', { type: 'requeue' })
+    case 'graceEnded':
+      return state === 'running' ? to(job, 'cancelled', { type: 'abort', cause: 'shutdown' }) : undefined
+    case 'evicted':
+      if (event.isLastDelivery) return isStoring(job) ? undefined : fail(job)
+      return to(job, 'gone', { type: state === 'releasing' ? 'release' : 'requeue' })
   }
 }
 
-export function isLocked({ partition, record }: Job): boolean {
-  return partition.holds(record.offset)
+function onAcquired(stored: Job, dueInMs: number, policy: JobPolicy): Transition {
+  // A deployment may have lowered the limit. The job was promised another attempt, which becomes its last.
+  const job = stored.attempts >= policy.attemptsMax ? { ...stored, attempts: policy.attemptsMax - 1 } : stored
+  return dueInMs > 0 ? to(job, 'backoff', { type: 'wait', delayMs: dueInMs }) : enqueue(job, 'ready', policy)
+}
+
+function onScheduled(job: Job, event: Extract<JobEvent, { type: 'scheduled' }>, policy: JobPolicy): Transition {
+  if (job.crashes >= policy.crashesMax) return fail(job)
+
+  const confirm = (offer: Offer) => to(job, 'confirming', { type: 'confirm', offer })
+  const mayOffer = event.mayBeWorkersFault && job.attempts > 0
+  if (mayOffer && job.attempts + 1 >= policy.attemptsMax) return confirm('lastAttempt')
+  if (job.state === 'due') return confirm(mayOffer ? 'retry' : 'none')
+  return job.state === 'ready' && event.isLockHeld ? to(job, 'running', { type: 'run' }) : confirm('none')
+}
+
+function onThrew(job: Job, isPermanent: boolean, policy: JobPolicy): Transition {
+  // The worker has aborted the handler, so the error is not the job's fault and uses no attempt.
+  if (job.state === 'lost') return enqueue(job, 'ready', policy)
+  if (job.state === 'cancelled' && !isPermanent) return to(job, 'held')
+
+  // The process has survived a complete attempt, so the job is not a poison job.
+  const failed = { ...job, attempts: job.attempts + 1, crashes: 0 }
+  if (isPermanent || failed.attempts >= policy.attemptsMax) {
+    return policy.hasDeadLetterTopic ? fail(failed) : to(failed, 'held', { type: 'stopWorker' })
+  }
+
+  const delayMs = policy.backoffMs(failed.attempts)
+  if (policy.storesRetries) return to(failed, 'storingRetry', { type: 'storeRetry', delayMs })
+  return to(failed, 'backoff', { type: 'wait', delayMs }, { type: 'reportRetry' })
+}
+
+function enqueue(job: Job, state: 'ready' | 'due', policy: JobPolicy): Transition {
+  return to(job, job.crashes >= policy.crashesToIsolate ? 'isolated' : state, { type: 'enqueue' })
+}
+
+function fail(job: Job): Transition {
+  return to(job, 'storingFailure', { type: 'storeFailure' })
+}
+
+function to({ attempts, crashes }: Job, state: JobState, ...effects: JobEffect[]): Transition {
+  return { job: { state, attempts, crashes }, effects }
 }

@@ -1,27 +1,26 @@
-// The side of `stream`: the body of the program's loop is the worker's one handler.
+// The runner of `stream`: the body of the program's loop is the worker's one handler.
 import { copyRecord } from '../../consumer/record.ts'
 import { illegalState } from '../../errors.ts'
 import type { AnyRecord } from '../share-partition.ts'
-import type { Job, Outcome } from './job.ts'
-import type { JobRunner } from './worker.ts'
+import type { Delivery } from './delivery.ts'
+import type { JobRunner, Outcome } from './runner.ts'
 
-interface Offer {
-  readonly job: Job
+interface Handoff {
+  readonly delivery: Delivery
   readonly settle: (outcome: Outcome) => void
 }
 
 export class StreamRunner implements JobRunner {
   readonly concurrency = 1
-  readonly hasDeadLetterTopic = false
-  readonly canWorkOff = false
+  readonly canDrain = false
   readonly #isManual: boolean
   readonly #unacknowledgedMax: number
   /** Jobs that a manual loop has passed. Some may be acknowledged by now. */
-  #passed: Job[] = []
+  #passed: Delivery[] = []
   /** The job that waits for the loop. */
-  #offered: Offer | undefined
+  #offered: Handoff | undefined
   /** The job in the body of the loop. */
-  #current: Offer | undefined
+  #current: Handoff | undefined
   #onChange: (() => void) | undefined
   #isStopped = false
 
@@ -30,11 +29,11 @@ export class StreamRunner implements JobRunner {
     this.#unacknowledgedMax = unacknowledgedMax
   }
 
-  attempt(job: Job): Promise<Outcome> {
+  attempt(delivery: Delivery): Promise<Outcome> {
     if (this.#isStopped) return Promise.resolve('keep')
 
     return new Promise((settle) => {
-      this.#offered = { job, settle }
+      this.#offered = { delivery, settle }
       this.#onChange?.()
     })
   }
@@ -54,16 +53,16 @@ export class StreamRunner implements JobRunner {
     this.#offered = undefined
     if (this.#current === undefined) return undefined
 
-    this.#current.job.attempts++
-    return copyRecord(this.#current.job.record)
+    this.#current.delivery.runs++
+    return copyRecord(this.#current.delivery.record)
   }
 
   /** Throws for a loop that forgets to acknowledge, which would otherwise lock the whole topic. */
   #requireAcknowledgements(): void {
-    if (this.#current !== undefined) this.#passed.push(this.#current.job)
+    if (this.#current !== undefined) this.#passed.push(this.#current.delivery)
     if (this.#passed.length < this.#unacknowledgedMax) return
 
-    this.#passed = this.#passed.filter(({ state, isReleased }) => state !== 'finished' && !isReleased)
+    this.#passed = this.#passed.filter(({ job }) => job.state !== 'gone' && job.state !== 'releasing')
     if (this.#passed.length < this.#unacknowledgedMax) return
 
     throw illegalState(
@@ -78,12 +77,8 @@ export class StreamRunner implements JobRunner {
     this.#onChange?.()
   }
 
-  /**
-   * The loop is over. A job at which it broke or threw is charged its delivery, or it could end every loop for ever.
-   */
+  /** The loop has exited. The job at which it broke or threw uses a delivery, or it could end every future loop. */
   leave(): void {
-    if (this.#current === undefined) return
-    this.#current.job.isReleased = true
-    this.#current.settle('keep')
+    this.#current?.settle('abandon')
   }
 }

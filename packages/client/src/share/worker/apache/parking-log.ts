@@ -1,7 +1,6 @@
-// The compacted topic `TOPIC.set-aside`, which has the jobs that workers have taken out of the broker's window of
-// locks.
+// The compacted topic `TOPIC.set-aside`, which holds parked jobs.
 //
-// The newest record of a key is a whole job, with the member that owns it. A tombstone says that the job is finished.
+// The newest record of a key is a complete job, with the member that owns it. A tombstone means that the job is finished.
 // Only offsets and owners are held in memory, so the jobs themselves take a second pass.
 //
 // A job ends with its topic. A restore writes it again with the new ids of both topics. A copy has neither of them.
@@ -20,11 +19,11 @@ import { createCompanion, readSetting } from '../companion-topic.ts'
 
 /** Where the job's record was, and who has the job. */
 export interface ParkedState {
-  /** The id of a member, or '' for a job that was given back. */
+  /** The id of a member, or '' for a job that was released. */
   readonly owner: string
   readonly deliveryCount: number
   readonly topicId: string
-  /** The id of the topic that the job was set aside in, or restored to. */
+  /** The id of the topic that the job was parked in, or restored to. */
   readonly asideTopicId: string | undefined
   readonly partition: number
   readonly offset: number
@@ -92,7 +91,8 @@ export class ParkingLog {
     const isCompacted = policy?.value === 'compact'
     const described = await this.#findTopic(this.topic, options)
     const isReadable = described?.authorizedOperations?.includes('READ') !== false
-    if (!isCompacted || !isReadable) throw illegalState(`${this.topic} needs cleanup.policy=compact and the right Read`)
+    if (!isCompacted || !isReadable)
+      throw illegalState(`${this.topic} needs cleanup.policy=compact and the permission Read`)
     return described?.topicId
   }
 

@@ -1,43 +1,56 @@
-// Holds jobs in place of the broker: those that fill its window of locks, and those that Apache Kafka is about to drop.
+// Holds jobs in place of the broker: those that fill its lock window, and those that Apache Kafka is about to drop.
 //
-// A job is written to the aside log (parking-log.ts) before its original is accepted, so one of the two always has it.
+// A job is written to the parking log (parking-log.ts) before its original is accepted, so one of the two always has it.
 // Its handler notices nothing. A job belongs to its worker while that is a member of the group. After a crash or a
 // stop another worker claims it by writing it again under its own name, and the first such record wins.
 // Races can run a job twice, but only the end of a job writes a tombstone.
+
+import { topicIdPartitionKey } from '@odradek/base'
 import { ErrorCode } from '@odradek/protocol'
 import type { Deserializers } from '../../../consumer/fetch/fetched-records.ts'
 import { legacyRecord } from '../../../consumer/record.ts'
 import { toKafkaError } from '../../../errors.ts'
 import type { DeadLetterSender } from '../../../failures/copies.ts'
 import { sleep, unlessAborted } from '../../../network/retry.ts'
-import { type AnyRecord, type Settlement, SharePartition } from '../../share-partition.ts'
-import { type ParkedJob, ParkingLog, type ParkingLogOptions, type ParkedState } from './parking-log.ts'
-import { type Job, LOGGER } from '../job.ts'
+import type { AnyRecord } from '../../share-partition.ts'
+import { type Delivery, type Disposition, LOGGER, type Lock } from '../delivery.ts'
+import { type ParkedJob, type ParkedState, ParkingLog, type ParkingLogOptions } from './parking-log.ts'
 
 export interface ParkingLotOptions extends Omit<ParkingLogOptions, 'jobsTopic'> {
   readonly memberId: string
   readonly topics: () => Iterable<string>
   readonly deserializersOf: (topic: string) => Deserializers<unknown, unknown>
   readonly createSender: () => DeadLetterSender
-  readonly onAck: (partition: SharePartition, offset: number) => void
+  readonly onAck: (partitionId: string, offset: number) => void
   readonly wake: () => void
 }
 
-/** The lock of one job that is set aside. It never expires. */
-export class ParkedLock extends SharePartition {
-  readonly #onSettled: (type: Settlement) => void
+/** The lock of a parked job. It never expires. */
+export class ParkedLock implements Lock {
+  readonly location: Lock['location']
+  readonly partitionId: string
+  readonly deliveryCount: number
+  #onSettled: ((disposition: Disposition) => void) | undefined
 
-  constructor(topic: string, { topicId, partition }: ParkedState, onSettled: (type: Settlement) => void) {
-    super({ nodeId: -1, topic, topicId, partition })
+  constructor(topic: string, state: ParkedState, onSettled: (disposition: Disposition) => void) {
+    this.location = { topic, topicId: state.topicId, partition: state.partition }
+    this.partitionId = topicIdPartitionKey(state)
+    this.deliveryCount = state.deliveryCount
     this.#onSettled = onSettled
   }
 
-  override acknowledge(offset: number, type: Settlement): void {
-    this.dropLock(offset)
-    this.#onSettled(type)
+  get isHeld(): boolean {
+    return this.#onSettled !== undefined
   }
 
-  override renew(): void {}
+  settle(disposition: Disposition): void {
+    this.#onSettled?.(disposition)
+    this.drop()
+  }
+
+  drop(): void {
+    this.#onSettled = undefined
+  }
 }
 
 /** The jobs of one topic that have no living owner: the offset of each one's record, by id. */
@@ -69,7 +82,7 @@ export class ParkingLot {
   #moveCount = 0
   #firstTries = 0
   #orphans: Orphans[] = []
-  #claimed: { readonly partition: ParkedLock; readonly record: AnyRecord }[] = []
+  #claimed: { readonly lock: ParkedLock; readonly record: AnyRecord }[] = []
   #task: { readonly isClaim: boolean; readonly done: Promise<void> } | undefined
   #scanAtMs = 0
   #sender: DeadLetterSender | undefined
@@ -79,7 +92,7 @@ export class ParkingLot {
     this.#idPrefix = Buffer.from(options.cluster.world.random.bytes(12)).toString('hex')
   }
 
-  /** True while jobs are being claimed, finished or given back. A write that has failed once does not count. */
+  /** True while jobs are being claimed, finished or released. A write that has failed once does not count. */
   get isExchanging(): boolean {
     return this.isClaiming || this.#firstTries > 0
   }
@@ -88,13 +101,14 @@ export class ParkingLot {
     return this.#task?.isClaim === true
   }
 
-  locks(): ParkedLock[] {
-    return [...this.#held.values()].filter((lock) => lock !== undefined)
+  /** True while parked jobs exist, so that the next scan is due soon. */
+  get isWatching(): boolean {
+    return this.#logs.values().some((log) => log.entries.keys().some((id) => !log.isObsolete(id)))
   }
 
   /** Writes a copy of the job, and resolves to its lock. */
-  async put({ record, partition, deliveryCount }: Job): Promise<ParkedLock> {
-    const { topic, topicId } = partition.location
+  async put({ record, lock }: Delivery, deliveryCount: number): Promise<ParkedLock> {
+    const { topic, topicId } = lock.location
     const { offset, timestamp, timestampType, leaderEpoch = -1, rawKey: key, rawValue: value, headers } = record
     const origin = { topicId, partition: record.partition, offset, timestamp, timestampType, leaderEpoch }
 
@@ -107,17 +121,15 @@ export class ParkingLot {
     try {
       await this.#send(log, job.id, job)
     } catch (error) {
-      // The copy may have been written all the same.
+      // The copy may have been written anyway.
       this.#write(log, job.id, undefined)
       throw error
     }
 
-    const lock = this.#lock(topic, job)
-    lock.hold(record)
-    return lock
+    return this.#lock(topic, job)
   }
 
-  /** Looks for orphans now and then, and claims up to `room` of them. */
+  /** Looks for orphans periodically, and claims up to `room` of them. */
   step(room: number): void {
     if (this.#task !== undefined) return
 
@@ -126,7 +138,7 @@ export class ParkingLot {
     else if (this.#now() >= this.#scanAtMs) this.#begin(false, (signal) => this.#scan(signal))
   }
 
-  takeClaimed(): { readonly partition: ParkedLock; readonly record: AnyRecord } | undefined {
+  takeClaimed(): { readonly lock: ParkedLock; readonly record: AnyRecord } | undefined {
     return this.#claimed.shift()
   }
 
@@ -135,7 +147,7 @@ export class ParkingLot {
     if (this.#task?.isClaim) await this.#task.done
   }
 
-  /** Call it before giving jobs back, which would write those of a deleted topic to the aside log of its successor. */
+  /** Call it before releasing jobs, which would write those of a deleted topic to the parking log of its successor. */
   async dropDeleted(): Promise<void> {
     await this.#task?.done
     this.#begin(false, (signal) => this.#scan(signal))
@@ -154,12 +166,12 @@ export class ParkingLot {
     const options = { timeoutMs: isClaim ? CLAIM_TIMEOUT_MS : SCAN_TIMEOUT_MS, signal: this.#closing.signal }
 
     const done = cluster
-      .within('Looking for jobs that were set aside', options, work)
+      .within('Looking for parked jobs', options, work)
       .catch((error) => {
         const hasJobs = this.#logs.values().some(({ entries }) => entries.size > 0)
         const isWorthReporting = hasJobs || toKafkaError(error).errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED
         this.#orphans = []
-        if (isWorthReporting) this.#warn('The jobs that other workers have set aside cannot be read yet', error)
+        if (isWorthReporting) this.#warn('The jobs that other workers have parked cannot be read yet', error)
       })
       .finally(() => {
         this.#task = undefined
@@ -178,7 +190,7 @@ export class ParkingLot {
       const wasHidden = log.isHidden
       await log.catchUp(signal)
       if (log.isHidden && !wasHidden) {
-        const lack = `This worker has no right on ${log.topic}, so it runs no job that others have set aside there`
+        const lack = `This worker has no permissions on ${log.topic}, so it cannot run the jobs that other workers have parked there`
         this.#warn(
           `${lack}, and Apache Kafka may drop a job that it cannot finish: allow Create, Read, Write and DescribeConfigs`,
           undefined
@@ -201,17 +213,17 @@ export class ParkingLot {
     const held = [...this.#held].filter(([, lock]) => lock?.location.topic === topic)
     if (held.length === 0) return
 
-    // A job has no entry if the aside log was deleted too.
+    // A job has no entry if the parking log was deleted too.
     const topicId = await log.findJobsTopicId(signal)
     for (const [id, lock] of held) {
       const isObsolete = log.entries.has(id) ? log.isObsolete(id) : lock?.location.topicId !== topicId
       if (lock === undefined || !isObsolete) continue
-      lock.dropLocks()
+      lock.drop()
       this.#held.delete(id)
     }
   }
 
-  /** Writes this worker's jobs again if somebody has deleted the aside log, which had their only copies. */
+  /** Writes this worker's jobs again if somebody has deleted the parking log, which had their only copies. */
   async #replaceLost(topic: string, signal: AbortSignal): Promise<void> {
     const log = this.#log(topic)
     const lost = [...this.#held].filter(([id, lock]) => lock?.location.topic === topic && !log.entries.has(id))
@@ -279,12 +291,14 @@ export class ParkingLot {
     const { state } = job
     const lock = this.#lock(topic, job)
 
-    const hooks = { onAck: (offset: number) => onAck(lock, offset), deliveryCountOf: () => state.deliveryCount }
+    const hooks = {
+      onAck: (offset: number) => onAck(lock.partitionId, offset),
+      deliveryCountOf: () => state.deliveryCount
+    }
     const { key, value } = deserializersOf(topic)
     const source = { ...state, ...hooks, key, value, topic, topicId: undefined }
     const record = legacyRecord(source, { ...job, ...state })
-    lock.hold(record)
-    this.#claimed.push({ partition: lock, record })
+    this.#claimed.push({ lock, record })
   }
 
   #lock(topic: string, first: ParkedJob): ParkedLock {
@@ -349,7 +363,7 @@ export class ParkingLot {
     return preparing
   }
 
-  /** Writes that begin together share one check. They are tried also if it fails, so that no job is lost by it. */
+  /** Writes that begin together share one check. They are tried even if it fails, so that no job is lost by it. */
   #create(log: ParkingLog): Promise<void> {
     let creating = this.#creating.get(log)
     if (creating === undefined) {

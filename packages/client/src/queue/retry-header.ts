@@ -1,0 +1,48 @@
+// A retry is a delayed copy of a job's record. Its header `queue.retry` carries the job's identity and counters as JSON.
+//
+// A client that does not know the header may copy it to a different job, or to a failed job that it adds again. The
+// header therefore repeats the record's delivery time, and is ignored unless `deliverAt` follows with the same value.
+import { DELIVER_AT_HEADER, type RecordHeader } from '@odradek/protocol'
+
+export type JobOrigin = Readonly<Record<'partition' | 'offset' | 'timestamp', number>>
+
+/** The origin is the job's first record. Readers ignore fields that they do not know. */
+export interface RetryState extends JobOrigin {
+  readonly attempts: number
+  /** The deliveries of the job's earlier records that ended without a result. */
+  readonly crashes: number
+  readonly dueMs: number
+}
+
+const RETRY_HEADER = 'queue.retry'
+
+export function toRetryHeaders(state: RetryState): RecordHeader[] {
+  return [
+    { key: RETRY_HEADER, value: Buffer.from(JSON.stringify(state)) },
+    { key: DELIVER_AT_HEADER, value: Buffer.from(String(state.dueMs)) }
+  ]
+}
+
+/** Undefined for the first record of a job. */
+export function readRetryState(headers: readonly RecordHeader[]): RetryState | undefined {
+  const at = headers.findLastIndex(({ key }) => key === RETRY_HEADER)
+  if (at < 0 || headers.at(at + 1)?.key !== DELIVER_AT_HEADER) return undefined
+
+  try {
+    const { partition, offset, timestamp, attempts, crashes, dueMs } = JSON.parse(String(headers[at].value))
+    const state = { partition, offset, timestamp, attempts, crashes, dueMs }
+    const isValid = Object.values(state).every(Number.isSafeInteger) && attempts > 0
+    return isValid && String(headers[at + 1].value) === String(dueMs) ? state : undefined
+  } catch {
+    return undefined
+  }
+}
+
+export function withoutRetryHeader(headers: readonly RecordHeader[]): RecordHeader[] {
+  return headers.filter(({ key }) => key !== RETRY_HEADER)
+}
+
+/** The headers that the caller of `add` gave the job. */
+export function callerHeaders(headers: readonly RecordHeader[]): RecordHeader[] {
+  return headers.filter(({ key }) => key !== RETRY_HEADER && key !== DELIVER_AT_HEADER)
+}

@@ -1,0 +1,70 @@
+// The phases of a worker's shutdown:
+//
+//   stop: no more fetches → grace period ends: signals abort → drained, or the deadline → exit: jobs are returned
+import { setMaxListeners } from 'node:events'
+import type { TimerHandle, World } from '@odradek/world'
+import { workBudgetMs } from '../../network/ending.ts'
+
+/** A handler may be waiting for its signal, so the grace period ends even if the shutdown has no deadline. */
+const GRACE_WITHOUT_DEADLINE_MS = 300_000
+
+export class Drain {
+  /** The error that has stopped the worker. */
+  failure: { readonly error: unknown } | undefined
+  readonly #stop = new AbortController()
+  readonly #exit = new AbortController()
+  readonly #stopped = Promise.withResolvers<void>()
+  readonly #drained = Promise.withResolvers<void>()
+  readonly stopSignal = this.#stop.signal
+  readonly exitSignal = this.#exit.signal
+  /** Resolves when the worker takes no more jobs. */
+  readonly stopped = this.#stopped.promise
+  /** Resolves after the stop, when no handler runs and no request is in flight. */
+  readonly drained = this.#drained.promise
+  readonly #world: World
+  readonly #hasGracePeriod: boolean
+  readonly #onGraceEnd: () => void
+  #isStopping = false
+  #graceTimer: TimerHandle | undefined
+
+  constructor(world: World, { hasGracePeriod, onGraceEnd }: { hasGracePeriod: boolean; onGraceEnd: () => void }) {
+    this.#world = world
+    this.#hasGracePeriod = hasGracePeriod
+    this.#onGraceEnd = onGraceEnd
+    // Each job may listen to these signals, so many listeners are not a leak.
+    setMaxListeners(0, this.stopSignal, this.exitSignal)
+  }
+
+  get isStopping(): boolean {
+    return this.#isStopping
+  }
+
+  stop(reason: unknown): void {
+    if (this.#isStopping) return
+
+    this.#isStopping = true
+    this.#stop.abort(reason)
+    this.#stopped.resolve()
+    if (!this.#hasGracePeriod) this.#onGraceEnd()
+  }
+
+  /** Handlers have `workMs` from now. Their signals abort shortly before that, which leaves them time to clean up. */
+  setDeadline(workMs: number): void {
+    if (!this.#hasGracePeriod || this.exitSignal.aborted) return
+
+    const graceMs = workMs === Infinity ? GRACE_WITHOUT_DEADLINE_MS : workBudgetMs(workMs)
+    this.#graceTimer?.cancel()
+    this.#graceTimer = this.#world.timers.schedule(graceMs, this.#onGraceEnd)
+  }
+
+  onDrained(): void {
+    this.#drained.resolve()
+  }
+
+  exit(): void {
+    this.#graceTimer?.cancel()
+    this.#exit.abort(this.stopSignal.reason)
+    this.#onGraceEnd()
+    this.#drained.resolve()
+  }
+}

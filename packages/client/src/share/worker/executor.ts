@@ -1,0 +1,314 @@
+// Connects the state machine (job.ts) to the world. It turns arrivals, handler results, timers and responses into
+// events, and executes the effects. No other code changes the state of a job.
+import { ErrorCode } from '@odradek/protocol'
+import { exactBackoffMs, type World } from '@odradek/world'
+import { loadAgain } from '../../consumer/fetch/warm-up.ts'
+import { KafkaError } from '../../errors.ts'
+import { describeRecord, PermanentError } from '../../failures/failures.ts'
+import { unlessAborted } from '../../network/retry.ts'
+import type { AnyRecord } from '../share-partition.ts'
+import { isParked } from './apache/backend.ts'
+import { Cancellation, type Deliveries, type Delivery, type JobBackend, LOGGER, type Lock } from './delivery.ts'
+import type { Drain } from './drain.ts'
+import type { WorkerRules } from './group-rules.ts'
+import type { WorkerHistory } from './history.ts'
+import { hasHandler, type JobEffect, type JobEvent, type JobPolicy, type Offer, step } from './job.ts'
+import type { JobStore } from './job-store.ts'
+import type { JobRunner, Outcome } from './runner.ts'
+
+interface ExecutorOptions {
+  readonly world: World
+  readonly runner: JobRunner
+  readonly store: JobStore
+  readonly deliveries: Deliveries
+  readonly history: WorkerHistory
+  readonly drain: Drain
+  readonly rules: () => WorkerRules & JobPolicy
+  readonly clockLeadMs: () => number | undefined
+  readonly enqueue: (delivery: Delivery) => void
+  readonly mayStart: (delivery: Delivery) => boolean
+  readonly fail: (error: unknown) => void
+  readonly wake: () => void
+}
+
+export interface Acquired {
+  readonly record: AnyRecord
+  readonly lock: Lock
+  readonly inheritedAttempts: number
+  readonly loading: Promise<unknown> | undefined
+}
+
+/** The broker redelivers a released job immediately, so a short outage would otherwise use up its deliveries. */
+const RELEASE_BACKOFF = { initialMs: 250, maxMs: 30_000 }
+
+/** Work that occupies the job's handler. It never rejects. */
+type HandlerWork = Promise<void> | undefined
+
+export class JobExecutor {
+  /** The retries and dead letters that are being written. */
+  readonly writes = new Set<Promise<void>>()
+  readonly #options: ExecutorOptions
+
+  constructor(options: ExecutorOptions) {
+    this.#options = options
+  }
+
+  admit({ record, lock, inheritedAttempts, loading }: Acquired, backend: JobBackend, nowMs: number): void {
+    const { deliveries, history, store } = this.#options
+    const remembered = history.find(lock.partitionId, record.offset)
+    const past = remembered?.timestamp === record.timestamp ? remembered : undefined
+    if (past !== undefined && past.released === undefined) {
+      // The broker did not get this job's acknowledgement. Repeat that, and not the job.
+      lock.settle('accept')
+      return
+    }
+
+    // Another timestamp means another job: the broker has lost the end of its log, and has reused the offset.
+    const known = deliveries.find(lock.partitionId, record.offset)
+    if (known?.record.timestamp === record.timestamp) {
+      this.#relock(known, lock, backend)
+      return
+    }
+    if (known !== undefined) this.#discard(known)
+
+    const storedAttempts = store.readAttempts(record)
+    const released = past?.deliveryCount === lock.deliveryCount - 1 ? past.released : undefined
+    const attempts = released?.attempts ?? storedAttempts + inheritedAttempts
+    const delivery: Delivery = {
+      record,
+      arrivedAtMs: nowMs,
+      loading,
+      storedAttempts,
+      inheritedAttempts,
+      job: { state: 'new', attempts, crashes: released?.crashes ?? lock.deliveryCount - 1 },
+      lock,
+      backend,
+      renewedAtMs: nowMs,
+      runs: 0,
+      failure: undefined,
+      cancellation: undefined,
+      timer: undefined
+    }
+    deliveries.add(delivery)
+    backend.onAcquired(delivery)
+    this.send(delivery, { type: 'acquired', dueInMs: store.readDueInMs(record) })
+  }
+
+  start(delivery: Delivery): HandlerWork {
+    const { history, store } = this.#options
+    const mayBeWorkersFault = delivery.job.attempts > 0 && history.mayBeAtFault(store.readId(delivery.record))
+    return this.#apply(delivery, { type: 'scheduled', isLockHeld: delivery.lock.isHeld, mayBeWorkersFault })
+  }
+
+  /** Applies the result of an attempt, or an acknowledgement by the program. */
+  conclude(delivery: Delivery, outcome: Outcome): HandlerWork {
+    const { history, store, rules } = this.#options
+    if (outcome === 'accept') history.onSuccess()
+    if (outcome === 'accept' || outcome === 'reject')
+      return this.#apply(delivery, { type: 'settled', verdict: outcome })
+    if (outcome === 'keep') return this.#apply(delivery, { type: 'kept' })
+
+    if (typeof outcome === 'object') {
+      delivery.failure = { error: outcome.error, isCounted: true }
+      history.onFailure(store.readId(delivery.record))
+      return this.#apply(delivery, { type: 'threw', isPermanent: outcome.error instanceof PermanentError })
+    }
+
+    const { deliveryCount } = delivery.lock
+    const isLastDelivery = deliveryCount >= rules().lastRun
+    if (outcome === 'abandon') return this.#apply(delivery, { type: 'abandoned', isLastDelivery })
+
+    const delayMs = exactBackoffMs(RELEASE_BACKOFF, deliveryCount - 1)
+    return this.#apply(delivery, { type: 'released', delayMs, isLastDelivery })
+  }
+
+  evict(delivery: Delivery): void {
+    const isLastDelivery = delivery.lock.isHeld && delivery.backend.requeueCost(delivery) === 'last'
+    this.send(delivery, { type: 'evicted', isLastDelivery })
+  }
+
+  send(delivery: Delivery, event: JobEvent): void {
+    void this.#apply(delivery, event)
+  }
+
+  #apply(delivery: Delivery, event: JobEvent): HandlerWork {
+    const { job, effects } = step(delivery.job, event, this.#options.rules())
+    if (job === delivery.job) return undefined
+
+    delivery.job = job
+    delivery.timer?.cancel()
+    if (job.state === 'gone') this.#options.deliveries.remove(delivery)
+    this.#options.wake()
+
+    let work: HandlerWork
+    for (const effect of effects) work = this.#execute(delivery, effect) ?? work
+    return work
+  }
+
+  #execute(delivery: Delivery, effect: JobEffect): HandlerWork {
+    const { world, store, history, drain } = this.#options
+    switch (effect.type) {
+      case 'confirm':
+        return this.#confirm(delivery, effect.offer)
+      case 'run':
+        return this.#run(delivery)
+      case 'storeFailure':
+        return this.#write(delivery, this.#storeFailure(delivery))
+      case 'storeRetry':
+        // The handler is free meanwhile, so that the retries of an outage are written in batches.
+        void this.#write(delivery, this.#storeRetry(delivery, effect.delayMs))
+        break
+      case 'enqueue':
+        this.#options.enqueue(delivery)
+        break
+      case 'abort':
+        delivery.cancellation?.abort(effect.cause === 'shutdown' ? drain.stopSignal.reason : lockLost(delivery.record))
+        break
+      case 'reportRetry':
+        store.reportRetry(delivery)
+        break
+      case 'wait':
+        if (drain.exitSignal.aborted) break
+        delivery.timer = world.timers.schedule(effect.delayMs, () => this.send(delivery, { type: 'timerFired' }))
+        if (delivery.job.state === 'backoff') delivery.backend.onBackoff(delivery)
+        break
+      case 'acknowledge':
+        if (effect.verdict === 'accept') history.remember(delivery)
+        delivery.backend.settle(delivery, effect.verdict)
+        break
+      case 'release':
+        this.#release(delivery)
+        break
+      case 'requeue':
+        this.#requeue(delivery)
+        break
+      case 'stopWorker':
+        store.reportFatal(delivery)
+        this.#options.fail(delivery.failure?.error)
+    }
+    return undefined
+  }
+
+  async #confirm(delivery: Delivery, offer: Offer): Promise<void> {
+    const { drain, mayStart } = this.#options
+    const confirming = delivery.backend.confirmRun(delivery, offer)
+    await settlesBefore(confirming, drain.isStopping ? drain.exitSignal : drain.stopSignal)
+
+    if (!mayStart(delivery)) return this.#apply(delivery, { type: 'kept' })
+    return this.#apply(delivery, { type: delivery.lock.isHeld ? 'confirmed' : 'lockLost' })
+  }
+
+  async #run(delivery: Delivery): Promise<void> {
+    const { world, runner, rules, fail } = this.#options
+    const cancellation = new Cancellation()
+    delivery.cancellation = cancellation
+    try {
+      const loading = delivery.loading && delivery.runs > 0 ? loadAgain(world, delivery.record) : delivery.loading
+      const isAborted = loading !== undefined && !(await settlesBefore(loading, cancellation.signal))
+      const outcome = isAborted
+        ? { error: cancellation.signal.reason }
+        : await runner.attempt(delivery, cancellation, rules())
+
+      // An acknowledgement by the program replaces the outcome of its handler.
+      const work = hasHandler(delivery.job) ? this.conclude(delivery, outcome) : undefined
+      if (work !== undefined) await work
+    } catch (error) {
+      this.send(delivery, { type: 'kept' })
+      fail(error)
+    }
+  }
+
+  async #storeRetry(delivery: Delivery, delayMs: number): Promise<boolean> {
+    const { store, clockLeadMs } = this.#options
+    // Without the lock, the original would be delivered again in addition to its copy.
+    if (!delivery.lock.isHeld) await delivery.backend.renew(delivery)
+    if (delivery.lock.isHeld) return store.storeRetry(delivery, { delayMs, clockLeadMs: clockLeadMs() })
+
+    store.reportRetry(delivery)
+    return false
+  }
+
+  async #storeFailure(delivery: Delivery): Promise<boolean> {
+    const { store, drain } = this.#options
+    if (!drain.exitSignal.aborted) await delivery.backend.confirmFailure(delivery)
+    return delivery.job.state === 'storingFailure' && delivery.lock.isHeld && store.storeFailure(delivery)
+  }
+
+  #write(delivery: Delivery, storing: Promise<boolean>): Promise<void> {
+    const { drain, fail, wake } = this.#options
+    const done = storing
+      .catch((error) => {
+        if (!drain.isStopping) fail(error)
+        return false
+      })
+      .then((isStored) => this.send(delivery, { type: isStored ? 'copied' : 'copyFailed' }))
+      .catch(fail)
+      .finally(() => {
+        this.writes.delete(done)
+        wake()
+      })
+    this.writes.add(done)
+    return done
+  }
+
+  #release(delivery: Delivery): void {
+    const { world, history, rules } = this.#options
+    if (delivery.lock.deliveryCount >= rules().deliveriesMax) {
+      const fate = rules().hasBrokerDeadLetters
+        ? 'writes its dead letter'
+        : 'drops it. Set deadLetter to keep such jobs'
+      const message = `The job ${describeRecord(delivery.record)} was released in its last delivery, so the broker ${fate}`
+      world.logger.log('WARN', LOGGER, message)
+    }
+    history.remember(delivery, { attempts: delivery.storedAttempts, crashes: delivery.job.crashes })
+    delivery.backend.settle(delivery, 'release')
+  }
+
+  /** A job that has started uses one delivery at most, so that its next handler can detect the repetition. */
+  #requeue(delivery: Delivery): void {
+    const isFirstRepeat = delivery.runs > 0 && delivery.lock.deliveryCount === 1
+    delivery.backend.settle(
+      delivery,
+      isFirstRepeat && this.#options.rules().crashesToIsolate > 1 ? 'release' : 'refund'
+    )
+  }
+
+  /** A job that arrives again, for example after a lost connection, continues under one lock and does not run twice. */
+  #relock(delivery: Delivery, lock: Lock, backend: JobBackend): void {
+    // A parked job is a durable copy, so the other lock can be acknowledged.
+    if (isParked(delivery) && delivery.lock.isHeld) {
+      lock.settle('accept')
+      return
+    }
+
+    if (isParked({ lock })) delivery.lock.settle('accept')
+    else delivery.lock.drop()
+    delivery.lock = lock
+    delivery.backend = backend
+    backend.onAcquired(delivery)
+  }
+
+  /** Forgets a job whose record no longer exists. */
+  #discard(delivery: Delivery): void {
+    if (!isParked(delivery)) delivery.lock.drop()
+    this.send(delivery, { type: 'lockLost' })
+    this.evict(delivery)
+  }
+}
+
+function lockLost(record: AnyRecord): KafkaError {
+  const message = `This worker has lost the lock of the job ${describeRecord(record)}, so another worker may run it`
+  const { topic, partition, offset } = record
+  return new KafkaError(ErrorCode.INVALID_RECORD_STATE, {
+    message,
+    reason: 'JOB_LOCK_LOST',
+    details: { topic, partition, offset }
+  })
+}
+
+export function settlesBefore(promise: Promise<unknown>, signal: AbortSignal): Promise<boolean> {
+  return unlessAborted(promise, signal).then(
+    () => true,
+    () => false
+  )
+}

@@ -1,0 +1,214 @@
+// Writes the durable copies of jobs, and reads a job's history from them.
+//
+// A retry goes to the queue's own topic or to a retry topic. The topic of a plain share consumer never gets a copy,
+// because other groups may read it. A failed job goes to the dead letter topic, or to `TOPIC.unfinished` without one.
+import { ErrorCode } from '@odradek/protocol'
+import { copyRecord, overrideFields } from '../../consumer/record.ts'
+import { isRetryTopics, type RetryTopicsRun } from '../../consumer/run/retry-topics.ts'
+import { backoff } from '../../consumer/run/run.ts'
+import { closedError, KafkaError, toKafkaError } from '../../errors.ts'
+import type { DeadLetterSender } from '../../failures/copies.ts'
+import { type DeadLetterDetails, describeRecord, type FailedAttempt, Failures } from '../../failures/failures.ts'
+import type { Cluster } from '../../network/cluster.ts'
+import { type CallOptions, toTopicName } from '../../types.ts'
+import type { ShareRunOptions } from '../options.ts'
+import type { AnyRecord } from '../share-partition.ts'
+import { createCompanion, readRights } from './companion-topic.ts'
+import { type Delivery, LOGGER } from './delivery.ts'
+import type { JobPolicy } from './job.ts'
+
+/** The key of an internal option of `run`, which only `queue.work()` passes. */
+export const QUEUE_STORE = Symbol('queueStore')
+
+export interface Retry {
+  readonly record: AnyRecord
+  readonly attempts: number
+  /** The earlier deliveries of this record. */
+  readonly crashes: number
+  readonly delayMs: number
+  /** How far the broker's clock was ahead when the attempt failed, if that is known. */
+  readonly clockLeadMs: number | undefined
+}
+
+export interface QueueStore {
+  readId(record: AnyRecord): string
+  readAttempts(record: AnyRecord): number
+  /** Resolves to false if the retry is not stored. Never rejects. */
+  storeRetry(retry: Retry, sender: Pick<DeadLetterSender, 'send'>): Promise<boolean>
+  prepareDeadLetter(record: AnyRecord, error: unknown): Promise<DeadLetterDetails>
+}
+
+export interface WorkerRunOptions<K = unknown, V = unknown> extends ShareRunOptions<K, V> {
+  readonly [QUEUE_STORE]?: QueueStore
+}
+
+interface JobStoreInit {
+  readonly cluster: Cluster
+  readonly groupId: string
+  readonly options: WorkerRunOptions
+  readonly retries: RetryTopicsRun | undefined
+  readonly createSender: (() => DeadLetterSender) | undefined
+}
+
+const DEFAULT_BACKOFF_MS_MAX = 30_000
+
+export class JobStore {
+  readonly policy: Omit<JobPolicy, 'crashesToIsolate' | 'crashesMax'>
+  readonly #cluster: Cluster
+  readonly #failures: Failures
+  readonly #retries: RetryTopicsRun | undefined
+  readonly #queue: QueueStore | undefined
+  readonly #deadLetterTopic: string | undefined
+  readonly #creating = new Map<string, Promise<unknown>>()
+  #isClosed = false
+
+  constructor({ cluster, options, ...init }: JobStoreInit) {
+    const { deadLetter } = options
+    // Without a dead letter topic there is nowhere to keep a failed job, so the default is to retry until it succeeds.
+    const retry = options.retry ?? backoff(deadLetter === undefined ? Infinity : 0, { maxMs: DEFAULT_BACKOFF_MS_MAX })
+
+    this.#cluster = cluster
+    this.#failures = new Failures({ ...options, ...init, retry, world: cluster.world, loggerName: LOGGER })
+    this.#queue = options[QUEUE_STORE]
+    this.#retries = this.#queue === undefined ? init.retries : undefined
+    this.#deadLetterTopic = deadLetter === undefined ? undefined : toTopicName(deadLetter)
+    this.policy = {
+      attemptsMax: 1 + (isRetryTopics(retry) ? retry.delaysMs.length : Math.max(0, Math.floor(retry.retries))),
+      backoffMs: (attempts) => (isRetryTopics(retry) ? retry.delaysMs[attempts - 1] : retry.delayMs(attempts + 1)),
+      storesRetries: this.#queue !== undefined || isRetryTopics(retry),
+      hasDeadLetterTopic: deadLetter !== undefined
+    }
+  }
+
+  /** Identifies a job across its stored retries. */
+  readId(record: AnyRecord): string {
+    if (this.#queue !== undefined) return this.#queue.readId(record)
+
+    const { topic, partition, offset } = this.#retries?.readOrigin(record) ?? record
+    return `${topic}/${partition}/${offset}`
+  }
+
+  readAttempts(record: AnyRecord): number {
+    return this.#queue?.readAttempts(record) ?? this.#retries?.attemptsBefore(record) ?? 0
+  }
+
+  /** A retry topic delivers its records early. */
+  readDueInMs(record: AnyRecord): number {
+    return this.#retries?.waitMs(record) ?? 0
+  }
+
+  /** True for the retry of another group that shares the retry topics. */
+  isForeign(record: AnyRecord): boolean {
+    return this.#retries?.isForeign(record) ?? false
+  }
+
+  /** The record for the program. In a plain run, an in-memory retry counts as a delivery, for handlers that check it. */
+  present({ record, lock, runs, inheritedAttempts }: Delivery): AnyRecord {
+    const copy = copyRecord(record)
+    const own = this.#retries?.withOriginalTimestamp(copy) ?? copy
+    const retries = this.#queue === undefined ? inheritedAttempts + Math.max(0, runs - 1) : 0
+    if (retries === 0 && lock.deliveryCount === 1) return own
+
+    return overrideFields(own, { deliveryCount: Math.max(lock.deliveryCount, record.deliveryCount ?? 1) + retries })
+  }
+
+  /** The error for a run that is not allowed to write its dead letters, so that it stops before it takes a job. */
+  async findMissingPermission(options: CallOptions): Promise<KafkaError | undefined> {
+    const topic = this.#deadLetterTopic
+    if (topic === undefined) return undefined
+
+    const { denied } = await readRights(this.#cluster, [{ topic, operation: 'WRITE' }], options)
+    const message = `This run needs the permission Write on the dead letter topic ${topic}`
+    return denied && new KafkaError(ErrorCode.TOPIC_AUTHORIZATION_FAILED, { message })
+  }
+
+  reportRetry(delivery: Delivery): void {
+    this.#failures.reportRetry(this.#describeFailure(delivery))
+  }
+
+  /** Logs the job whose final failure stops a run that has no dead letter topic. */
+  reportFatal(delivery: Delivery): void {
+    void this.#failures.giveUp(this.#describeFailure(delivery))
+  }
+
+  /** Reports the failure, and resolves to false if the retry is not stored. Rejects if a retry topic is unusable. */
+  async storeRetry(delivery: Delivery, timing: Pick<Retry, 'delayMs' | 'clockLeadMs'>): Promise<boolean> {
+    const { record, job, lock } = delivery
+    if (this.#queue !== undefined) {
+      const retry = { record, attempts: job.attempts, crashes: lock.deliveryCount - 1, ...timing }
+      const send: DeadLetterSender['send'] = (copy) => this.#openFailures().send(copy)
+      return this.#queue.storeRetry(retry, { send }).finally(() => this.reportRetry(delivery))
+    }
+
+    try {
+      return (await this.#failures.handle(this.#describeFailure(delivery))).kind === 'copied'
+    } catch (error) {
+      if (toKafkaError(error).fatal) throw error
+      this.reportRetry(delivery)
+      return false
+    }
+  }
+
+  /** Resolves to false if the write should be repeated. Rejects if the dead letter of a handler's error is refused. */
+  async storeFailure(delivery: Delivery): Promise<boolean> {
+    const { record, failure } = delivery
+    const topic = this.#deadLetterTopic ?? `${record.topic}.unfinished`
+    const failed = this.#describeFailure(delivery)
+    try {
+      if (this.#deadLetterTopic === undefined) await this.#create(topic, record.topic)
+      const details = await this.#queue?.prepareDeadLetter(record, failed.error)
+      await this.#openFailures().sendDeadLetter(topic, failed, details)
+      return true
+    } catch (error) {
+      if (this.#isClosed) return false
+      const isFatal = toKafkaError(error).fatal
+      if (isFatal && failure !== undefined) throw error
+
+      const message = `The failed job ${describeRecord(record)} could not be written to ${topic}. The worker keeps the job and tries again`
+      this.#cluster.world.logger.log(isFatal ? 'ERROR' : 'WARN', LOGGER, message, error)
+      return false
+    }
+  }
+
+  /** Discards unsent copies, whose jobs the worker has returned to the broker. */
+  close(): Promise<void> {
+    this.#isClosed = true
+    return this.#failures.close(0)
+  }
+
+  /** A late write would open a producer that nobody closes. */
+  #openFailures(): Failures {
+    if (this.#isClosed) throw closedError()
+    return this.#failures
+  }
+
+  #describeFailure(delivery: Delivery): FailedAttempt {
+    const { job, lock, failure, runs, storedAttempts } = delivery
+    const record = this.present(delivery)
+    if (failure?.isCounted) return { record, error: failure.error, attempt: job.attempts }
+
+    // The job has run out of deliveries, each of which is reported as an attempt.
+    const attempt = storedAttempts + lock.deliveryCount - 1 + runs
+    return { record, error: failure?.error ?? deliveriesUsedUp(lock.deliveryCount), attempt }
+  }
+
+  /** Creates a topic without retention. If that is refused, the write reports the problem. */
+  #create(name: string, jobsTopic: string): Promise<unknown> {
+    let creating = this.#creating.get(name)
+    if (creating === undefined) {
+      const forget = () => this.#creating.delete(name)
+      const companion = { name, jobsTopic, configs: { 'retention.ms': '-1' } }
+      creating = createCompanion(this.#cluster, companion).then(forget, forget)
+      this.#creating.set(name, creating)
+    }
+    return creating
+  }
+}
+
+function deliveriesUsedUp(deliveryCount: number): Error {
+  const error = new Error(
+    `The job was delivered ${deliveryCount} times and never finished: its workers crashed, stopped or released it`
+  )
+  error.name = 'DeliveriesUsedUp'
+  return error
+}
