@@ -57,7 +57,7 @@ await using broker = await startBroker({ kind: 'odradek' })
 let queues = 0
 
 /** Fills a new queue in one process, and works on it in another. */
-async function measure(kind: Kind, mode: 'speed' | 'drain', backlog: number): Promise<Figures> {
+async function measure(kind: Kind, mode: 'speed' | 'drain' | 'backoff' | 'idle', backlog: number): Promise<Figures> {
   const script = join(import.meta.dirname, 'clients/queue-worker.ts')
   const target = [kind, kind === 'odradek' ? broker.bootstrapServers : redis.address, `bench-${++queues}`]
   const run = async (step: string): Promise<string> => {
@@ -94,6 +94,9 @@ for (let round = 0; round < rounds; round++) {
   for (const kind of round % 2 === 0 ? kinds : kinds.toReversed()) samples[kind].push(await measure(kind, 'speed', 1))
 }
 
+const { besideBackoffMs } = await measure('odradek', 'backoff', 100_000)
+const { idlePercent } = await measure('odradek', 'idle', 0)
+
 const result = (kind: Kind, figure: string): number => median(samples[kind].flatMap((sample) => sample[figure] ?? []))
 const ours = (figure: string): number => result('odradek', figure)
 const ratio = (figure: string): number => ours(figure) / result('bullmq', figure)
@@ -121,6 +124,8 @@ ${row('2,000 jobs of 5 ms, each 50th of 300 ms, ms', 'mixedMs', verdict('≤ 1×
 ${row('first job of a new worker, ms', 'firstJobMs', verdict('≤ 200', ours('firstJobMs') <= 200))}
 ${row('memory with 10,000 jobs, MB', 'smallMegabytes')}
 ${row('memory with 100,000 jobs, MB', 'largeMegabytes', verdict('≤ 1.1× the row above', isMemoryFlat))}
+| slowest of 20 new jobs beside 100,000 in backoff, ms | ${besideBackoffMs.toFixed(0)} | | | ${verdict('≤ 200', besideBackoffMs <= 200)} |
+| a process with 50 idle queues, % of a core | ${idlePercent.toFixed(1)} | | | ${verdict('< 3', idlePercent < 3)} |
 `
 mkdirSync(join(import.meta.dirname, 'results'), { recursive: true })
 writeFileSync(join(import.meta.dirname, 'results/queue.md'), markdown)

@@ -1,4 +1,5 @@
-// One process of bench/queue.ts: node --expose-gc queue-worker.ts odradek|bullmq ADDRESS QUEUE speed|fill|drain [JOBS]
+// One process of bench/queue.ts: node --expose-gc queue-worker.ts odradek|bullmq ADDRESS QUEUE MODE [JOBS]
+// MODE is speed, fill or drain, and for Odradek also backoff or idle.
 // It prints its figures as JSON.
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
@@ -103,9 +104,45 @@ async function measureBacklog(): Promise<object> {
   return { megabytes: (heapUsed + arrayBuffers) / 1e6, perSecond: (1000 * half) / ms }
 }
 
+/** The slowest start of 20 new jobs, beside JOBS jobs that wait an hour for their retry. */
+async function measureBackoff(): Promise<object> {
+  const { Kafka } = await import('@odradek/client')
+  await using kafka = new Kafka({ brokers: address, logger: {} })
+  const own = kafka.queue<Task>(name)
+  const error = new Error('The gateway is down')
+  void own.work(({ value }) => (value.text === undefined ? handle(value) : Promise.reject(error)), { concurrency, backoff: { initialMs: 3_600_000 } })
+  while ((await own.counts()).delayed < Number(jobs)) await sleep(1000)
+
+  let besideBackoffMs = 0
+  for (let round = 0; round < 20; round++) {
+    besideBackoffMs = Math.max(besideBackoffMs, (await timeJobs(1, () => own.add({ ms: 0 }))).ms)
+    await sleep(50)
+  }
+  return { besideBackoffMs }
+}
+
+/** The CPU use of a process with 50 idle workers, over one period of their maintenance. */
+async function measureIdle(): Promise<object> {
+  const { Kafka } = await import('@odradek/client')
+  await using kafka = new Kafka({ brokers: address })
+  for (let index = 0; index < 50; index++) {
+    const own = kafka.queue<Task>(`${name}-${index}`)
+    await own.add({ ms: 0 })
+    await timeJobs(1, () => void own.work(({ value }) => handle(value)))
+  }
+  await sleep(10_000)
+
+  const before = process.cpuUsage()
+  await sleep(30_000)
+  const { user, system } = process.cpuUsage(before)
+  return { idlePercent: (100 * (user + system)) / 30e6 }
+}
+
 let figures = {}
 if (mode === 'speed') figures = await measureSpeed()
 else if (mode === 'drain') figures = await measureBacklog()
+else if (mode === 'backoff') figures = await measureBackoff()
+else if (mode === 'idle') figures = await measureIdle()
 else await add(Number(jobs), () => ({ ms: 0, text: 'x'.repeat(200) }))
 
 await queue.close()

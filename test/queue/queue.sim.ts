@@ -14,6 +14,7 @@ import {
   type SimulatedKafka,
   simulateKafka
 } from 'odradek'
+import { writeParkedJobs } from './parked-jobs.ts'
 
 interface Scene extends Pick<SimulatedKafka, 'sleep' | 'now' | 'brokers'> {
   readonly kafka: Kafka
@@ -374,11 +375,11 @@ scenario('jobs that wait for a retry hold up no others, and are counted', async 
   const values = Array.from({ length: 120 }, (_, at) => `job-${at}`).sort()
   await queue.addMany(values.map((value) => ({ value })))
   await sleep(35_000)
-  assert.deepEqual(await queue.counts(), { ...EMPTY, active: 120 })
+  assert.deepEqual(await queue.counts(), { ...EMPTY, delayed: 120 })
 
   await workers.close()
-  assert.deepEqual(await queue.counts(), { ...EMPTY, waiting: 120 })
-  assert.deepEqual((await queue.listWaiting({ limit: 200 })).map(({ value }) => value).sort(), values)
+  assert.deepEqual(await queue.counts(), { ...EMPTY, delayed: 120 })
+  assert.deepEqual((await queue.listDelayed({ limit: 200 })).map(({ value }) => value).sort(), values)
 
   const done = collect(queue)
   await sleep(30_000)
@@ -386,24 +387,24 @@ scenario('jobs that wait for a retry hold up no others, and are counted', async 
   assert.deepEqual(await queue.counts(), EMPTY)
 })
 
-/** Starts a worker that fails `count` new jobs again and again, and waits until it has set them aside. */
-async function setAside({ kafka, connect, queue, sleep }: Scene, count = 80) {
+/** Parks 80 jobs, the oldest last, and starts a worker that claims them and retries them in memory. */
+async function holdParkedJobs({ kafka, connect, queue, sleep, now }: Scene) {
   await queue.setUp()
-  const ops = [{ name: 'share.partition.max.record.locks', value: '100' }]
-  await kafka.admin().incrementalAlterConfigs([{ type: 'GROUP', name: 'mail.jobs', ops }])
-  await queue.addMany(Array.from({ length: count }, (_, at) => ({ value: `old-${at}` })))
+  const jobs = Array.from({ length: 80 }, (_, at) => ({ value: `"old-${at}"`, timestamp: now() - at }))
+  await writeParkedJobs(kafka, { topic: 'mail.jobs', groupId: 'mail.jobs', jobs })
 
   const worker = connect()
   const runs: unknown[] = []
   const fail = ({ value }: { value: unknown }) => runs.push(value) && Promise.reject(new Error('no database'))
-  void worker.queue('mail').work(fail, { attempts: 100, backoff: { initialMs: 10_000, maxMs: 10_000 } })
+  void worker.shareConsumer({ groupId: 'mail.jobs' }).run('mail.jobs', fail, { concurrency: 80, retry: backoff(100, { initialMs: 10_000 }) })
   await sleep(8000)
+  assert.equal(runs.length, 80)
   return { worker, runs }
 }
 
 scenario('a queue that is deleted and created again has none of the jobs that were set aside', async (scene) => {
   const { kafka, queue, sleep } = scene
-  const { worker } = await setAside(scene)
+  const { worker } = await holdParkedJobs(scene)
   await worker.close()
   await kafka.admin().deleteTopics(['mail.jobs', 'mail.jobs.failed'])
   await sleep(6000)
@@ -417,7 +418,7 @@ scenario('a queue that is deleted and created again has none of the jobs that we
 
 scenario('a running worker gives up the jobs of a deleted topic that it has set aside', async (scene) => {
   const { kafka, queue, sleep } = scene
-  const { runs } = await setAside(scene)
+  const { runs } = await holdParkedJobs(scene)
   await kafka.admin().deleteTopics(['mail.jobs'])
   await queue.setUp()
   await sleep(15_000)
@@ -430,7 +431,7 @@ scenario('a running worker gives up the jobs of a deleted topic that it has set 
 for (const stopsAfterMs of [0, 15_000]) {
   scenario(`a worker that stops ${stopsAfterMs} ms after all topics were deleted leaves no old job`, async (scene) => {
     const { kafka, queue, sleep } = scene
-    const { worker, runs } = await setAside(scene)
+    const { worker, runs } = await holdParkedJobs(scene)
     await kafka.admin().deleteTopics(['mail.jobs', 'mail.jobs.failed', 'mail.jobs.set-aside'])
     await queue.setUp()
     await sleep(stopsAfterMs)
@@ -448,7 +449,7 @@ for (const stopsAfterMs of [0, 15_000]) {
     `a worker keeps its jobs if it stops ${stopsAfterMs} ms after the deletion of their copies`,
     async (scene) => {
       const { kafka, queue, sleep } = scene
-      const { worker } = await setAside(scene)
+      const { worker } = await holdParkedJobs(scene)
       await kafka.admin().deleteTopics(['mail.jobs.set-aside'])
       await sleep(stopsAfterMs)
       if (stopsAfterMs > 0) assert.deepEqual(await queue.counts(), { ...EMPTY, active: 80 })
@@ -467,7 +468,7 @@ for (const stopsAfterMs of [0, 15_000]) {
 
 scenario('the end of a job does not create the deleted topic of set-aside jobs without compaction', async (scene) => {
   const { kafka, queue, sleep } = scene
-  await (await setAside(scene)).worker.close()
+  await (await holdParkedJobs(scene)).worker.close()
   const { promise: mayEnd, resolve: end } = Promise.withResolvers<void>()
   void queue.work(() => mayEnd, { concurrency: 80 })
   await sleep(7000)
@@ -486,29 +487,13 @@ async function readAsidePolicy(kafka: Kafka) {
 
 scenario('jobs that are set aside are counted without their group, and listed by their age', async (scene) => {
   const { kafka, queue, sleep } = scene
-  const { worker } = await setAside(scene)
+  const { worker } = await holdParkedJobs(scene)
   await worker.close()
   await queue.trim()
   await kafka.admin().deleteShareGroups(['mail.jobs'])
   assert.deepEqual(await queue.counts(), { ...EMPTY, waiting: 80 })
-
-  // A job that was added later can have an earlier timestamp.
-  await kafka.producer().send('mail.jobs', { value: '"oldest"', timestamp: 1 })
-  await sleep(6000)
-  await (await setAside(scene)).worker.close()
-  assert.equal((await queue.listWaiting({ limit: 1 }))[0].value, 'oldest')
+  assert.equal((await queue.listWaiting({ limit: 1 }))[0].value, 'old-79')
 })
-
-scenario(
-  'jobs that are set aside have as many replicas as the queue',
-  async (scene) => {
-    await setAside({ ...scene, queue: scene.kafka.queue('mail', { replicationFactor: 3 }) })
-    const [{ partitions }] = (await scene.kafka.admin().describeTopics(['mail.jobs.set-aside'])).values()
-    assert.equal(partitions[0].replicas.length, 3)
-  },
-  { 'default.replication.factor': 1 },
-  3
-)
 
 scenario('jobs are counted before the first worker, also without the settings of their group', async (scene) => {
   const { kafka, queue, sleep } = scene
@@ -788,7 +773,7 @@ for (const leadMs of [0, 2, 4, 6, 8, 12]) {
 
 scenario('a close lets a running transaction finish, and warns of nothing', async (scene) => {
   const { queue, sleep, warnings } = scene
-  const { worker } = await setAside(scene)
+  const { worker } = await holdParkedJobs(scene)
   await sleep(15_000)
   const committing = worker.producer({ transactionalId: 'shop' }).transaction(async (transaction) => {
     await sleep(3000)

@@ -50,7 +50,7 @@ scenario('a worker that cannot see the jobs that are set aside says so', async (
 
   void kafka.shareConsumer({ groupId: 'mail.jobs' }).run('mail.jobs', () => {})
   await sleep(25_000)
-  assert.equal(warnings.filter((line) => line.includes('no right on mail.jobs.set-aside')).length, 1)
+  assert.equal(warnings.filter((line) => line.includes('no permissions on mail.jobs.set-aside')).length, 1)
 })
 
 scenario('a run that may not write its dead letters takes no job', async ({ kafka, limit }) => {

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import {
   type Admin,
+  type Kafka,
   backoff,
   type ConsumerRecord,
   type RunOptions,
@@ -11,6 +12,7 @@ import {
   string,
   topic
 } from 'odradek'
+import { writeParkedJobs } from '../../queue/parked-jobs.ts'
 
 type Retry = RunOptions['retry']
 type Handler = (record: ConsumerRecord<Buffer, string>) => unknown
@@ -21,6 +23,7 @@ interface Scene {
   send(name: string, value: string, headers?: Record<string, string>): Promise<unknown>
   sleep(ms: number): Promise<void>
   readonly admin: Admin
+  readonly kafka: Kafka
 }
 
 const config = { 'offsets.topic.num.partitions': 1, 'share.coordinator.state.topic.num.partitions': 1 }
@@ -39,6 +42,7 @@ function scenario(name: string, body: (scene: Scene) => Promise<void>, kinds = [
         await kafka.admin().incrementalAlterConfigs([{ type: 'GROUP', name: 'g', ops }])
 
         await body({
+          kafka,
           sleep: cluster.sleep,
           admin: kafka.admin(),
           send: (name, value, headers) => producer.send(name, { value, headers }),
@@ -99,13 +103,13 @@ scenario('a former retry topic can be deleted when its records are finished', as
 scenario(
   'a former retry topic is read until the jobs that were set aside from it are finished',
   async (scene) => {
-    const ops = [{ name: 'share.partition.max.record.locks', value: '100' }]
-    await scene.admin.incrementalAlterConfigs([{ type: 'GROUP', name: 'g', ops }])
-    await Promise.all(Array.from({ length: 90 }, (_, index) => scene.send('orders', String(index))))
-    const stop = scene.deploy(retryTopics({ delaysMs: [40_000], create: true }), fail)
+    await scene.send('orders', 'finished')
+    let attempts = 0
+    const stop = scene.deploy(retryTopics({ delaysMs: [100], create: true }), () => ++attempts === 1 && fail())
     await scene.sleep(15_000)
     await stop()
-    assert.ok((await scene.admin.listTopics()).has('orders.retry.1.set-aside'))
+    const jobs = Array.from({ length: 90 }, (_, index) => ({ value: String(index), timestamp: 1, headers: { 'retry.group.id': 'g' } }))
+    await writeParkedJobs(scene.kafka, { topic: 'orders.retry.1', groupId: 'g', jobs })
 
     const handled = new Set<unknown>()
     const stopNext = scene.deploy(undefined, ({ value }) => handled.add(value))

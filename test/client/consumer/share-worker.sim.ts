@@ -284,9 +284,9 @@ simulated('a retry topic keeps a record for longer than its delay, or the run en
 })
 
 for (const isApache of [false, true]) {
-  const limitMs = isApache ? 48_000 : 14_000
+  const limitMs = isApache ? 48_000 : 2000
   simulated(
-    `jobs that are set aside wait ${limitMs} ms at most after a crash${isApache ? ' on Apache Kafka' : ''}`,
+    `jobs in backoff wait ${limitMs} ms at most after a crash${isApache ? ' on Apache Kafka' : ''}`,
     async (place) => {
       await place.create(1, { 'share.partition.max.record.locks': 100 })
       await place.add(numbered(80))
@@ -301,23 +301,25 @@ for (const isApache of [false, true]) {
       dying.kill()
       await place.untilDone(numbered(80))
       const waitedMs = place.env.now() - killedMs
-      assert.ok(waitedMs > 5000 && waitedMs < limitMs, `${waitedMs} ms`)
+      assert.ok(waitedMs < limitMs, `${waitedMs} ms`)
     },
     isApache
   )
 }
 
-simulated('a worker whose connections are reset keeps the jobs that it has set aside', async (place, cluster) => {
+simulated('a worker whose connections are reset keeps its parked jobs, which have all replicas', async (place, cluster) => {
   await place.create(1, { 'share.partition.max.record.locks': 100 })
-  await place.add(numbered(80))
-  place.work(() => Promise.reject(new Error('a bug')), { retry: backoff(1, { initialMs: 3_600_000 }) })
-  await place.env.sleep(8000)
+  await place.add([...numbered(80), ...numbered(40, 'filler')])
+  const retry = backoff(1, { initialMs: 3_600_000 })
+  place.work((value) => (value.startsWith('job') ? Promise.reject(new Error('a bug')) : 'accept'), { retry })
+  await place.env.sleep(14_000)
+  assert.equal(cluster.image.partition('jobs.set-aside', 0)?.replicas.length, 3)
   place.work(() => {})
 
   for (const { node } of cluster.brokers) cluster.sim.network.resetConnections(node.name, 'client-2')
   await place.env.sleep(30_000)
   assert.deepEqual(place.done, [])
-})
+}, true)
 
 simulated(
   'a consumer that stops early leaves an offset for the partitions of slower brokers too',

@@ -1,4 +1,4 @@
-// The life of a queue: random steps of its users, with faults between them. Every job that was added ends finished, or
+// The queue's model-based test: random steps of its users, with faults between them. Every job that was added ends finished, or
 // kept as failed for a reason of its own, and only a crash lets a job run twice. SIM_LOG=INFO shows the steps.
 import assert from 'node:assert/strict'
 import { KafkaError } from '@odradek/client'
@@ -9,25 +9,29 @@ import { add, retryFailed, STEPS } from './steps.ts'
 
 /** By the remainder of the seed. */
 const STYLES: readonly Style[] = ['run', 'queue', 'run with dead letters', 'queue', 'stream', 'queue']
-const STEP_COUNT = 12
+/** Every seventh seed is a long run. Only those may have three brokers. */
+const LONG_EVERY = 7
+const STEP_COUNTS = { short: 4, long: 12 }
 const REFUSALS_MAX = 2
 const DRAIN_MS_MAX = 240_000
 
 const simulation = { network: { segmentBytes: [1024, 65_536] } } as const
 
-sweepSeeds('no job is lost in the life of a queue', { seeds: 12, simulation }, async (sim, seed) => {
-  const life = await Life.start(sim, STYLES[seed % STYLES.length])
-  await sim.complete(takeSteps(life).then(() => settleAccounts(life)))
+sweepSeeds('no job is lost in the life of a queue', { seeds: 21, simulation }, async (sim, seed) => {
+  const isLong = seed % LONG_EVERY === 0
+  const life = await Life.start(sim, STYLES[seed % STYLES.length], { isLong })
+  await sim.complete(takeSteps(life, STEP_COUNTS[isLong ? 'long' : 'short']).then(() => settleAccounts(life)))
 })
 
-async function takeSteps(life: Life): Promise<void> {
+async function takeSteps(life: Life, count: number): Promise<void> {
   const { random, model } = life
   const { logger } = life.sim.node('admin').world
   const refusals: string[] = []
 
-  for (let taken = 0; taken < STEP_COUNT; taken++) {
+  for (let taken = 0; taken < count; taken++) {
     const possible = Object.keys(STEPS).filter((name) => STEPS[name].applies?.(life) ?? true)
-    const name = random.pick(possible.flatMap((each) => Array.from({ length: STEPS[each].weight }, () => each)))
+    const isOpening = taken === 0 && life.style === 'queue'
+    const name = isOpening ? 'deploy during backoff' : random.pick(possible.flatMap((each) => Array.from({ length: STEPS[each].weight }, () => each)))
     const startMs = life.nowMs
     logger.log('INFO', 'life', `${life.style}: ${name}`)
 

@@ -35,9 +35,9 @@ export class Life {
   readonly isLikeApache: boolean
   #machines = 0
 
-  static async start(sim: Simulation, style: Style): Promise<Life> {
+  static async start(sim: Simulation, style: Style, { isLong }: { isLong: boolean }): Promise<Life> {
     const random = sim.prng.fork('life')
-    const brokers = random.chance(0.12) ? 3 : 1
+    const brokers = isLong && random.chance(0.3) ? 3 : 1
     const cluster = await SimCluster.start(sim, { brokers, isCombined: true, settings: brokerSettings(brokers) })
     const life = new Life(cluster, style, random)
     await sim.complete(style === 'queue' ? life.#narrowWindow() : life.#setUpByHand())

@@ -21,6 +21,8 @@ export interface ModelJob {
   /** In doubt: its `add` has not returned, or has failed. */
   fate: 'inDoubt' | 'added' | 'aborted' | 'removed'
   firstStartMs: number | undefined
+  /** The stored retry that the queue owes the job. */
+  retry?: { readonly id: string; readonly attempt: number; readonly dueMs: number }
   finishes: number
   /** Runs that the stop of a worker has ended. */
   interruptions: number
@@ -85,6 +87,17 @@ export class Model {
 
     assert.equal(job.finishes, 0, `${job.name} runs again without a fault`)
     assert.notEqual(job.fate, 'removed', `${job.name} runs, although it was removed`)
+  }
+
+  /** Without a fault, a retry keeps its id, count and due time, whichever worker gets it. */
+  checkAttempt(job: ModelJob, run: { id: string; attempt: number; attempts: number; nowMs: number }): void {
+    if (this.mayRepeat(job)) return
+
+    // A failed job that is added again starts over. Too many interruptions can fail it between two attempts.
+    const isNew = job.retry === undefined || (job.retry.id !== run.id && this.faults > job.faultsBefore)
+    const { id = run.id, attempt = 1, dueMs = 0 } = isNew ? {} : { ...job.retry }
+    assert.deepEqual([run.id, run.attempt], [id, Math.min(attempt, run.attempts)], `the attempt of ${job.name}`)
+    assert.ok(run.nowMs >= dueMs, `the retry of ${job.name} runs ${dueMs - run.nowMs} ms early`)
   }
 
   /** A job is kept as failed only for its own errors, or after `deliveriesMin` lost deliveries. */

@@ -39,7 +39,7 @@ const failingCallback = () => Promise.reject(new Error('the error tracker is dow
 const WORK_CHOICES: Choices<Omit<WorkOptions, 'signal'>> = {
   concurrency: [undefined, 3, 10],
   attempts: [undefined, 1, 3],
-  backoff: [undefined, { initialMs: 0 }, { initialMs: 300, maxMs: 500 }],
+  backoff: [undefined, { initialMs: 0 }, { initialMs: 300, maxMs: 500 }, { initialMs: 3000, maxMs: 3000 }],
   timeoutMs: [undefined, undefined, 5000, 60_000],
   onFailure: [undefined, failingCallback],
   endTimeoutMs: [undefined, 20_000]
@@ -63,15 +63,27 @@ export function draw<Options>(random: Prng, choices: Choices<Options>): Partial<
 /** Each resolves when its worker has stopped. `concurrency` replaces the drawn options. */
 export const PROGRAMS: Record<Style, (process: Process, concurrency?: number) => Promise<void>> = {
   queue(process, concurrency) {
-    const { kafka, random, signal } = process
+    const { kafka, random, signal, model, node } = process
+    const { clock } = node.world
     const options = concurrency === undefined ? draw(random, WORK_CHOICES) : { concurrency }
     const { attempts = 5 } = options
-    return kafka
-      .queue(QUEUE, { value: string() })
-      .work((job, context) => handle(process, job.value, context.signal, context.attempt === attempts), {
-        ...options,
-        signal
+    const { initialMs = 1000, maxMs = 60_000 } = options.backoff ?? {}
+
+    return kafka.queue(QUEUE, { value: string() }).work(async ({ id, value }, { attempt, signal: own }) => {
+      const job = model.find(value)
+      try {
+        model.checkAttempt(job, { id, attempt, attempts, nowMs: clock.now() })
+      } catch (error) {
+        node.simulation.fail(error)
+      }
+
+      await handle(process, value, own, attempt === attempts).catch((error) => {
+        const isFinal = attempt === attempts || error instanceof PermanentError
+        const dueMs = clock.now() + Math.min(maxMs, initialMs * 2 ** (attempt - 1))
+        if (!own.aborted || error.name === 'TimeoutError') job.retry = isFinal ? undefined : { id, attempt: attempt + 1, dueMs }
+        throw error
       })
+    }, { ...options, signal })
   },
 
   run(process, concurrency = process.random.pick(RUN_CHOICES.concurrency)) {

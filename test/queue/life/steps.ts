@@ -35,6 +35,7 @@ export const STEPS: Record<string, Step> = {
   'start a worker': { weight: 3, applies: (life) => life.workers.size < 3, run: async (life) => life.startWorker() },
   'stop all workers': { weight: 1, run: (life) => life.stopWorkers() },
   'deploy with other options': { weight: 2, run: deploy },
+  'deploy during backoff': { weight: 4, applies: (life) => life.style !== 'stream', run: deployDuringBackoff },
   'lose the database': { weight: 2, run: loseDatabase },
   'wait beyond retention': { weight: 1, run: (life) => life.sleep(7000) },
   'add a partition': { weight: 1, applies: exists, run: addPartition },
@@ -147,6 +148,14 @@ async function deploy(life: Life): Promise<void> {
     await stopping
     await life.sleep(random.below(700))
   }
+}
+
+async function deployDuringBackoff(life: Life): Promise<void> {
+  if (life.workers.size === 0) life.startWorker()
+  await loseDatabase(life)
+  await life.sleep(400)
+  await life.stopWorkers()
+  life.startWorker()
 }
 
 async function loseDatabase(life: Life): Promise<void> {

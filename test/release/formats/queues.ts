@@ -3,12 +3,11 @@ import assert from 'node:assert/strict'
 import { eventually } from '@odradek/testkit'
 import { assertFields } from '@odradek/testkit/assert-fields'
 import { type Job, PermanentError } from 'odradek'
+import { writeParkedJobs } from '../../queue/parked-jobs.ts'
 import { archived } from './archive.ts'
 import { startNode, type TestNode } from './test-node.ts'
 
 const HOUR_MS = 3_600_000
-/** A worker parks most of its retrying jobs when they hold three quarters of the partition's locks. */
-const LOCKS = { name: 'share.partition.max.record.locks', value: '100' }
 const RETRYING = Array.from({ length: 80 }, (_, index) => `retrying-${index}`)
 const WAITING = ['waiting-1', 'waiting-2']
 
@@ -20,22 +19,19 @@ export const queues = archived({
 
   async record() {
     await using node = await startNode({ dataDir: 'data' })
-    await node.admin.incrementalAlterConfigs([{ type: 'GROUP', name: 'mail.jobs', ops: [LOCKS] }])
     const queue = node.kafka.queue<string>('mail', { partitions: 1 })
     await queue.add('delayed', { key: 'key-delayed', delayMs: HOUR_MS })
-    await queue.addMany(toJobs(['finished', 'failed', 'failed-and-removed', ...RETRYING]))
+    await queue.addMany(toJobs(['finished', 'failed', 'failed-and-removed']))
 
     const worker = node.kafka.queue<string>('mail')
     const handler = ({ value }: Job<string>) => {
       if (value.startsWith('failed')) throw new PermanentError('no such address')
-      if (value.startsWith('retrying')) throw new Error('no database')
     }
-    const working = worker.work(handler, { backoff: { initialMs: HOUR_MS, maxMs: HOUR_MS } })
-    await eventually(async () => {
-      assert.ok((await node.admin.listTopics()).has('mail.jobs.set-aside'))
-      assert.ok((await node.read('mail.jobs.set-aside')).length > RETRYING.length / 2)
-    })
+    const working = worker.work(handler)
+    await eventually(async () => assertFields(await queue.counts(), { waiting: 0, active: 0, failed: 2 }))
     await Promise.all([worker.close(), working])
+    const jobs = toJobs(RETRYING).map(({ key, value }) => ({ key, value: JSON.stringify(value), timestamp: 1 }))
+    await writeParkedJobs(node.kafka, { topic: 'mail.jobs', groupId: 'mail.jobs', jobs })
 
     const removed = (await queue.listFailed()).filter(({ value }) => value === 'failed-and-removed')
     await queue.removeFailed(removed.map(({ id }) => id))

@@ -182,3 +182,18 @@ for (const [cancelDelayed, delivered, warningCount] of [
     }
   )
 }
+
+program('a healthy share worker gets the job that a broken worker keeps failing', async ({ kafka, sleep }) => {
+  const run = (handler: () => unknown) => void kafka.shareConsumer({ groupId: 'mailers' }).run('orders', handler)
+  const runs = { broken: 0, healthy: 0 }
+  run(() => assert.fail(`attempt ${++runs.broken}`))
+  await sleep(2000)
+  await kafka.producer().send('orders', { value: 'tea' })
+  await sleep(5000)
+  assert.ok(runs.broken > 0)
+
+  run(() => runs.healthy++)
+  await sleep(15_000)
+  assert.equal(runs.healthy, 1)
+  await kafka.close()
+})
