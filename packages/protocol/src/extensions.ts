@@ -11,7 +11,7 @@ import type { UnknownTaggedField } from './codec.ts'
 /** Apache Kafka numbers its tags from 0. A number is never used again: another layout of a field needs another tag. */
 export const ExtensionTag = {
   /**
-   * BrokerHeartbeat request: the ends of logs whose partition has no leader.
+   * BrokerHeartbeat request: the log end offsets of leaderless partitions.
    * Writer: a broker. Reader: the controller.
    * Without it: the controller cannot compare that broker's log with others.
    */
@@ -24,14 +24,14 @@ export const ExtensionTag = {
   USED_DIRECTORIES: 20_293,
   /**
    * NoOpRecord: the reason for a decision of the controller.
-   * Writer: the controller. Reader: the events of the cluster.
+   * Writer: the controller. Reader: the cluster's event history.
    * Without it: the event has no reason.
    */
   CONTROLLER_NOTE: 20_300,
   /**
-   * ApiVersions request: the address at which the end of the broker's process can be noticed.
+   * ApiVersions request: the address used to detect that the broker's process has exited.
    * Writer: a broker. Reader: the controller.
-   * Without it: a dead broker is noticed when its session ends.
+   * Without it: a dead broker is detected when its session expires.
    */
   BROKER_PROCESS: 20_301,
   /**
@@ -56,9 +56,9 @@ export const ExtensionTag = {
   SHARE_WORKER: 20_310,
   /**
    * An acknowledgement batch, empty: no handler has seen the records that it releases. On the request that closes a
-   * share session it says so of all records that the member still holds.
+   * share session it applies to all records that the member still holds.
    * Writer: a share consumer. Reader: the leader.
-   * Without it: the release uses up a delivery.
+   * Without it: the release counts as a delivery attempt.
    */
   SHARE_UNSEEN: 20_311,
   /**
@@ -74,7 +74,7 @@ export const ExtensionTag = {
    */
   CLOCK: 20_313,
   /**
-   * A topic of a DeleteRecords request: its id as text. Nothing is deleted from another topic of that name.
+   * A topic of a DeleteRecords request: its id as a string. Nothing is deleted from another topic of that name.
    * Writer: the admin client. Reader: the leader.
    * Without it: a late request deletes from a new topic of that name.
    */
@@ -97,7 +97,7 @@ export const ExtensionTag = {
   /**
    * DescribeConfigs request, empty: a joined node reads a broker's settings.
    * Writer: a joined node. Reader: a broker.
-   * Without it: the node needs DescribeConfigs on the cluster, beside ClusterAction.
+   * Without it: the node needs DescribeConfigs on the cluster, in addition to ClusterAction.
    */
   SETTINGS_FOR_NODE: 20_320,
   /**
@@ -127,14 +127,14 @@ export const ExtensionValue = {
    */
   RESTORE_PROBE_PARTITION: -1,
   /**
-   * The producer id of the marker that may end a restored log. No cluster gives out that many ids.
+   * The producer id of the marker that may end a restored log. No cluster allocates that many ids.
    * Writer: `odradek restore`. Reader: the leader.
    * Without it: the log would end before the offset at which its source ended.
-   * Apache Kafka: takes it for an ordinary marker.
+   * Apache Kafka: treats it as an ordinary marker.
    */
   RESTORE_PRODUCER_ID: 2 ** 52,
   /**
-   * `retention.ms`, plus a 32-bit hash of the source: the topic is being restored, and takes no other writes.
+   * `retention.ms`, plus a 32-bit hash of the source: the topic is being restored, and accepts no other writes.
    * Writer: `odradek restore`. Reader: brokers, the controller and the doctor.
    * Without it: the restore stops.
    * Apache Kafka: reads it as 230,000 years.
@@ -162,7 +162,7 @@ export const ExtensionValue = {
    */
   DELIVERED_RECORDS: 0x4f45,
   /**
-   * The type of a control record that lists all records of a partition that still wait.
+   * The type of a control record that lists all records of a partition that are still delayed.
    * Writer: the leader. Reader: later leaders, and the cleaner.
    * Without it: a new leader reads more of the log.
    * Apache Kafka: stores and copies it, and delivers it to no consumer.
@@ -170,10 +170,10 @@ export const ExtensionValue = {
   WAITING_LIST: 0x4f46,
   /**
    * Each recovery of a quorum moves the metadata log to a higher multiple of this offset. So the epoch of the features
-   * in a response to ApiVersions, which is that offset, tells a broker's generation.
+   * in a response to ApiVersions, which is that offset, indicates a broker's generation.
    * Writer: `odradek cluster recover`. Reader: nodes, and Odradek's clients.
    * Without it: a client can write to old voters that have missed the recovery.
-   * Apache Kafka: takes it for an ordinary offset.
+   * Apache Kafka: treats it as an ordinary offset.
    */
   IDS_PER_GENERATION: 1e12
 } as const
@@ -184,30 +184,30 @@ export const ExtensionValue = {
 export const CommandSetting = {
   /**
    * Each new value makes the brokers check all their logs at full speed.
-   * Writer: `odradek doctor --scrub`, for a moment. Reader: each broker.
-   * Without it: the logs are checked at the usual pace.
+   * Writer: `odradek doctor --scrub`, temporarily. Reader: each broker.
+   * Without it: the logs are checked at the normal rate.
    */
   SCRUB: 'odradek.scrub.request',
   /**
-   * Damaged records that are given up unless a copy has them.
-   * Writer: `odradek doctor --give-up`, for a moment. Reader: each broker.
+   * Damaged records to skip permanently unless an intact copy exists.
+   * Writer: `odradek doctor --give-up`, temporarily. Reader: each broker.
    * Without it: consumers keep stopping at the damage.
    */
   GIVE_UP: 'odradek.lost.records',
   /**
    * The throttled rates that a broker had before a task.
-   * Writer: a command with `--throttle`. Reader: the controller, when the moves have ended.
+   * Writer: a command with `--throttle`. Reader: the controller, when the reassignments finish.
    * Without it: the throttle of a killed command stays.
    */
   EARLIER_RATES: 'odradek.throttle.earlier.rates',
   /**
    * The replication factor of new topics, without a restart.
    * Writer: `odradek cluster replicas`. Reader: brokers and the controller.
-   * Without it: the factors in the files of the nodes apply.
+   * Without it: the factors in the nodes' properties files apply.
    */
   DEFAULT_FACTOR: 'odradek.default.replication.factor',
   /**
-   * The time of the last good backup.
+   * The time of the last successful backup.
    * Writer: `odradek backup`. Reader: the doctor, and the metrics of brokers.
    * Without it: the doctor knows of no backup.
    */
@@ -221,17 +221,17 @@ export const CommandSetting = {
   /**
    * The time of the newest backup in each location.
    * Writer: `odradek backup`. Reader: the next backup.
-   * Without it: that backup has one sign less of whether the cluster has gone back to older files.
+   * Without it: that backup has less evidence for detecting a rollback of the data directory.
    */
   BACKUP_MARKS: 'odradek.backup.marks',
   /**
    * The backups that have records which the cluster has lost.
    * Writer: `odradek backup`. Reader: the doctor.
-   * Without it: the doctor does not name them.
+   * Without it: the doctor does not report them.
    */
   HELD_BACKUPS: 'odradek.backup.held',
   /**
-   * Whether the cluster is new, half restored or in use.
+   * Whether the cluster is new, partially restored or in use.
    * Writer: `odradek backup` and `odradek restore`. Reader: the next restore.
    * Without it: only its topics show that a cluster is in use.
    */
@@ -262,15 +262,15 @@ export const ClusterMetric = {
    */
   TOPICS: 'topics',
   /**
-   * The tiered partitions of a topic, or those that are held up or have lost records.
+   * The tiered partitions of a topic, or those that are stalled or have lost records.
    * Writer: each broker. Reader: the doctor and the console.
    * Without it: that broker's tiered partitions are not shown or checked.
    */
   TIERED: 'tiered',
   /**
-   * The state of the remote store, and the broker's mark in it.
+   * The state of the remote store, and the broker's ownership marker in it.
    * Writer: each broker. Reader: the doctor, and other brokers.
-   * Without it: that broker has no say in whether a store is the right one.
+   * Without it: that broker is not consulted when the store's identity is verified.
    */
   STORE: 'store',
   /**
@@ -280,9 +280,9 @@ export const ClusterMetric = {
    */
   QUORUM: 'quorum',
   /**
-   * Why a joined node holds back retention and compaction.
+   * Why a joined node has paused retention and compaction.
    * Writer: each broker. Reader: the doctor.
-   * Without it: only that node's log says so.
+   * Without it: only that node's log reports it.
    */
   INHERITED: 'inherited',
   /**
@@ -292,37 +292,37 @@ export const ClusterMetric = {
    */
   DAMAGE: 'damage',
   /**
-   * The topics with the most records a second.
+   * The topics with the most records per second.
    * Writer: each broker. Reader: the console.
    * Without it: the console measures it itself.
    */
   BUSIEST: 'busiest',
   /**
-   * A day of records a second, of all topics or of one.
+   * The last 24 hours of records per second, of all topics or of one.
    * Writer: each broker. Reader: the console.
    * Without it: the console measures it itself.
    */
   RECORDS: 'records',
   /**
-   * A day of the lag of all groups or of one.
+   * The last 24 hours of the lag of all groups or of one.
    * Writer: each broker. Reader: the console.
    * Without it: the console measures it itself.
    */
   LAG: 'lag',
   /**
-   * A day of the latency of requests.
+   * The last 24 hours of request latency.
    * Writer: each broker. Reader: the console.
    * Without it: the console measures it itself.
    */
   LATENCY: 'latency',
   /**
-   * A day of received bytes.
+   * The last 24 hours of received bytes.
    * Writer: each broker. Reader: the console.
    * Without it: there is no such chart.
    */
   BYTES_IN: 'bytesIn',
   /**
-   * A day of sent bytes.
+   * The last 24 hours of sent bytes.
    * Writer: each broker. Reader: the console.
    * Without it: there is no such chart.
    */

@@ -46,7 +46,7 @@ export interface OwnFile {
   readonly reader: string
   /** What follows when the file is deleted. */
   readonly loss: string
-  readonly apacheKafka: 'ignores it' | 'removes it at its start'
+  readonly apacheKafka: 'ignores it' | 'removes it at startup'
 }
 
 export const OWN_FILES: readonly OwnFile[] = [
@@ -55,16 +55,16 @@ export const OWN_FILES: readonly OwnFile[] = [
     folder: 'directory',
     content: "a second copy of Kafka's checkpoint",
     writer: 'each checkpoint of start offsets',
-    reader: 'a start',
+    reader: 'startup',
     loss: 'deleted records return if the checkpoint is damaged too',
     apacheKafka: 'ignores it'
   },
   {
     name: SCRUB_PROGRESS_FILE,
     folder: 'directory',
-    content: 'how far the current pass over all logs has come',
+    content: 'the progress of the current pass over all logs',
     writer: 'the scrubber',
-    reader: 'the scrubber, after a start',
+    reader: 'the scrubber, after a restart',
     loss: 'a new pass begins',
     apacheKafka: 'ignores it'
   },
@@ -81,10 +81,10 @@ export const OWN_FILES: readonly OwnFile[] = [
     name: REMOTE_MARKS_FILE,
     folder: 'directory',
     content:
-      'the marks that this broker has written into the remote store; on a new disk also the brokers that must vouch for the cluster',
-    writer: 'each start with tiered storage',
+      'the ownership markers that this broker has written to the remote store; on a new disk also the brokers that must vouch for the cluster',
+    writer: 'each startup with tiered storage',
     reader: 'the broker, before it deletes remote segments',
-    loss: 'a restored copy of the broker can pass for the original',
+    loss: 'a restored copy of the broker can be mistaken for the original',
     apacheKafka: 'ignores it'
   },
   {
@@ -92,26 +92,26 @@ export const OWN_FILES: readonly OwnFile[] = [
     folder: 'directory',
     content: 'the replayed state of a partition of `__remote_log_metadata`',
     writer: 'tiered storage',
-    reader: 'a start',
+    reader: 'startup',
     loss: 'the partition is replayed from its beginning',
     apacheKafka: 'ignores it'
   },
   {
     name: coreMarkerName('<core>'),
     folder: 'directory',
-    content: 'that the broker of this core has a folder beside the directory',
-    writer: 'the first start with that many cores',
-    reader: 'a start',
-    loss: 'a missing folder of that core is taken for a new one',
+    content: 'indicates that the broker of this core has a sibling directory',
+    writer: 'the first startup with that many cores',
+    reader: 'startup',
+    loss: 'a missing directory of that core is mistaken for a new one',
     apacheKafka: 'ignores it'
   },
   {
     name: HAS_RUN_FILE,
     folder: 'directory',
     content: 'empty: a voter has run here',
-    writer: "a voter's first start",
-    reader: 'a start that finds no metadata log',
-    loss: 'only the logs of topics can tell a deleted metadata log from a new one',
+    writer: "a voter's first startup",
+    reader: 'startup, if it finds no metadata log',
+    loss: 'only the logs of topics can distinguish a deleted metadata log from a new one',
     apacheKafka: 'ignores it'
   },
   {
@@ -119,7 +119,7 @@ export const OWN_FILES: readonly OwnFile[] = [
     folder: 'directory',
     content: "the node's id and roles, and the quorum's addresses",
     writer: '`odradek start --join`',
-    reader: 'each later start',
+    reader: 'each later startup',
     loss: 'the node does not start as a joined one',
     apacheKafka: 'ignores it'
   },
@@ -128,7 +128,7 @@ export const OWN_FILES: readonly OwnFile[] = [
     folder: 'directory',
     content: "the cluster's settings",
     writer: 'a joined broker, when they change',
-    reader: 'a start',
+    reader: 'startup',
     loss: 'retention and compaction wait until the settings are read from the cluster',
     apacheKafka: 'ignores it'
   },
@@ -136,9 +136,9 @@ export const OWN_FILES: readonly OwnFile[] = [
     name: ZOOKEEPER_MEMBER_FILE,
     folder: 'directory',
     content: "the directory's token, and the addresses of the quorum",
-    writer: 'a broker that meets the others in ZooKeeper',
-    reader: 'each later start',
-    loss: 'the directory is no longer known as that of a member',
+    writer: 'a broker that discovers the others through ZooKeeper',
+    reader: 'each later startup',
+    loss: 'the directory is no longer recognized as belonging to a member',
     apacheKafka: 'ignores it'
   },
   {
@@ -146,7 +146,7 @@ export const OWN_FILES: readonly OwnFile[] = [
     folder: 'directory',
     content: 'the `meta.properties` from before a migration',
     writer: '`odradek migrate`',
-    reader: 'its undoing',
+    reader: '`odradek migrate --undo`',
     loss: 'the migration cannot be undone',
     apacheKafka: 'ignores it'
   },
@@ -155,7 +155,7 @@ export const OWN_FILES: readonly OwnFile[] = [
     folder: 'directory',
     content: 'the logs that got their topic id from a migration',
     writer: '`odradek migrate`',
-    reader: 'its undoing',
+    reader: '`odradek migrate --undo`',
     loss: 'those logs keep ids that the old cluster does not know',
     apacheKafka: 'ignores it'
   },
@@ -164,8 +164,8 @@ export const OWN_FILES: readonly OwnFile[] = [
     folder: 'partition',
     content: 'the gaps that compaction has made between segments, and the damaged segments',
     writer: 'the cleaner and repair',
-    reader: 'a start',
-    loss: "the log's own files no longer tell a gap of compaction from a lost segment",
+    reader: 'startup',
+    loss: "the log's own files cannot distinguish a compaction gap from a lost segment",
     apacheKafka: 'ignores it'
   },
   {
@@ -173,7 +173,7 @@ export const OWN_FILES: readonly OwnFile[] = [
     folder: 'partition',
     content: 'empty: the producer state and the indexes lack damaged batches of this segment',
     writer: 'recovery',
-    reader: 'a start',
+    reader: 'startup',
     loss: 'the producer state is not rebuilt after the repair',
     apacheKafka: 'ignores it'
   },
@@ -191,26 +191,26 @@ export const OWN_FILES: readonly OwnFile[] = [
     folder: 'partition',
     content: 'a repaired segment, until it replaces the damaged one',
     writer: 'repair',
-    reader: 'none: a start removes it',
+    reader: 'none: it is removed at startup',
     loss: 'the repair is repeated',
-    apacheKafka: 'removes it at its start'
+    apacheKafka: 'removes it at startup'
   },
   {
     name: `<segment file>${PREFIX_COPY_SUFFIX}`,
     folder: 'partition',
     content: 'the part of a segment that a truncation keeps, while sockets still send the rest',
     writer: 'a truncation',
-    reader: 'none: a start removes it',
+    reader: 'none: it is removed at startup',
     loss: 'the truncation is repeated',
-    apacheKafka: 'removes it at its start'
+    apacheKafka: 'removes it at startup'
   },
   {
     name: MOVED_FILE,
     folder: 'partition',
     content: 'the topic id and end offset of a complete copy, whose original is removed without a rename',
     writer: 'a move away from a full disk',
-    reader: 'a start',
-    loss: 'what a crash has left of the original passes for the log',
+    reader: 'startup',
+    loss: 'after a crash, the remains of the original are mistaken for the log',
     apacheKafka: 'ignores it'
   },
   {
@@ -227,16 +227,16 @@ export const OWN_FILES: readonly OwnFile[] = [
     folder: 'metadata',
     content: 'an offset below which the log is committed and synced',
     writer: 'a voter',
-    reader: 'a start',
-    loss: 'a log that has lost committed records passes for one that a crash has ended',
+    reader: 'startup',
+    loss: 'a log that has lost committed records is mistaken for one that was cut short by a crash',
     apacheKafka: 'ignores it'
   },
   {
     name: LOST_LOG_FILE,
     folder: 'metadata',
     content: 'empty: this voter has lost its log, and has not copied it yet',
-    writer: 'a start, and `odradek node rejoin`',
-    reader: 'a start',
+    writer: 'startup, and `odradek node rejoin`',
+    reader: 'startup',
     loss: 'the voter takes part in elections without the log, which can lose metadata',
     apacheKafka: 'ignores it'
   },
@@ -244,18 +244,18 @@ export const OWN_FILES: readonly OwnFile[] = [
     name: CHECKED_DIRECTORIES,
     folder: 'metadata',
     content: `the log directories on which no other program has run since their \`${SEGMENT_NOTES}\` were written`,
-    writer: 'a start',
-    reader: 'the next start',
-    loss: 'the gaps of all logs are taken as they are, once',
-    apacheKafka: 'removes it at its start'
+    writer: 'startup',
+    reader: 'the next startup',
+    loss: 'the gaps of all logs are accepted once without verification',
+    apacheKafka: 'removes it at startup'
   },
   {
     name: `<snapshot>${RECOVERING_SUFFIX}`,
     folder: 'metadata',
     content: 'the recovered metadata, until every old file has moved',
     writer: '`odradek cluster recover`',
-    reader: 'the same command, which continues from it. A start refuses',
-    loss: 'the node can start on half a recovery',
+    reader: 'the same command, which resumes from it. Startup fails while it exists',
+    loss: 'the node can start with a partially completed recovery',
     apacheKafka: 'ignores it'
   },
   {
@@ -263,7 +263,7 @@ export const OWN_FILES: readonly OwnFile[] = [
     folder: 'metadata',
     content: 'the generation of a quorum that was recovered without this voter',
     writer: 'the voter that learns of it',
-    reader: 'a start, which refuses until `odradek node rejoin`',
+    reader: 'startup, which fails until you run `odradek node rejoin`',
     loss: 'the voter runs on outdated metadata until it meets a recovered node again',
     apacheKafka: 'ignores it'
   },
