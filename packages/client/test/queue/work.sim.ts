@@ -54,7 +54,7 @@ for (const mayWrite of [true, false]) {
   scenario(`a broken worker ${mayWrite ? 'with' : 'without'} Write fails no job beside a busy healthy one`, async (cluster, open) => {
     const queue = cluster.kafka.queue('mail')
     await queue.addMany(numbered(30))
-    if (!mayWrite) cluster.inject('Produce', { error: 'TOPIC_AUTHORIZATION_FAILED', times: Infinity })
+    if (!mayWrite) cluster.inject('Produce', { error: 'TOPIC_AUTHORIZATION_FAILED', times: 1000 })
     const options = { attempts: 3, backoff: { initialMs: 100 } }
     const attempts: number[] = []
     void open('healthy').work((_, { attempt }) => attempts.push(attempt) && cluster.sleep(1000), options)
@@ -95,6 +95,8 @@ scenario('the signal of a disconnected worker aborts before another worker gets 
   using _ = cluster.cutOff('first')
   await new Promise((resolve) => open('second').work(resolve))
   assert.equal(signals[0].reason?.reason, 'JOB_LOCK_LOST')
+  await cluster.sleep(5000)
+  assert.equal(signals.length, 1)
 })
 
 scenario('a shutdown aborts signals only after its grace period, and uses no attempt', async (cluster, open) => {

@@ -34,7 +34,7 @@ const TABLE: [JobState, attempts: number, crashes: number, JobEvent, expected: s
   ['running', 0, 0, released, 'releasing 0 0 wait 5'],
   ['running', 0, 0, { ...released, isLastDelivery: true }, 'storingFailure 0 0 storeFailure'],
   ['running', 0, 0, { type: 'abandoned', isLastDelivery: false }, 'gone 0 0 release'],
-  ['lost', 2, 0, threw, 'ready 2 0 enqueue'],
+  ['lost', 2, 0, threw, 'due 2 0 enqueue'],
   ['lost', 0, 0, { type: 'settled', verdict: 'accept' }, 'gone 0 0 acknowledge accept'],
   ['cancelled', 2, 0, threw, 'held 2 0'],
   ['storingRetry', 1, 0, { type: 'copied' }, 'gone 1 0 acknowledge accept'],

@@ -20,7 +20,7 @@ export type JobState =
   | 'storingRetry'
   /** Waits in memory for its next attempt. */
   | 'backoff'
-  /** Its in-memory backoff is over. */
+  /** Its in-memory backoff is over, or its attempt was aborted. The next run needs a confirmed lock. */
   | 'due'
   | 'storingFailure'
   /** Its dead letter could not be written, and will be tried again. */
@@ -181,7 +181,7 @@ function onScheduled(job: Job, event: Extract<JobEvent, { type: 'scheduled' }>, 
 
 function onThrew(job: Job, isPermanent: boolean, policy: JobPolicy): Transition {
   // The worker has aborted the handler, so the error is not the job's fault and uses no attempt.
-  if (job.state === 'lost') return enqueue(job, 'ready', policy)
+  if (job.state === 'lost') return enqueue(job, 'due', policy)
   if (job.state === 'cancelled' && !isPermanent) return to(job, 'held')
 
   // The process has survived a complete attempt, so the job is not a poison job.

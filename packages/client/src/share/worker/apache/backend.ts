@@ -84,12 +84,11 @@ export class ApacheBackend implements JobBackend {
   /** The broker cannot pass an attempt count to the next worker, so only a job without an attempt limit is offered. */
   async confirmRun(delivery: Delivery, offer: Offer): Promise<void> {
     const { hasAttemptLimit, history } = this.#options
-    if (offer === 'none' || hasAttemptLimit || this.requeueCost(delivery) !== 'spare') return
-    if (this.#moves.has(delivery)) return
-
     const { lock, record, job } = delivery
     if (lock instanceof BrokerLock) await lock.partition.untilRenewed(record.offset)
-    if (delivery.job !== job) return
+
+    if (offer === 'none' || hasAttemptLimit || this.requeueCost(delivery) !== 'spare') return
+    if (delivery.job !== job || this.#moves.has(delivery)) return
 
     history.remember(delivery, job)
     lock.settle('release')
