@@ -110,7 +110,10 @@ async function measureBackoff(): Promise<object> {
   await using kafka = new Kafka({ brokers: address, logger: {} })
   const own = kafka.queue<Task>(name)
   const error = new Error('The gateway is down')
-  void own.work(({ value }) => (value.text === undefined ? handle(value) : Promise.reject(error)), { concurrency, backoff: { initialMs: 3_600_000 } })
+  void own.work(({ value }) => (value.text === undefined ? handle(value) : Promise.reject(error)), {
+    concurrency,
+    backoff: { initialMs: 3_600_000 }
+  })
   while ((await own.counts()).delayed < Number(jobs)) await sleep(1000)
 
   let besideBackoffMs = 0

@@ -18,7 +18,12 @@ async function setJobsAside(site: Fixture, { workerLeadMs = 0 } = {}): Promise<v
   site.operator.clockOffsetMs += workerLeadMs
   // A worker parks jobs only on a broker that behaves like Apache Kafka, and only when they block others.
   const worker = new Kafka({ brokers: site.nodes.addresses, world: withoutWorkerExtensions(site.operator.world) })
-  const working = worker.shareConsumer({ groupId: 'mails.jobs' }).run('mails.jobs', ({ value }) => assert.ok(Number(value) >= 80), { concurrency: 100, retry: backoff(1, { initialMs: 60_000 }) })
+  const working = worker
+    .shareConsumer({ groupId: 'mails.jobs' })
+    .run('mails.jobs', ({ value }) => assert.ok(Number(value) >= 80), {
+      concurrency: 100,
+      retry: backoff(1, { initialMs: 60_000 })
+    })
   while (!(await site.admin.listTopics()).has(ASIDE)) await site.sleep(1000)
   await site.sleep(3000)
   await Promise.all([queue.close(), worker.close(), working])

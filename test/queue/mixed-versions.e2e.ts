@@ -24,7 +24,9 @@ async function loadReleasedClient(folder: string): Promise<typeof Kafka> {
   return (await import(join(folder, 'packages/client/src/index.ts'))).Kafka
 }
 
-test('workers of 0.5 and current workers finish the parked jobs and retries of each other', { skip: !hasCommit(COMMIT) }, async () => {
+test('workers of 0.5 and current workers finish the parked jobs and retries of each other', {
+  skip: !hasCommit(COMMIT)
+}, async () => {
   using scratch = createScratchFolder()
   const ReleasedKafka = await loadReleasedClient(scratch.path)
   await using broker = await startKafka({ config: { 'num.partitions': 1 } })
@@ -37,7 +39,10 @@ test('workers of 0.5 and current workers finish the parked jobs and retries of e
   await queue.addMany(Array.from({ length: 150 }, (_, value) => ({ value })))
 
   // The old worker can hold 150 jobs only by parking some. The new one turns all of them into delayed retries.
-  for (const [kafka, counts] of [[released, { active: 150, waiting: 0 }], [current, { delayed: 150, active: 0 }]] as const) {
+  for (const [kafka, counts] of [
+    [released, { active: 150, waiting: 0 }],
+    [current, { delayed: 150, active: 0 }]
+  ] as const) {
     await using worker = kafka.queue('mail')
     void worker.work(() => assert.fail('no database'), { concurrency: 50, backoff: { initialMs: 300_000 } })
     await eventually(async () => assertFields(await queue.counts(), counts), WAIT_MS)
@@ -49,14 +54,20 @@ test('workers of 0.5 and current workers finish the parked jobs and retries of e
   const started = new Set<Kafka>()
   const done: number[] = []
   for (const kafka of [released, current]) {
-    void kafka.queue<number>('mail').work(async ({ value }) => {
-      started.add(kafka)
-      await eventually(() => assert.equal(started.size, 2), WAIT_MS)
-      if (failedOnce.has(value)) return done.push(value)
-      failedOnce.add(value)
-      throw new Error('not yet')
-    }, { concurrency: 10, backoff: { initialMs: 50 } })
+    void kafka.queue<number>('mail').work(
+      async ({ value }) => {
+        started.add(kafka)
+        await eventually(() => assert.equal(started.size, 2), WAIT_MS)
+        if (failedOnce.has(value)) return done.push(value)
+        failedOnce.add(value)
+        throw new Error('not yet')
+      },
+      { concurrency: 10, backoff: { initialMs: 50 } }
+    )
   }
-  await eventually(async () => assertFields(await queue.counts(), { waiting: 0, active: 0, delayed: 0, failed: 0 }), WAIT_MS)
+  await eventually(
+    async () => assertFields(await queue.counts(), { waiting: 0, active: 0, delayed: 0, failed: 0 }),
+    WAIT_MS
+  )
   assert.deepEqual([done.length, new Set(done).size], [150, 150])
 })

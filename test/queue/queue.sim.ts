@@ -396,7 +396,9 @@ async function holdParkedJobs({ kafka, connect, queue, sleep, now }: Scene) {
   const worker = connect()
   const runs: unknown[] = []
   const fail = ({ value }: { value: unknown }) => runs.push(value) && Promise.reject(new Error('no database'))
-  void worker.shareConsumer({ groupId: 'mail.jobs' }).run('mail.jobs', fail, { concurrency: 80, retry: backoff(100, { initialMs: 10_000 }) })
+  void worker
+    .shareConsumer({ groupId: 'mail.jobs' })
+    .run('mail.jobs', fail, { concurrency: 80, retry: backoff(100, { initialMs: 10_000 }) })
   await sleep(8000)
   assert.equal(runs.length, 80)
   return { worker, runs }

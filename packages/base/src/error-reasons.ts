@@ -8,6 +8,8 @@ export interface ErrorReasons {
   CALL_OUTSIDE_TRANSACTION: Record<never, never>
   /** A config provider cannot resolve the reference in `setting`. `problem` explains why. */
   CONFIG_REFERENCE_UNRESOLVED: { readonly setting: string; readonly problem: string }
+  /** The reason of a job's aborted signal: the worker has lost the lock of this record. */
+  JOB_LOCK_LOST: { readonly topic: string; readonly partition: number; readonly offset: number }
   /** A job exceeds `max.message.bytes` of its queue's topic. `bytes` is the size of the largest job in the call. */
   JOB_TOO_LARGE: { readonly queue: string; readonly bytes: number }
   /** A Connect converter received bytes that are not JSON. `problem` is the parser's message. */

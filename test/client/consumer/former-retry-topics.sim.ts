@@ -3,9 +3,9 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import {
   type Admin,
-  type Kafka,
   backoff,
   type ConsumerRecord,
+  type Kafka,
   type RunOptions,
   retryTopics,
   simulateKafka,
@@ -108,7 +108,11 @@ scenario(
     const stop = scene.deploy(retryTopics({ delaysMs: [100], create: true }), () => ++attempts === 1 && fail())
     await scene.sleep(15_000)
     await stop()
-    const jobs = Array.from({ length: 90 }, (_, index) => ({ value: String(index), timestamp: 1, headers: { 'retry.group.id': 'g' } }))
+    const jobs = Array.from({ length: 90 }, (_, index) => ({
+      value: String(index),
+      timestamp: 1,
+      headers: { 'retry.group.id': 'g' }
+    }))
     await writeParkedJobs(scene.kafka, { topic: 'orders.retry.1', groupId: 'g', jobs })
 
     const handled = new Set<unknown>()

@@ -307,19 +307,23 @@ for (const isApache of [false, true]) {
   )
 }
 
-simulated('a worker whose connections are reset keeps its parked jobs, which have all replicas', async (place, cluster) => {
-  await place.create(1, { 'share.partition.max.record.locks': 100 })
-  await place.add([...numbered(80), ...numbered(40, 'filler')])
-  const retry = backoff(1, { initialMs: 3_600_000 })
-  place.work((value) => (value.startsWith('job') ? Promise.reject(new Error('a bug')) : 'accept'), { retry })
-  await place.env.sleep(14_000)
-  assert.equal(cluster.image.partition('jobs.set-aside', 0)?.replicas.length, 3)
-  place.work(() => {})
+simulated(
+  'a worker whose connections are reset keeps its parked jobs, which have all replicas',
+  async (place, cluster) => {
+    await place.create(1, { 'share.partition.max.record.locks': 100 })
+    await place.add([...numbered(80), ...numbered(40, 'filler')])
+    const retry = backoff(1, { initialMs: 3_600_000 })
+    place.work((value) => (value.startsWith('job') ? Promise.reject(new Error('a bug')) : 'accept'), { retry })
+    await place.env.sleep(14_000)
+    assert.equal(cluster.image.partition('jobs.set-aside', 0)?.replicas.length, 3)
+    place.work(() => {})
 
-  for (const { node } of cluster.brokers) cluster.sim.network.resetConnections(node.name, 'client-2')
-  await place.env.sleep(30_000)
-  assert.deepEqual(place.done, [])
-}, true)
+    for (const { node } of cluster.brokers) cluster.sim.network.resetConnections(node.name, 'client-2')
+    await place.env.sleep(30_000)
+    assert.deepEqual(place.done, [])
+  },
+  true
+)
 
 simulated(
   'a consumer that stops early leaves an offset for the partitions of slower brokers too',

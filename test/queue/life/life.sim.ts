@@ -31,7 +31,9 @@ async function takeSteps(life: Life, count: number): Promise<void> {
   for (let taken = 0; taken < count; taken++) {
     const possible = Object.keys(STEPS).filter((name) => STEPS[name].applies?.(life) ?? true)
     const isOpening = taken === 0 && life.style === 'queue'
-    const name = isOpening ? 'deploy during backoff' : random.pick(possible.flatMap((each) => Array.from({ length: STEPS[each].weight }, () => each)))
+    const name = isOpening
+      ? 'deploy during backoff'
+      : random.pick(possible.flatMap((each) => Array.from({ length: STEPS[each].weight }, () => each)))
     const startMs = life.nowMs
     logger.log('INFO', 'life', `${life.style}: ${name}`)
 

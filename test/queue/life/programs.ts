@@ -69,21 +69,25 @@ export const PROGRAMS: Record<Style, (process: Process, concurrency?: number) =>
     const { attempts = 5 } = options
     const { initialMs = 1000, maxMs = 60_000 } = options.backoff ?? {}
 
-    return kafka.queue(QUEUE, { value: string() }).work(async ({ id, value }, { attempt, signal: own }) => {
-      const job = model.find(value)
-      try {
-        model.checkAttempt(job, { id, attempt, attempts, nowMs: clock.now() })
-      } catch (error) {
-        node.simulation.fail(error)
-      }
+    return kafka.queue(QUEUE, { value: string() }).work(
+      async ({ id, value }, { attempt, signal: own }) => {
+        const job = model.find(value)
+        try {
+          model.checkAttempt(job, { id, attempt, attempts, nowMs: clock.now() })
+        } catch (error) {
+          node.simulation.fail(error)
+        }
 
-      await handle(process, value, own, attempt === attempts).catch((error) => {
-        const isFinal = attempt === attempts || error instanceof PermanentError
-        const dueMs = clock.now() + Math.min(maxMs, initialMs * 2 ** (attempt - 1))
-        if (!own.aborted || error.name === 'TimeoutError') job.retry = isFinal ? undefined : { id, attempt: attempt + 1, dueMs }
-        throw error
-      })
-    }, { ...options, signal })
+        await handle(process, value, own, attempt === attempts).catch((error) => {
+          const isFinal = attempt === attempts || error instanceof PermanentError
+          const dueMs = clock.now() + Math.min(maxMs, initialMs * 2 ** (attempt - 1))
+          if (!own.aborted || error.name === 'TimeoutError')
+            job.retry = isFinal ? undefined : { id, attempt: attempt + 1, dueMs }
+          throw error
+        })
+      },
+      { ...options, signal }
+    )
   },
 
   run(process, concurrency = process.random.pick(RUN_CHOICES.concurrency)) {

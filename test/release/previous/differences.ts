@@ -20,15 +20,36 @@ export interface Rewording {
 }
 
 export const DIFFERENCES: readonly Difference[] = [
-  ...['jobs that wait for a retry hold up no others, and are counted', 'a worker that stops 0 ms after all topics were deleted leaves no old job', 'a worker that stops 15000 ms after all topics were deleted leaves no old job', 'a worker keeps its jobs if it stops 0 ms after the deletion of their copies', 'a worker keeps its jobs if it stops 15000 ms after the deletion of their copies', 'the end of a job does not create the deleted topic of set-aside jobs without compaction', 'jobs that are set aside are counted without their group, and listed by their age', 'jobs that are set aside have as many replicas as the queue', 'a close lets a running transaction finish, and warns of nothing'].map((title) => ({
-    file: 'test/queue/queue.sim.ts', title,
+  ...[
+    'jobs that wait for a retry hold up no others, and are counted',
+    'a worker that stops 0 ms after all topics were deleted leaves no old job',
+    'a worker that stops 15000 ms after all topics were deleted leaves no old job',
+    'a worker keeps its jobs if it stops 0 ms after the deletion of their copies',
+    'a worker keeps its jobs if it stops 15000 ms after the deletion of their copies',
+    'the end of a job does not create the deleted topic of set-aside jobs without compaction',
+    'jobs that are set aside are counted without their group, and listed by their age',
+    'jobs that are set aside have as many replicas as the queue',
+    'a close lets a running transaction finish, and warns of nothing'
+  ].map((title) => ({
+    file: 'test/queue/queue.sim.ts',
+    title,
     reason: 'A retry was locked or parked by one worker, so a deployment reset it. It is now a delayed job.',
-    proof: { file: 'packages/client/test/queue/work.sim.ts', title: 'a retry is a delayed job whose identity, attempts and backoff survive deployments' }
+    proof: {
+      file: 'packages/client/test/queue/work.sim.ts',
+      title: 'a retry is a delayed job whose identity, attempts and backoff survive deployments'
+    }
   })),
-  ...['jobs that are set aside wait 14000 ms at most after a crash (seed 1)', 'a worker whose connections are reset keeps the jobs that it has set aside (seed 1)'].map((title) => ({
-    file: 'test/client/consumer/share-worker.sim.ts', title,
+  ...[
+    'jobs that are set aside wait 14000 ms at most after a crash (seed 1)',
+    'a worker whose connections are reset keeps the jobs that it has set aside (seed 1)'
+  ].map((title) => ({
+    file: 'test/client/consumer/share-worker.sim.ts',
+    title,
     reason: 'Parking kept a failing job from healthy workers. Workers no longer park jobs on Odradek.',
-    proof: { file: 'test/release/programs/client.sim.ts', title: 'a healthy share worker gets the job that a broken worker keeps failing' }
+    proof: {
+      file: 'test/release/programs/client.sim.ts',
+      title: 'a healthy share worker gets the job that a broken worker keeps failing'
+    }
   })),
   {
     file: 'test/client/surprises.sim.ts',
@@ -41,4 +62,6 @@ export const DIFFERENCES: readonly Difference[] = [
   }
 ]
 
-export const REWORDINGS: readonly Rewording[] = [{ file: 'test/queue/rights.sim.ts', from: 'no right on mail', to: 'no permissions on mail' },]
+export const REWORDINGS: readonly Rewording[] = [
+  { file: 'test/queue/rights.sim.ts', from: 'no right on mail', to: 'no permissions on mail' }
+]

@@ -10,7 +10,11 @@ const fail = () => Promise.reject(new Error('no database', { cause: new Error('r
 const numbered = (length: number) => Array.from({ length }, (_, value) => ({ value }))
 const untilAborted = (signal: AbortSignal) => new Promise((_, reject) => signal.addEventListener('abort', reject))
 
-function scenario(title: string, body: (cluster: SimulatedCluster, open: (machine: string) => Queue) => Promise<void>, brokerCount = 1): void {
+function scenario(
+  title: string,
+  body: (cluster: SimulatedCluster, open: (machine: string) => Queue) => Promise<void>,
+  brokerCount = 1
+): void {
   const settings = {
     'message.max.bytes': '50000',
     'default.replication.factor': String(brokerCount),
@@ -20,7 +24,11 @@ function scenario(title: string, body: (cluster: SimulatedCluster, open: (machin
     'share.coordinator.state.topic.replication.factor': String(brokerCount),
     'share.coordinator.state.topic.min.isr': '1'
   }
-  test(title, () => withCluster({ brokerCount, settings }, (cluster) => body(cluster, (machine) => cluster.connect(cluster.machine(machine).world).queue('mail'))))
+  test(title, () =>
+    withCluster({ brokerCount, settings }, (cluster) =>
+      body(cluster, (machine) => cluster.connect(cluster.machine(machine).world).queue('mail'))
+    )
+  )
 }
 
 scenario('a retry is a delayed job whose identity, attempts and backoff survive deployments', async (cluster, open) => {
@@ -30,11 +38,17 @@ scenario('a retry is a delayed job whose identity, attempts and backoff survive 
   const runs: object[] = []
   for (const round of [0, 1, 2, 3]) {
     await using worker = open(`worker-${round}`)
-    void worker.work((job, { attempt }) => runs.push({ ...job, attempt, round }) && fail(), { attempts: 2, backoff: { initialMs: 35_000 } })
+    void worker.work((job, { attempt }) => runs.push({ ...job, attempt, round }) && fail(), {
+      attempts: 2,
+      backoff: { initialMs: 35_000 }
+    })
     await cluster.sleep(10_000)
     assertFields(await queue.counts(), { active: 0, waiting: 0, delayed: round < 3 ? 1 : 0 })
   }
-  assertFields(runs, [{ id, attempt: 1, round: 0 }, { id, timestamp, headers, queue: 'mail', attempt: 2, round: 3 }])
+  assertFields(runs, [
+    { id, attempt: 1, round: 0 },
+    { id, timestamp, headers, queue: 'mail', attempt: 2, round: 3 }
+  ])
   assertFields(await queue.listFailed(), [{ id, timestamp, headers, attempts: 2 }])
 
   await queue.retryFailed('all')
@@ -51,40 +65,49 @@ scenario('jobs near the size limit are retried, whether or not their copies fit'
 })
 
 for (const mayWrite of [true, false]) {
-  scenario(`a broken worker ${mayWrite ? 'with' : 'without'} Write fails no job beside a busy healthy one`, async (cluster, open) => {
-    const queue = cluster.kafka.queue('mail')
-    await queue.addMany(numbered(30))
-    if (!mayWrite) cluster.inject('Produce', { error: 'TOPIC_AUTHORIZATION_FAILED', times: 1000 })
-    const options = { attempts: 3, backoff: { initialMs: 100 } }
-    const attempts: number[] = []
-    void open('healthy').work((_, { attempt }) => attempts.push(attempt) && cluster.sleep(1000), options)
-    await cluster.until(() => attempts.length > 0)
-    void open('broken').work(fail, options)
+  scenario(
+    `a broken worker ${mayWrite ? 'with' : 'without'} Write fails no job beside a busy healthy one`,
+    async (cluster, open) => {
+      const queue = cluster.kafka.queue('mail')
+      await queue.addMany(numbered(30))
+      if (!mayWrite) cluster.inject('Produce', { error: 'TOPIC_AUTHORIZATION_FAILED', times: 1000 })
+      const options = { attempts: 3, backoff: { initialMs: 100 } }
+      const attempts: number[] = []
+      void open('healthy').work((_, { attempt }) => attempts.push(attempt) && cluster.sleep(1000), options)
+      await cluster.until(() => attempts.length > 0)
+      void open('broken').work(fail, options)
 
-    await cluster.until(() => attempts.length === 30)
-    assert.equal(attempts.at(-1), 3)
-    assertFields(await queue.counts(), { failed: 0 })
-  })
+      await cluster.until(() => attempts.length === 30)
+      assert.equal(attempts.at(-1), 3)
+      assertFields(await queue.counts(), { failed: 0 })
+    }
+  )
 }
 
 for (const brokerCount of [1, 3]) {
-  scenario(`a rolling restart of ${brokerCount} brokers repeats and aborts no job`, async (cluster, open) => {
-    const queue = open('app')
-    await queue.addMany(numbered(200).map(({ value }) => ({ value, key: String(value) })))
-    const signals: AbortSignal[] = []
-    for (const name of ['a', 'b']) {
-      void open(name).work(({ value }, { signal }) => signals.push(signal) && cluster.sleep(200 * Number(value)), { concurrency: 200 })
-    }
-    await cluster.until(() => signals.length === 200)
-    for (let id = 1; id <= brokerCount; id++) {
-      await cluster.stopBroker(id)
-      await cluster.restartBroker(id)
-      await cluster.sleep(8000)
-    }
-    await cluster.sleep(40_000)
-    assert.deepEqual([signals.length, signals.filter(({ aborted }) => aborted).length], [200, 0])
-    assertFields(await queue.counts(), { waiting: 0, active: 0 })
-  }, brokerCount)
+  scenario(
+    `a rolling restart of ${brokerCount} brokers repeats and aborts no job`,
+    async (cluster, open) => {
+      const queue = open('app')
+      await queue.addMany(numbered(200).map(({ value }) => ({ value, key: String(value) })))
+      const signals: AbortSignal[] = []
+      for (const name of ['a', 'b']) {
+        void open(name).work(({ value }, { signal }) => signals.push(signal) && cluster.sleep(200 * Number(value)), {
+          concurrency: 200
+        })
+      }
+      await cluster.until(() => signals.length === 200)
+      for (let id = 1; id <= brokerCount; id++) {
+        await cluster.stopBroker(id)
+        await cluster.restartBroker(id)
+        await cluster.sleep(8000)
+      }
+      await cluster.sleep(40_000)
+      assert.deepEqual([signals.length, signals.filter(({ aborted }) => aborted).length], [200, 0])
+      assertFields(await queue.counts(), { waiting: 0, active: 0 })
+    },
+    brokerCount
+  )
 }
 
 scenario('the signal of a disconnected worker aborts before another worker gets its job', async (cluster, open) => {
@@ -102,7 +125,10 @@ scenario('the signal of a disconnected worker aborts before another worker gets 
 scenario('a shutdown aborts signals only after its grace period, and uses no attempt', async (cluster, open) => {
   const queue = open('worker')
   await queue.addMany([{ value: 15_000 }, { value: 100_000 }])
-  const working = queue.work(({ value }, { signal }) => Promise.race([cluster.sleep(Number(value)), untilAborted(signal)]), { concurrency: 2, attempts: 1 })
+  const working = queue.work(
+    ({ value }, { signal }) => Promise.race([cluster.sleep(Number(value)), untilAborted(signal)]),
+    { concurrency: 2, attempts: 1 }
+  )
   await cluster.sleep(2000)
   await Promise.all([queue.close({ timeoutMs: 25_000 }), working])
   assertFields(await open('app').listWaiting(), [{ value: 100_000 }])

@@ -2,7 +2,14 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { type JobEvent, type JobPolicy, type JobState, step } from '../../src/share/worker/job.ts'
 
-const POLICY: JobPolicy = { attemptsMax: 3, backoffMs: (attempts) => 100 * attempts, storesRetries: true, hasDeadLetterTopic: true, crashesToIsolate: 4, crashesMax: 8 }
+const POLICY: JobPolicy = {
+  attemptsMax: 3,
+  backoffMs: (attempts) => 100 * attempts,
+  storesRetries: true,
+  hasDeadLetterTopic: true,
+  crashesToIsolate: 4,
+  crashesMax: 8
+}
 const acquired = { type: 'acquired', dueInMs: 0 } as const
 const scheduled = { type: 'scheduled', isLockHeld: true, mayBeWorkersFault: false } as const
 const atFault = { ...scheduled, mayBeWorkersFault: true }
