@@ -1,8 +1,8 @@
 // What a restore does with the jobs that workers have set aside.
 import assert from 'node:assert/strict'
-import { blockedBy } from './findings.ts'
 import { backoff, Kafka } from '@odradek/client'
 import { withoutWorkerExtensions } from '../client/consumer/plain-member.ts'
+import { blockedBy } from './findings.ts'
 import { type Fixture, scenario, WITH_SHARES } from './restore-fixture.ts'
 
 const QUEUE = ['mails.jobs', 'mails.jobs.failed']

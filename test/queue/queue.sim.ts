@@ -488,7 +488,7 @@ async function readAsidePolicy(kafka: Kafka) {
 }
 
 scenario('jobs that are set aside are counted without their group, and listed by their age', async (scene) => {
-  const { kafka, queue, sleep } = scene
+  const { kafka, queue } = scene
   const { worker } = await holdParkedJobs(scene)
   await worker.close()
   await queue.trim()

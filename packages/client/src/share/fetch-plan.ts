@@ -79,13 +79,14 @@ function longestWaitMs(demand: Demand, { leaders, backlogs }: { leaders: number;
 
 const FLOOD_RECORDS_MIN = 32
 const FLOOD_ROOM_MIN = 256
-const LINGER_MS = 3
+const LINGER_MS = 8
 
 /**
  * The pause after a fetch. A worker that keeps up with a flood of quick jobs would follow each batch of the producers
- * with a request and a write of the group's state. After a short pause one request serves several batches.
+ * with a request and a write of the group's state. After a short pause one request serves several batches. The
+ * pause shrinks as the responses fill up, so that it never limits the throughput.
  */
 export function lingerMs({ asked, acquired }: { asked: number; acquired: number }): number {
   const keepsUpWithFlood = asked >= FLOOD_ROOM_MIN && acquired >= FLOOD_RECORDS_MIN && acquired < asked
-  return keepsUpWithFlood ? LINGER_MS : 0
+  return keepsUpWithFlood ? Math.ceil(LINGER_MS * (1 - (acquired / asked) ** 2)) : 0
 }

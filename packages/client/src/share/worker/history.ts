@@ -19,6 +19,7 @@ export class WorkerHistory {
   #newer = new Map<string, Map<number, PastDelivery>>()
   #older = new Map<string, Map<number, PastDelivery>>()
   #size = 0
+  #last: PastDelivery | undefined
   #failedIds = [new Set<string>(), new Set<string>()]
   #hasSucceeded = false
 
@@ -30,7 +31,17 @@ export class WorkerHistory {
     }
 
     const { offset, timestamp, leaderEpoch = -1 } = record
-    const past = { timestamp, leaderEpoch, deliveryCount: lock.deliveryCount, released }
+    const { deliveryCount } = lock
+    // The jobs of one batch share an entry, which spares the garbage collector.
+    const last = this.#last
+    const isAlike =
+      last?.timestamp === timestamp &&
+      last.leaderEpoch === leaderEpoch &&
+      last.deliveryCount === deliveryCount &&
+      last.released === released
+    const past = isAlike ? last : { timestamp, leaderEpoch, deliveryCount, released }
+    this.#last = past
+
     const byOffset = this.#newer.get(lock.partitionId)
     if (byOffset === undefined) this.#newer.set(lock.partitionId, new Map([[offset, past]]))
     else byOffset.set(offset, past)
