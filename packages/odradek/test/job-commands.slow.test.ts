@@ -85,7 +85,7 @@ test('the options of backup and restore have their effect', async () => {
   assert.match(await succeed(`${restore} --with-deleted`), /"groups":\[\]/)
   assert.equal(await succeed('consume copy -e --from-beginning -f %v,'), 'erased,kept,')
 
-  assert.match(await succeed('restore saved --backup 1 --skip-existing'), /stay as they are.*Restored 0 topics/s)
+  assert.match(await succeed('restore saved --backup 1 --skip-existing'), /it already exists.*Restored 0 topics/s)
 })
 
 test('a damaged backup fails its verification, and an interrupted command says how to go on', async () => {

@@ -9,6 +9,9 @@ import type { Commits, CommittedPart } from './transactions.ts'
 const EARLY_PARTS_MAX = 64
 const PARTS_MAX = 10_000
 
+/** A broker accepted every saved batch, even one that decompresses to more than a reader's default limit. */
+export const ANY_SIZE = { outputBytesMax: 2 ** 30 }
+
 interface Counts {
   records: number
   expired: number
@@ -97,7 +100,7 @@ export class Selection {
 
     if (batch.maxTimestamp > asOfMs && batch.nextOffset > this.log.certainOffset) {
       this.#plainEndOffset =
-        decodeRecords(batch).find(({ timestamp }) => timestamp > asOfMs)?.offset ?? this.#plainEndOffset
+        decodeRecords(batch, ANY_SIZE).find(({ timestamp }) => timestamp > asOfMs)?.offset ?? this.#plainEndOffset
     }
     if (!batch.isControl) this.#count(this.counts, batch, this.#plainEndOffset)
   }
@@ -177,7 +180,7 @@ export class Selection {
       if (isExpired) counts.expired += batch.count
       return
     }
-    for (const { offset, timestamp } of decodeRecords(batch)) {
+    for (const { offset, timestamp } of decodeRecords(batch, ANY_SIZE)) {
       if (offset < startOffset || offset >= endOffset) continue
       counts.records++
       if (this.#isExpired(timestamp)) counts.expired++

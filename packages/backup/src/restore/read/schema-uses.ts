@@ -4,7 +4,7 @@
 // Binary data can start with a zero byte by chance. So bytes use a schema only if the backup has that id, and either
 // the topic's own subject has it or the bytes decode with it.
 import { SCHEMAS_TOPIC } from '@odradek/base'
-import { forEachRecord, type RecordBatch } from '@odradek/protocol'
+import { decodeRecords, type RecordBatch } from '@odradek/protocol'
 import { State, splitSubject, type Version } from '@odradek/registry-server/log'
 import type { CompiledSchema, compileSchema, SchemaType } from '@odradek/schema-registry'
 import {
@@ -28,6 +28,7 @@ import {
   type SchemaScan,
   type SchemaUse
 } from '../plan/schemas.ts'
+import { ANY_SIZE } from '../plan/selection.ts'
 import type { Layout } from '../plan/targets.ts'
 import { readLogs } from './evidence.ts'
 import { readLiveRegistry, readSavedRegistry } from './registry.ts'
@@ -110,12 +111,12 @@ export class SchemaFinder {
   add(batch: RecordBatch, endOffset: number): void {
     if (batch.isControl || batch.baseOffset >= endOffset) return
 
-    forEachRecord(batch, (record) => {
+    for (const record of decodeRecords(batch, ANY_SIZE)) {
       for (const part of PARTS) {
         const bytes = record[part] && withSchemaIdHeader(record[part], record.headers, part)
         if (bytes !== null && record.offset < endOffset && hasSchemaId(bytes)) this.#inspect(bytes, part)
       }
-    })
+    }
   }
 
   #inspect(bytes: Buffer, part: Part): void {
