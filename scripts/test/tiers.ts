@@ -49,6 +49,7 @@ export const FULL_SUITE_ONLY: readonly string[] = [
   'packages/storage/test/recovery/every-crash.sim.ts',
   'packages/storage/test/recovery/interrupted.sim.ts',
   'packages/testkit/test/simulation/broker.sim.ts',
+  'test/backup/crashes.sim.ts',
   'test/backup/restores.sim.ts',
   'test/backup/writing/evidence.sim.ts',
   'test/client/backlog.sim.ts',
