@@ -15,12 +15,12 @@ export class Drain {
   readonly #exit = new AbortController()
   readonly #stopped = Promise.withResolvers<void>()
   readonly #drained = Promise.withResolvers<void>()
-  readonly stopSignal = this.#stop.signal
-  readonly exitSignal = this.#exit.signal
+  readonly stopSignal: AbortSignal = this.#stop.signal
+  readonly exitSignal: AbortSignal = this.#exit.signal
   /** Resolves when the worker takes no more jobs. */
-  readonly stopped = this.#stopped.promise
+  readonly stopped: Promise<void> = this.#stopped.promise
   /** Resolves after the stop, when no handler runs and no request is in flight. */
-  readonly drained = this.#drained.promise
+  readonly drained: Promise<void> = this.#drained.promise
   readonly #world: World
   readonly #hasGracePeriod: boolean
   readonly #onGraceEnd: () => void
