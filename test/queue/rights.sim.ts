@@ -1,4 +1,4 @@
-// Workers and operators that lack a right which jobs need. queue.sim.ts has the rights of the guide's table.
+// Workers and operators that lack a permission which jobs need. queue.sim.ts has the permissions of the guide's table.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { requireNoQueueGroups } from '@odradek/operations/queues'
@@ -10,7 +10,7 @@ interface Scene {
   readonly kafka: Kafka
   readonly warnings: readonly string[]
   sleep(ms: number): Promise<void>
-  /** Leaves this user only these rights on a resource. */
+  /** Leaves this user only these permissions on a resource. */
   limit(resourceType: Rule['resourceType'], resourceName: string, ...operations: Rule['operation'][]): Promise<void>
 }
 
@@ -43,7 +43,7 @@ scenario('a worker that cannot see the jobs that are set aside says so', async (
   await limit('TOPIC', 'mail.jobs.set-aside')
   await assert.rejects(
     kafka.queue('mail').work(() => {}),
-    /right Read on the topic mail.jobs.set-aside$/
+    /permission Read on the topic mail.jobs.set-aside$/
   )
   await assert.rejects(kafka.queue('mail').counts(), /Read on the topic mail.jobs.set-aside$/)
   await assert.rejects(kafka.queue('mail').listWaiting(), /Read on the topic mail.jobs.set-aside$/)

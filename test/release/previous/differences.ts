@@ -63,5 +63,6 @@ export const DIFFERENCES: readonly Difference[] = [
 ]
 
 export const REWORDINGS: readonly Rewording[] = [
-  { file: 'test/queue/rights.sim.ts', from: 'no right on mail', to: 'no permissions on mail' }
+  { file: 'test/queue/rights.sim.ts', from: 'no right on mail', to: 'no permissions on mail' },
+  { file: 'test/queue/rights.sim.ts', from: 'right Read on', to: 'permission Read on' }
 ]

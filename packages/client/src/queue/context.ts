@@ -37,16 +37,16 @@ export function hasErrorCode(error: unknown, ...errorCodes: number[]): error is 
   return error instanceof KafkaError && errorCodes.includes(error.errorCode)
 }
 
-export function lacksRight({ layout }: QueueContext, errorCode: number, right: string): KafkaError {
-  return new KafkaError(errorCode, { message: `The queue ${layout.name} needs the right ${right}` })
+export function permissionError({ layout }: QueueContext, errorCode: number, permission: string): KafkaError {
+  return new KafkaError(errorCode, { message: `The queue ${layout.name} needs the permission ${permission}` })
 }
 
-/** Awaits a call, and names `right` if the broker denies it. Kafka's own error names no operation. */
-export async function needing<T>(context: QueueContext, right: string, call: Promise<T>): Promise<T> {
+/** Awaits a call, and reports `permission` if the broker denies it. Kafka's own error names no operation. */
+export async function explainDenial<T>(context: QueueContext, permission: string, call: Promise<T>): Promise<T> {
   try {
     return await call
   } catch (error) {
-    throw hasErrorCode(error, ...DENIALS) ? lacksRight(context, error.errorCode, right) : error
+    throw hasErrorCode(error, ...DENIALS) ? permissionError(context, error.errorCode, permission) : error
   }
 }
 

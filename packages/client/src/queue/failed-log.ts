@@ -3,7 +3,7 @@
 import { DELIVER_AT_HEADER, ErrorCode, FailedJobIndex, parseFailedJob, RESOLUTION_HEADER } from '@odradek/protocol'
 import { describeBacklog } from '../admin/backlog.ts'
 import type { ConsumerRecord } from '../consumer/record.ts'
-import { hasErrorCode, needing, type QueueContext } from './context.ts'
+import { explainDenial, hasErrorCode, type QueueContext } from './context.ts'
 import { CAUSE_HEADER, STACK_HEADER } from './error-details.ts'
 import type { FailedJob, RawJob } from './jobs.ts'
 import { type LogRange, readLogRanges } from './progress.ts'
@@ -33,7 +33,7 @@ export async function countFailedJobs(context: QueueContext, signal: AbortSignal
 export async function indexFailedJobs(context: QueueContext, signal: AbortSignal) {
   const { failedTopic } = context.layout
   const reading = readLogRanges(context, failedTopic, { signal })
-  const ranges = await needing(context, `Read on the topic ${failedTopic}`, reading)
+  const ranges = await explainDenial(context, `Read on the topic ${failedTopic}`, reading)
 
   const index = new FailedJobIndex()
   for await (const records of readRecords(context, ranges, signal)) {
@@ -81,7 +81,7 @@ async function* readRecords(
       consumer.assign([{ topic, partition }])
       consumer.seek({ topic, partition }, logStartOffset)
       while ((await consumer.position({ topic, partition }, { signal })) < endOffset) {
-        const records = await needing(
+        const records = await explainDenial(
           context,
           `Read on the topic ${topic}`,
           consumer.poll({ timeoutMs: POLL_MS, signal })

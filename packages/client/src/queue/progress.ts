@@ -6,7 +6,7 @@ import { listOffsets } from '../admin/offsets.ts'
 import { listShareGroupOffsets } from '../admin/share-groups.ts'
 import { describeTopics } from '../admin/topics.ts'
 import { type CallOptions, partitionKey, type TopicPartition } from '../types.ts'
-import { hasErrorCode, needing, type QueueContext } from './context.ts'
+import { explainDenial, hasErrorCode, type QueueContext } from './context.ts'
 import { beginTrim, shouldTrim } from './trim.ts'
 
 interface Progress extends Pick<Backlog, 'waiting' | 'acquired' | 'delayed' | 'partitions'> {
@@ -22,7 +22,7 @@ export interface LogRange extends TopicPartition {
 export function readBacklog(context: QueueContext, options: CallOptions & { limit?: number }): Promise<Backlog> {
   const { topic, groupId } = context.layout
   const describing = describeBacklog(context.cluster, topic, { ...options, groupId, isQueue: true })
-  return needing(context, `Read on the topic ${topic}, and Describe on the group ${groupId}`, describing)
+  return explainDenial(context, `Read on the topic ${topic}, and Describe on the group ${groupId}`, describing)
 }
 
 export async function readProgress(context: QueueContext, options: CallOptions): Promise<Progress> {
@@ -34,7 +34,8 @@ export async function readProgress(context: QueueContext, options: CallOptions):
     // An older Odradek delays jobs, but neither counts them nor spares them in a trim.
     const { topic } = context.layout
     const checking = findDelayObstacle(context.cluster, topic, options)
-    const mayHaveDelayedJobs = (await needing(context, `DescribeConfigs on the topic ${topic}`, checking)) === undefined
+    const mayHaveDelayedJobs =
+      (await explainDenial(context, `DescribeConfigs on the topic ${topic}`, checking)) === undefined
     if (mayHaveDelayedJobs) throw error
     return estimateProgress(context, options)
   }
@@ -44,7 +45,7 @@ export async function readProgress(context: QueueContext, options: CallOptions):
 async function estimateProgress(context: QueueContext, options: CallOptions): Promise<Progress> {
   const { topic, groupId } = context.layout
   const listing = listShareGroupOffsets(context.cluster, [groupId], options)
-  const [positions] = (await needing(context, `Describe on the group ${groupId}`, listing)).values()
+  const [positions] = (await explainDenial(context, `Describe on the group ${groupId}`, listing)).values()
   const ranges = await readLogRanges(context, topic, options)
 
   const partitions = ranges.map(({ partition, logStartOffset, endOffset }) => {

@@ -8,7 +8,7 @@ import { KafkaError } from '../errors.ts'
 import { isTooLarge } from '../failures/copies.ts'
 import { backoffMs, sleep, unlessAborted } from '../network/retry.ts'
 import type { Producer } from '../producer/producer.ts'
-import { ANY_SIZE, hasErrorCode, needing, type QueueContext, warn } from './context.ts'
+import { ANY_SIZE, explainDenial, hasErrorCode, type QueueContext, warn } from './context.ts'
 import { createMark, indexFailedJobs, type Letter, readLetters } from './failed-log.ts'
 import type { FailedJobSelection } from './options.ts'
 import { beginTrim } from './trim.ts'
@@ -94,7 +94,11 @@ async function resolvePass(
   }
 
   try {
-    await needing(context, `Write on the transactional id ${transactionalId}`, producer.initTransactions({ signal }))
+    await explainDenial(
+      context,
+      `Write on the transactional id ${transactionalId}`,
+      producer.initTransactions({ signal })
+    )
     const { ranges, index } = await indexFailedJobs(context, signal)
     const failed = index.listFailed()
 
@@ -129,9 +133,9 @@ function commit(
 
   const committing = producer.transaction(
     async (tx) => {
-      await needing(context, `Write on the topic ${failedTopic}`, tx.sendBatch(failedTopic, marks, { signal }))
+      await explainDenial(context, `Write on the topic ${failedTopic}`, tx.sendBatch(failedTopic, marks, { signal }))
       if (action === 'retry')
-        await needing(context, `Write on the topic ${topic}`, tx.sendBatch(topic, jobs, { signal }))
+        await explainDenial(context, `Write on the topic ${topic}`, tx.sendBatch(topic, jobs, { signal }))
     },
     { signal }
   )

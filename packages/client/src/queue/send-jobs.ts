@@ -10,7 +10,7 @@ import { isTooLarge } from '../failures/copies.ts'
 import { DELIVERIES, type JoinedProducer } from '../producer/joining.ts'
 import type { RecordMetadata } from '../producer/types.ts'
 import { raw } from '../topic.ts'
-import { hasErrorCode, needing, type QueueContext } from './context.ts'
+import { explainDenial, hasErrorCode, type QueueContext } from './context.ts'
 import { isDelayed, type JobRecord } from './new-jobs.ts'
 import type { QueuePool } from './pool.ts'
 
@@ -30,7 +30,7 @@ export async function sendJobs(sending: Sending, records: readonly JobRecord[]):
   const detour = detours.get(name)
   const partition = detour && context.cluster.world.clock.monotonicMs() < detour.untilMs ? detour.partition : undefined
   try {
-    return await needing(
+    return await explainDenial(
       context,
       `Write on the topic ${topic}`,
       sendWithDetours(sending, records, { partition, attempt: 1 })

@@ -2,7 +2,7 @@
 import { ErrorCode } from '@odradek/protocol'
 import type { UnfinishedRecord } from '../admin/backlog.ts'
 import { ParkingLog } from '../share/worker/apache/parking-log.ts'
-import { lacksRight, needing, type QueueContext } from './context.ts'
+import { explainDenial, permissionError, type QueueContext } from './context.ts'
 
 interface ParkedJobs {
   readonly waiting: number
@@ -17,9 +17,9 @@ export async function readAsideJobs(context: QueueContext, limit: number, signal
   const log = new ParkingLog({ cluster, jobsTopic, groupId, createReader: (options) => clients.consumer(options) })
 
   try {
-    const right = `Read on the topic ${log.topic}`
-    await needing(context, right, log.catchUp(signal))
-    if (log.isHidden) throw lacksRight(context, ErrorCode.TOPIC_AUTHORIZATION_FAILED, right)
+    const permission = `Read on the topic ${log.topic}`
+    await explainDenial(context, permission, log.catchUp(signal))
+    if (log.isHidden) throw permissionError(context, ErrorCode.TOPIC_AUTHORIZATION_FAILED, permission)
 
     const byAge = [...log.entries].sort(([, a], [, b]) => a.timestamp - b.timestamp)
     const ids = byAge.map(([id]) => id).filter((id) => !log.isObsolete(id))

@@ -13,9 +13,9 @@ import { findDifferences, ownSettings } from '../admin/differences.ts'
 import { untilBrokersHaveSettings } from '../admin/propagation.ts'
 import { createTopics, describeTopics } from '../admin/topics.ts'
 import { illegalState, KafkaError } from '../errors.ts'
-import { readRights } from '../share/worker/companion-topic.ts'
+import { readPermissions } from '../share/worker/companion-topic.ts'
 import { readClockLeadMs } from './broker-clock.ts'
-import { hasErrorCode, lacksRight, needing, type QueueContext, REQUEST_BYTES_MAX, warn } from './context.ts'
+import { explainDenial, hasErrorCode, permissionError, type QueueContext, REQUEST_BYTES_MAX, warn } from './context.ts'
 import type { QueueOptions } from './options.ts'
 import { failedTopicSettings, KEEP_RECORDS, READ_ALL_JOBS } from './settings.ts'
 
@@ -159,22 +159,22 @@ export class Setup {
     const { cluster, layout } = this.#context
     const asideTopic = setAsideTopic(layout.topic)
     const needs = [
-      { topic: layout.topic, operation: 'READ', right: 'Read' },
-      { topic: layout.failedTopic, operation: 'WRITE', right: 'Write' },
-      { topic: asideTopic, operation: 'READ', right: 'Read' },
-      { topic: asideTopic, operation: 'WRITE', right: 'Write' }
+      { topic: layout.topic, operation: 'READ', permission: 'Read' },
+      { topic: layout.failedTopic, operation: 'WRITE', permission: 'Write' },
+      { topic: asideTopic, operation: 'READ', permission: 'Read' },
+      { topic: asideTopic, operation: 'WRITE', permission: 'Write' }
     ] as const
 
     // Permissions are read concurrently with the settings, and again if the topics did not exist yet.
-    const [early] = await Promise.all([readRights(cluster, needs).catch(() => undefined), this.prepareAll()])
+    const [early] = await Promise.all([readPermissions(cluster, needs).catch(() => undefined), this.prepareAll()])
     const hasExisted = early?.described.has(layout.topic) && early.described.has(layout.failedTopic)
-    const { denied } = early !== undefined && hasExisted ? early : await readRights(cluster, needs)
+    const { denied } = early !== undefined && hasExisted ? early : await readPermissions(cluster, needs)
     if (denied === undefined) return
 
-    throw lacksRight(
+    throw permissionError(
       this.#context,
       ErrorCode.TOPIC_AUTHORIZATION_FAILED,
-      `${denied.right} on the topic ${denied.topic}`
+      `${denied.permission} on the topic ${denied.topic}`
     )
   }
 
@@ -236,7 +236,11 @@ export class Setup {
     const creating = withFallback({ ...wanted, required: { ...SMALL_SEGMENTS, ...wanted.required } }, (configs) =>
       createTopics(this.#context.cluster, [{ name, numPartitions, replicationFactor, configs }], { ifNotExists: true })
     )
-    await needing(this.#context, `Create on the topic ${name}, or a call of setUp() by a user who has it`, creating)
+    await explainDenial(
+      this.#context,
+      `Create on the topic ${name}, or a call of setUp() by a user who has it`,
+      creating
+    )
 
     const entries = await this.#read(topic)
     if (entries !== undefined) return entries
@@ -265,8 +269,8 @@ export class Setup {
     const changes = Object.entries(required)
       .map(([name, value]) => `${name}=${value}`)
       .join(', ')
-    const right = `AlterConfigs on ${describe(resource)} to set ${changes}, or a call of setUp() by a user who has it`
-    await needing(this.#context, right, altering)
+    const permission = `AlterConfigs on ${describe(resource)} to set ${changes}, or a call of setUp() by a user who has it`
+    await explainDenial(this.#context, permission, altering)
     await untilBrokersHaveSettings(cluster, resource, required)
 
     if (resource.type === 'TOPIC' && !wanted.isRequested) {
@@ -284,7 +288,7 @@ export class Setup {
     try {
       const describing = describeConfigs(this.#context.cluster, [resource], { names })
       const [{ entries }] = (
-        await needing(this.#context, `DescribeConfigs on ${describe(resource)}`, describing)
+        await explainDenial(this.#context, `DescribeConfigs on ${describe(resource)}`, describing)
       ).values()
       return entries
     } catch (error) {
@@ -301,7 +305,7 @@ export class Setup {
 
     const describing = describeTopics(cluster, [layout.topic])
     const [{ partitions }] = (
-      await needing(this.#context, `Describe on the topic ${layout.topic}`, describing)
+      await explainDenial(this.#context, `Describe on the topic ${layout.topic}`, describing)
     ).values()
     const actual = { partitions: partitions.length, replicationFactor: partitions[0].replicas.length }
     this.#hasComparedShape = true

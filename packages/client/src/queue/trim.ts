@@ -4,7 +4,7 @@ import type { PartitionBacklog } from '../admin/backlog.ts'
 import { deleteRecordsChecked, type RecordsToDelete } from '../admin/offsets.ts'
 import { describeTopics } from '../admin/topics.ts'
 import type { CallOptions } from '../types.ts'
-import { needing, type QueueContext } from './context.ts'
+import { explainDenial, type QueueContext } from './context.ts'
 
 type DeleteRecords = (deletions: readonly RecordsToDelete[]) => Promise<unknown>
 
@@ -24,11 +24,15 @@ export function shouldTrim(backlog: PartitionBacklog): boolean {
 /** Call it before reading the offsets. Resolves to the function that deletes. */
 export async function beginTrim(context: QueueContext, topic: string, options: CallOptions): Promise<DeleteRecords> {
   const { cluster } = context
-  const described = await needing(context, `Read on the topic ${topic}`, describeTopics(cluster, [topic], options))
+  const described = await explainDenial(
+    context,
+    `Read on the topic ${topic}`,
+    describeTopics(cluster, [topic], options)
+  )
   const [{ topicId }] = described.values()
 
   return (deletions) => {
     const deleting = deleteRecordsChecked(context.trimCluster, deletions, topicId, { ...options, cancelDelayed: false })
-    return needing(context, `Delete on the topic ${topic}`, deleting)
+    return explainDenial(context, `Delete on the topic ${topic}`, deleting)
   }
 }

@@ -7,12 +7,12 @@ import { aKind, invalidConfig } from '../options.ts'
 import type { Producer } from '../producer/producer.ts'
 import type { ShareConsumer } from '../share/share-consumer.ts'
 import type { Topic } from '../topic.ts'
-import { hasErrorCode, lacksRight, type QueueContext, warn } from './context.ts'
+import { hasErrorCode, permissionError, type QueueContext, warn } from './context.ts'
 import { createMark } from './failed-log.ts'
 import { toRunOptions, toShareHandler, withTimeLimit } from './handler.ts'
+import { awaitSetup, runMaintenance } from './maintenance.ts'
 import { RetryStore } from './retry-store.ts'
 import type { Setup } from './setup.ts'
-import { awaitSetup, keepUp } from './upkeep.ts'
 import { checkWorkOptions, type JobHandler, type WorkOptions } from './work-options.ts'
 
 /** What a worker needs from its queue. */
@@ -51,12 +51,12 @@ export async function runWorker<V>(host: WorkerHost<V>, handler: JobHandler<V>, 
   host.workers.add(consumer)
   try {
     await awaitSetup(context, host.setup, controller.signal)
-    void keepUp(context, host.setup, firstJob.promise, controller.signal)
+    void runMaintenance(context, host.setup, firstJob.promise, controller.signal)
     await consumer.run(host.topic, shareHandler, runOptions).catch(async (error) => {
       // Repeat the startup check, which reports the permission that was revoked.
       if (hasErrorCode(error, ErrorCode.TOPIC_AUTHORIZATION_FAILED)) await host.setup.prepareWorking()
       if (!hasErrorCode(error, ErrorCode.GROUP_AUTHORIZATION_FAILED)) throw error
-      throw lacksRight(context, error.errorCode, `Read on the group ${groupId}`)
+      throw permissionError(context, error.errorCode, `Read on the group ${groupId}`)
     })
   } catch (error) {
     const wasStoppedInSetup = error === controller.signal.reason || toKafkaError(error).code === 'CLIENT_CLOSED'

@@ -37,7 +37,7 @@ export async function readSetting(cluster: Cluster, topic: string, name: string,
 }
 
 /** `denied` is the first need that ACLs refuse. Of a topic that does not exist, only the lack of all rights shows. */
-export async function readRights<Need extends { readonly topic: string; readonly operation: 'READ' | 'WRITE' }>(
+export async function readPermissions<Need extends { readonly topic: string; readonly operation: 'READ' | 'WRITE' }>(
   cluster: Cluster,
   needs: readonly Need[],
   options: CallOptions = {}

@@ -13,7 +13,7 @@ import type { Cluster } from '../../network/cluster.ts'
 import { type CallOptions, toTopicName } from '../../types.ts'
 import type { ShareRunOptions } from '../options.ts'
 import type { AnyRecord } from '../share-partition.ts'
-import { createCompanion, readRights } from './companion-topic.ts'
+import { createCompanion, readPermissions } from './companion-topic.ts'
 import { type Delivery, LOGGER } from './delivery.ts'
 import type { JobPolicy } from './job.ts'
 
@@ -117,7 +117,7 @@ export class JobStore {
     const topic = this.#deadLetterTopic
     if (topic === undefined) return undefined
 
-    const { denied } = await readRights(this.#cluster, [{ topic, operation: 'WRITE' }], options)
+    const { denied } = await readPermissions(this.#cluster, [{ topic, operation: 'WRITE' }], options)
     const message = `This run needs the permission Write on the dead letter topic ${topic}`
     return denied && new KafkaError(ErrorCode.TOPIC_AUTHORIZATION_FAILED, { message })
   }

@@ -8,7 +8,7 @@ import type { Setup } from './setup.ts'
 
 const SETUP_PAUSE_MS = 1000
 const FIRST_TRIM_MS = 250
-const UPKEEP_INTERVAL_MS = 30_000
+const MAINTENANCE_INTERVAL_MS = 30_000
 
 /** Waits through an outage, as a running worker does. Rejects for a permanent error, or when the signal aborts. */
 export async function awaitSetup(context: QueueContext, setup: Setup, signal: AbortSignal): Promise<void> {
@@ -28,7 +28,7 @@ export async function awaitSetup(context: QueueContext, setup: Setup, signal: Ab
  * Runs until the signal aborts, and never rejects. It begins with a trim, for workers that live only briefly. That
  * trim waits briefly for the first job, so that it does not delay that job.
  */
-export async function keepUp(
+export async function runMaintenance(
   context: QueueContext,
   setup: Setup,
   firstJob: Promise<void>,
@@ -42,7 +42,7 @@ export async function keepUp(
   await Promise.race([firstJob, sleep(context.cluster.world, FIRST_TRIM_MS, signal).catch(() => {})])
   while (!signal.aborted) {
     await trimFinishedJobs(context, { signal }).catch(report(`The finished jobs of ${name} stay on the disk for now`))
-    await sleep(context.cluster.world, UPKEEP_INTERVAL_MS, signal)
+    await sleep(context.cluster.world, MAINTENANCE_INTERVAL_MS, signal)
       .then(() => setup.prepareAll())
       .catch(report(`The settings of the queue ${name} could not be checked`))
   }
