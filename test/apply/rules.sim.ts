@@ -532,6 +532,19 @@ scenario('a reset of delays ends, although the controller keeps false', async ({
   assert.match(await apply(reset, '--check'), /No changes/)
 })
 
+scenario('a queue that is declared as two bare topics keeps its jobs', async ({ cluster, apply }) => {
+  await apply(topic('mail.jobs', '') + topic('mail.jobs.failed', ''))
+  await apply(topic('sms.jobs', '') + topic('sms.jobs.failed', 'config: { retention.ms: 60000 }'))
+
+  const { topics } = await readFacts(cluster)
+  assert.deepEqual(
+    ['mail.jobs', 'mail.jobs.failed', 'sms.jobs', 'sms.jobs.failed'].map(
+      (name) => topics[name].configs['retention.ms']
+    ),
+    ['-1', '-1', '-1', '60000']
+  )
+})
+
 scenario(
   'a new topic is as its owner needs it',
   async ({ cluster, apply, refuse }) => {
@@ -541,16 +554,15 @@ scenario(
     await refuse(topic('_schemas', 'config: { cleanup.policy: delete }'), /needs cleanup.policy=compact/)
     await refuse(topic('connect-configs', 'partitions: 2'), /Kafka Connect, which needs 1 partition/, '--allow-loss')
     await refuse(topic('a.set-aside', 'config: { cleanup.policy: null }'), /needs cleanup.policy=compact/)
-    const keep = 'config: { cleanup.policy: delete, retention.ms: -1, retention.bytes: -1 }'
-    await refuse(pair(keep, `partitions: 2, ${keep}`), /the queue mail, which needs 1 partition/)
-    await apply(topic('scan.jobs', 'config: { retention.ms: 5 }') + topic('scan.jobs.failed', 'partitions: 2'))
+    await refuse(pair('config: { retention.ms: 5 }', ''), /the queue mail, which needs retention.ms=-1/)
+    await refuse(pair('', 'partitions: 2'), /the queue mail, which needs 1 partition/)
     await refuse(topic('__consumer_offsets', 'partitions: 5'), /only the brokers create it/)
 
     // These names may be those of ordinary topics.
     await refuse(topic('car-connect-status', ''), /! the topic may belong to Kafka Connect.*needs --allow-loss/s)
     await apply(topic('car-connect-status', '') + topic('print.jobs', 'config: { retention.ms: 5 }'), '--allow-loss')
 
-    const file = topic('_schemas', '') + topic('connect-offsets', 'partitions: 3') + pair(keep, keep)
+    const file = topic('_schemas', '') + topic('connect-offsets', 'partitions: 3') + pair('', '')
     await apply(file)
     const { topics } = await readFacts(cluster)
     const shapes = ['_schemas', 'connect-offsets', 'mail.jobs.failed', 'car-connect-status'].map((name) => [

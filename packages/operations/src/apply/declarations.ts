@@ -97,6 +97,11 @@ export function queueTopics({ name }: DeclaredQueue): string[] {
   return [topic, failedTopic]
 }
 
+/** The topics that exist after a run. */
+export function declaredTopicNames({ topics, queues }: Declarations): string[] {
+  return [...topics.filter(({ isDeleted }) => !isDeleted).map(({ name }) => name), ...queues.flatMap(queueTopics)]
+}
+
 /** Refuses two declarations of one thing that differ. */
 export function mergeDeclarations(parts: readonly Declarations[]): Declarations {
   const problems: Problem[] = []

@@ -4,6 +4,7 @@ export {
   type Declarations,
   type DeclaredQueue,
   type DeclaredTopic,
+  declaredTopicNames,
   fieldPlace,
   formatPlace,
   formatProblem,

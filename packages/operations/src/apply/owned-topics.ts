@@ -2,8 +2,8 @@
 // new topic gets what its declaration leaves out.
 
 import { counted } from '@odradek/base'
+import { findQueues } from '@odradek/client'
 import { findNeeds, type Needs } from '../cluster/topic-owners.ts'
-import { identifyPlannedQueues } from '../queues/queue-names.ts'
 import { type DeclaredTopic, fieldPlace, type Problem } from './declarations.ts'
 
 export interface Obstacle {
@@ -24,8 +24,10 @@ export function findUnmetNeeds(needs: Needs, wanted: Pick<DeclaredTopic, 'partit
   return [{ field: 'partitions', cause: `${belongs} ${counted(partitions, 'partition')}` }, ...unmet]
 }
 
-/** `queues` are the queues that will exist once the topics are created. */
-export function completeNewTopics(topics: readonly DeclaredTopic[], queues = new Set(identifyPlannedQueues(topics))) {
+/** `names` are the topics that will exist. YAML has no kind for queues, so a pair of topic names declares one. */
+export function completeNewTopics(topics: readonly DeclaredTopic[], names: Iterable<string>) {
+  const queues = new Set(findQueues(names))
+
   return topics.map((topic): { topic: DeclaredTopic; problems: Problem[]; doubts: string[] } => {
     const queue = /^(.+)\.jobs(\.failed)?$/.exec(topic.name)?.[1]
     const needs = findNeeds(topic.name, { queue: queue !== undefined && queues.has(queue) ? queue : undefined })

@@ -1,6 +1,6 @@
 // Finds the queues of a cluster. Topic names only select candidates, because any application may use `X.jobs` and
 // `X.jobs.failed`. The settings that a queue's setup writes identify it.
-import { type Admin, type ConfigEntry, configResourceKey, findQueues, type ResourceConfig } from '@odradek/client'
+import { type Admin, type ConfigEntry, configResourceKey, type ResourceConfig } from '@odradek/client'
 import { failedTopicSettings, findDifferences, KEEP_RECORDS, ownSettings } from '@odradek/client/admin'
 
 type Entries = ReadonlyMap<string, Pick<ConfigEntry, 'value' | 'source'>>
@@ -12,23 +12,13 @@ interface Candidate {
   readonly topics: readonly (Entries | undefined)[]
 }
 
-interface PlannedTopic {
-  readonly name: string
-  readonly configs: Readonly<Record<string, string | null>>
-}
-
 export async function listQueueNames(admin: Admin): Promise<string[]> {
   return identifyQueues(admin, (await admin.listTopics()).keys())
 }
 
-/** The queues among the `existing` topics, and the `planned` ones that are about to be created. */
-export async function identifyQueues(
-  admin: Admin,
-  existing: Iterable<string>,
-  planned: readonly PlannedTopic[] = []
-): Promise<string[]> {
-  const declared = new Map(planned.map(({ name, configs }) => [name, toEntries(configs)]))
-  const topics = new Set([...existing, ...declared.keys()])
+/** The queues among the `existing` topics. */
+export async function identifyQueues(admin: Admin, existing: Iterable<string>): Promise<string[]> {
+  const topics = new Set(existing)
   const names = [...topics].flatMap((topic) => /^(.+)\.jobs$/.exec(topic)?.[1] ?? []).sort()
   if (names.length === 0) return []
 
@@ -41,18 +31,14 @@ export async function identifyQueues(
   // Separate calls, because a broker without group settings can reject the whole request.
   const described = await Promise.all(
     ['GROUP', 'TOPIC'].map((type) =>
-      admin
-        .describeConfigs(
-          resources.flat().filter((each) => each.type === type && (type === 'GROUP' || !declared.has(each.name)))
-        )
-        .outcomes()
+      admin.describeConfigs(resources.flat().filter((each) => each.type === type)).outcomes()
     )
   )
   const configs = new Map(described.flatMap(({ values }) => [...values]))
   const verdicts = resources.map(([group, ...own]) =>
     classifyCandidate({
       group: configs.get(configResourceKey(group)),
-      topics: own.map((topic) => declared.get(topic.name) ?? configs.get(configResourceKey(topic))?.entries)
+      topics: own.map((topic) => configs.get(configResourceKey(topic))?.entries)
     })
   )
 
@@ -64,15 +50,6 @@ export async function identifyQueues(
   return names.filter((name, at) =>
     verdicts[at] === 'unknown' ? !otherGroups.has(`${name}.jobs`) : verdicts[at] === 'queue'
   )
-}
-
-/** The queues among planned topics, for a node that has no cluster to ask yet. */
-export function identifyPlannedQueues(planned: readonly PlannedTopic[]): string[] {
-  const declared = new Map(planned.map(({ name, configs }) => [name, toEntries(configs)]))
-  return findQueues(declared.keys()).filter((queue) => {
-    const topics = [declared.get(`${queue}.jobs`), declared.get(`${queue}.jobs.failed`)]
-    return classifyCandidate({ group: undefined, topics }) === 'queue'
-  })
 }
 
 function classifyCandidate({ group, topics }: Candidate): 'queue' | 'ordinary' | 'unknown' {
@@ -92,8 +69,4 @@ function classifyCandidate({ group, topics }: Candidate): 'queue' | 'ordinary' |
 
 function hasSettings(entries: Entries, settings: Record<string, string>): boolean {
   return Object.keys(findDifferences(settings, entries)).length === 0
-}
-
-function toEntries(configs: PlannedTopic['configs']): Entries {
-  return new Map(Object.entries(configs).map(([name, value]) => [name, { value, source: 'DYNAMIC_TOPIC_CONFIG' }]))
 }

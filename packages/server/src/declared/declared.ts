@@ -10,6 +10,7 @@ import {
   completeNewTopics,
   type Declarations,
   type DeclaredTopic,
+  declaredTopicNames,
   declareTopics,
   fieldPlace,
   formatPlace,
@@ -198,7 +199,7 @@ export class Declared {
 }
 
 function listNewTopics(declarations: Declarations) {
-  return completeNewTopics(declarations.topics.filter(isCreatedAtStart))
+  return completeNewTopics(declarations.topics.filter(isCreatedAtStart), declaredTopicNames(declarations))
 }
 
 function startTopic({ name, partitions, replicas, configs, place }: DeclaredTopic): StartTopic {

@@ -17,7 +17,6 @@ import {
 } from '../../cluster/topic-changes.ts'
 import { findNeeds } from '../../cluster/topic-owners.ts'
 import { lookUpTopics } from '../../cluster/whole-lists.ts'
-import { identifyQueues } from '../../queues/queue-names.ts'
 import { findOwningQueue } from '../../queues/queues.ts'
 import { Refusal } from '../../refusal.ts'
 import { MIN_ISR } from '../../tasks/layout.ts'
@@ -93,9 +92,8 @@ async function addCreations(draft: Draft, missing: readonly DeclaredTopic[]): Pr
   const names = missing.map(({ name }) => name)
   const siblings = names.flatMap((name) => findQueueSibling(name) ?? [])
   const { existing, forbidden } = await lookUpTopics(draft.clients.admin, siblings)
-  const queues = new Set(await identifyQueues(draft.clients.admin, existing, missing))
 
-  return completeNewTopics(missing, queues).flatMap(({ topic, problems, doubts }) => {
+  return completeNewTopics(missing, [...names, ...existing]).flatMap(({ topic, problems, doubts }) => {
     if (holdsBrokerState(topic.name)) {
       const cause = 'does not exist yet, and only the brokers create it, by their own settings'
       if (isBare(topic)) draft.notes.push({ kind: 'topic', name: topic.name, text: `it ${cause}` })
