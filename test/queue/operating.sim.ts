@@ -115,7 +115,11 @@ scenario(
     const add = (value: string) => producer.transaction((transaction) => queue.add(value, { transaction }))
     await add('before')
     await sleep(8000)
-    await assert.rejects(add('expired'), { code: 'INVALID_PRODUCER_ID_MAPPING', reason: 'TRANSACTIONAL_ID_EXPIRED' })
+    await assert.rejects(add('expired'), {
+      code: 'INVALID_PRODUCER_ID_MAPPING',
+      reason: 'TRANSACTIONAL_ID_EXPIRED',
+      message: /call transaction\(\).* again/
+    })
     await add('after')
 
     await sleep(8000)
