@@ -143,6 +143,15 @@ test('failed jobs are paged and reported, and a queue is emptied and deleted', a
   assert.match(await succeeds('GET /queues/paged?state=failed'), /Caused by Socket: refused.*at send.*page 1 of 2/s)
   for (const path of ['/', '/checkup']) assert.match(await succeeds(`GET ${path}`), /1 queue has 101 failed jobs/)
 
+  // Monitoring scripts read the exit code and the findings, and failed jobs change neither.
+  const report = await succeeds('odradek doctor -o text')
+  assert.match(report, /notice: 1 queue has 101 failed jobs/)
+  assert.doesNotMatch(report, /No problems found/)
+  assert.match(await succeeds('odradek doctor -o json'), /^(\[\]\s*)?notice: 1 queue has 101 failed jobs[^{]*$/)
+  assert.match(await succeeds('odradek doctor -o text --ignore jobs-failed'), /^No problems found/)
+  const { findings, notices } = JSON.parse((await succeeds('GET /api/checkup')).slice('200 '.length))
+  assert.deepEqual([findings, notices[0].examples], [[], ['paged']])
+
   assert.match(await succeeds('odradek queue empty paged --dry-run'), /^would empty/)
   assert.equal(
     await succeeds('odradek queue empty paged'),

@@ -86,7 +86,17 @@ const clusterSchemas = {
   }),
   Checkup: objectOf<Checkup>({
     findings: listOf(named('Finding')),
-    unknown: listOf(objectOf<Checkup['unknown'][number]>({ part: text, why: text }))
+    unknown: listOf(objectOf<Checkup['unknown'][number]>({ part: text, why: text })),
+    notices: optional(
+      listOf(
+        objectOf<NonNullable<Checkup['notices']>[number]>({
+          check: text,
+          what: text,
+          advice: text,
+          examples: listOf(text)
+        })
+      )
+    )
   }),
   QuorumReplica: objectOf<QuorumInfo['voters'][number]>({
     replicaId: integer,

@@ -45,15 +45,16 @@ export const clusterRoutes: readonly Route<Page | Redirect>[] = [
   { method: 'GET', path: '/checkup', run: async ({ clients }) => checkupPage(await examineCluster(clients)) }
 ]
 
-function checkupPage({ findings, unknown }: Checkup): Page {
+function checkupPage({ findings, unknown, notices = [] }: Checkup): Page {
   const verdict =
     unknown.length === 0
-      ? html`<p class="note good">No problems found.</p>`
+      ? html`<p class="note good">${notices.length === 0 ? 'No problems found.' : 'The cluster is healthy.'}</p>`
       : html`<p class="note warning">The check is incomplete.</p>`
   return {
     title: 'Checkup',
     main: html`<h1>Checkup</h1><p class="hint">Connections, disks, the controller quorum, partitions, transactions and groups, as <code>odradek doctor</code> checks them.</p>
 ${findings.length === 0 ? verdict : findingList(findings)}
+${notices.map(({ what, advice, examples }) => html`<p class="note"><strong>${what}.</strong><br>${advice}<br><small>${examples.join(', ')}</small></p>`)}
 ${unknown.map(({ part, why }) => html`<p class="note">Not checked: ${part} (${why})</p>`)}`
   }
 }

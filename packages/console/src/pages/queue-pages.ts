@@ -9,7 +9,7 @@ import {
   listJobs,
   listQueueNames,
   type QueueRow,
-  queueFindings,
+  queueNotices,
   resolveFailedJobs
 } from '@odradek/operations/queues'
 import { HttpError } from '../http.ts'
@@ -72,7 +72,7 @@ ${pager(paging, 'queue', query)}`
 export async function failedJobNotes(clients: Call['clients']): Promise<Html[]> {
   const { topics } = await clients.catalog.read({ isFresh: false, mayBeOutdated: true })
   const available = topics.filter(({ offline }) => offline === 0).map(({ name }) => name)
-  const findings = await queueFindings(clients, available, { isQuick: true }).catch(() => [])
+  const findings = await queueNotices(clients, available, { isQuick: true }).catch(() => [])
 
   return findings.map(({ what, examples }) => {
     const links = examples.map((name) => html` <a href="${rooted(statePath(name, 'failed'))}">${name}</a>`)

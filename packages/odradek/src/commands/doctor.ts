@@ -52,7 +52,8 @@ export async function doctor(argv: readonly string[], io: CommandIo): Promise<nu
   const all = args.rest.length === 0 ? await examineTheCluster(args, io) : await examineFolders(args.rest, io)
 
   const ignored = new Set(args.texts('ignore').flatMap((names) => names.split(',')))
-  const found = { ...all, findings: all.findings.filter(({ check }) => !ignored.has(check)) }
+  const isShown = ({ check }: Pick<Finding, 'check'>) => !ignored.has(check)
+  const found = { ...all, findings: all.findings.filter(isShown), notices: all.notices?.filter(isShown) ?? [] }
   // A mistyped name leaves its finding in place, and the text form does not show names.
   if (ignored.size > 0 && found.findings.length > 0)
     io.err(`Not ignored: ${[...new Set(found.findings.map(({ check }) => check))].join(', ')}\n`)
@@ -60,6 +61,7 @@ export async function doctor(argv: readonly string[], io: CommandIo): Promise<nu
   if (form === 'text') io.out(await formatCheckup(found, io))
   else print({ rows: found.findings.map((one) => ({ ...one })), columns: [] }, form satisfies Form, io)
   if (form !== 'text') {
+    for (const notice of formatNotices(found)) io.err(notice)
     for (const { part, why } of found.unknown) io.err(`Not checked: ${part} (${why})\n`)
   }
 
@@ -118,7 +120,12 @@ async function examineFolders(folders: readonly string[], io: CommandIo): Promis
   )
 }
 
-async function formatCheckup({ findings, unknown }: Checkup, io: CommandIo): Promise<string> {
+function formatNotices({ notices = [] }: Checkup): string[] {
+  return notices.map(({ what, examples, advice }) => `${[`notice: ${what}.`, ...examples, advice].join('\n  ')}\n`)
+}
+
+async function formatCheckup(checkup: Checkup, io: CommandIo): Promise<string> {
+  const { findings, unknown } = checkup
   const { namedExamples } = await import('@odradek/operations/checkup')
   const findingLines = (finding: Finding): string[] => namedExamples(finding).map((one) => `  ${one}\n`)
   const isColoured = io.isOutputTerminal && io.env.NO_COLOR === undefined
@@ -128,6 +135,8 @@ async function formatCheckup({ findings, unknown }: Checkup, io: CommandIo): Pro
     (one) => `${marked(one.severity)}: ${one.what}.\n${findingLines(one).join('')}  ${one.advice}\n`
   )
   const unseen = unknown.map(({ part, why }) => `Not checked: ${part} (${why})\n`)
-  const verdict = unknown.length === 0 ? 'No problems found.\n' : 'The check is incomplete.\n'
-  return [findings.length === 0 ? verdict : lines.join('\n'), ...unseen].join('')
+  const notices = formatNotices(checkup)
+  const healthy = notices.length === 0 ? 'No problems found.\n' : 'The cluster is healthy.\n'
+  const verdict = unknown.length === 0 ? healthy : 'The check is incomplete.\n'
+  return [findings.length === 0 ? verdict : lines.join('\n'), ...notices, ...unseen].join('')
 }

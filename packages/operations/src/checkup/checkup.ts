@@ -9,11 +9,11 @@ import { addressFindings } from './addresses.ts'
 import { backupFindings, heldBackupFindings, restoreFindings } from './backups.ts'
 import { brokerFindings, silentFindings, unreachableBrokers } from './brokers.ts'
 import { damageFindings } from './damage.ts'
-import type { Finding } from './finding.ts'
+import type { Finding, Notice } from './finding.ts'
 import { groupFindings } from './groups.ts'
 import { majorityFindings } from './majority.ts'
 import { partitionFindings, silentLeaderFindings } from './partitions.ts'
-import { queueFindings } from './queues.ts'
+import { queueNotices } from './queues.ts'
 import { quorumFindings } from './quorum.ts'
 import { secondClusterFindings } from './second-cluster.ts'
 import { settingFindings } from './settings.ts'
@@ -27,6 +27,8 @@ export interface Checkup {
   readonly findings: readonly Finding[]
   /** Checks that failed, with the reason: usually missing permissions. */
   readonly unknown: readonly { readonly part: string; readonly why: string }[]
+  /** Absent if there are none. */
+  readonly notices?: readonly Notice[]
 }
 
 export async function examineCluster(clients: Clients, bootstrapAddresses: readonly string[] = []): Promise<Checkup> {
@@ -59,7 +61,7 @@ export async function examineCluster(clients: Clients, bootstrapAddresses: reado
   const unserved = partitions.filter((one) => !isServed(one))
   const responding = { brokerIds: scope, unserved }
 
-  return await runChecks({
+  const checkup = await runChecks({
     connections: async () => [...silentFindings(unreachable, nodes), ...silentLeaderFindings(partitions, unreachable)],
     addresses: () => addressFindings(clients, serving, reachable),
     brokers: () => brokerFindings(clients, nodes, unreachable),
@@ -83,19 +85,28 @@ export async function examineCluster(clients: Clients, bootstrapAddresses: reado
       ),
     transactions: (onUnchecked) =>
       transactionFindings(clients, partitions.filter(isServed), { ...responding, onUnchecked }),
-    queues: async () =>
-      unserved.length > 0 || unreachable.length > 0
-        ? []
-        : queueFindings(
-            clients,
-            partitions.map(({ topic }) => topic)
-          ),
     'some groups': reportGap(() => findGroupGap(admin)),
     groups: (onUnchecked) => groupFindings(clients, undefined, { ...responding, onUnchecked }),
     [`groups and transactions of broker ${unreachable.join(', ')}`]: async (onUnchecked) => {
       if (unreachable.length > 0) onUnchecked('no connection')
       return []
     }
+  })
+  if (unserved.length > 0 || unreachable.length > 0) return checkup
+
+  const notices = await findNotices(clients, partitions)
+  return notices.length === 0 ? checkup : { ...checkup, notices }
+}
+
+/** A failure is a notice too, because an incomplete check would change the doctor's exit code. */
+function findNotices(clients: Clients, partitions: readonly PartitionInfo[]): Promise<Notice[]> {
+  const topics = partitions.map(({ topic }) => topic)
+  return queueNotices(clients, topics).catch((error) => {
+    const { code, message } = firstCause(error)
+    if (code === 'UNSUPPORTED_VERSION') return []
+
+    const what = `Failed jobs could not be counted (${message})`
+    return [{ check: 'jobs-failed', what, advice: 'Check the queues with odradek queue ls.', examples: [] }]
   })
 }
 

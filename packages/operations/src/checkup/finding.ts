@@ -10,6 +10,9 @@ export interface Finding {
   readonly examples: readonly string[]
 }
 
+/** Something that needs attention but is not a fault of the cluster. It never affects the doctor's exit code. */
+export type Notice = Omit<Finding, 'severity'>
+
 export const EXAMPLES_MAX = 5
 
 /** A finding with `examples`; none without examples. */

@@ -2,7 +2,7 @@
 import { queueLayout } from '@odradek/client'
 import { BRIEFLY, type Clients } from '../cluster/clients.ts'
 import { identifyQueues } from '../queues/queue-names.ts'
-import { counted, createFinding, type Finding } from './finding.ts'
+import { counted, EXAMPLES_MAX, type Notice } from './finding.ts'
 
 const COUNTED_AT_ONCE = 8
 
@@ -10,11 +10,11 @@ const COUNTED_AT_ONCE = 8
  * `topics` must have reachable leaders. Queues that this user cannot read are skipped, because a monitoring account
  * usually has no Read permission. `isQuick` also skips those that the brokers do not count, as on Apache Kafka.
  */
-export async function queueFindings(
+export async function queueNotices(
   clients: Pick<Clients, 'admin' | 'openQueue'>,
   topics: readonly string[],
   { isQuick = false } = {}
-): Promise<Finding[]> {
+): Promise<Notice[]> {
   const available = new Set(topics)
   const names = (await identifyQueues(clients.admin, available)).filter((name) => available.has(`${name}.jobs.failed`))
 
@@ -35,10 +35,16 @@ export async function queueFindings(
 
   const failing = names.filter((_, at) => counts[at] > 0)
   const total = counts.reduce((sum, each) => sum + each, 0)
-  return createFinding('jobs-failed', 'warning', failing, () => ({
-    what: `${counted(failing.length, 'queue has', 'queues have')} ${counted(total, 'failed job', 'failed jobs')}`,
-    advice: `See the errors with odradek queue jobs ${failing[0]} --state failed. Then use odradek queue retry or odradek queue discard.`
-  }))
+  if (total === 0) return []
+
+  return [
+    {
+      check: 'jobs-failed',
+      what: `${counted(failing.length, 'queue has', 'queues have')} ${counted(total, 'failed job', 'failed jobs')}`,
+      advice: `See the errors with odradek queue jobs ${failing[0]} --state failed. Then use odradek queue retry or odradek queue discard.`,
+      examples: failing.slice(0, EXAMPLES_MAX)
+    }
+  ]
 }
 
 function ignoreDenial(error: { readonly code?: string }): number {

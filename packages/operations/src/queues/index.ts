@@ -1,4 +1,4 @@
-export { queueFindings } from '../checkup/queues.ts'
+export { queueNotices } from '../checkup/queues.ts'
 export { requireNoFailedJob, requireNoQueueGroups } from './guards.ts'
 export { listQueueNames } from './queue-names.ts'
 export {
