@@ -86,6 +86,7 @@ async function handleShareFetch(
   const gate = createGate(broker, context)
   const acknowledged = await acknowledge(broker, session, request.topics, { apiVersion, isRenewAck, gate })
   dropPartitions(request)
+  if (locks.length > 0) broker.sharing.partitions.onLockRequest(session, broker.world.clock.monotonicMs())
   const results = locks.length === 0 ? [] : await serveLockRequests(broker, session, locks, gate)
 
   const isFinal = request.shareSessionEpoch === FINAL_EPOCH

@@ -10,8 +10,10 @@ export interface Offer {
   readonly untilMs: number
 }
 
-/** A worker that has not fetched for this long is busy or stuck, so no job waits for it. */
+/** No job waits for a worker that has neither fetched nor renewed a lock for this long. */
 const ACTIVE_MS = 30_000
+/** A worker that only renews locks for this long may have a handler that hangs. */
+const BUSY_MS_MAX = 15 * 60_000
 const HEAD_START_MS = 1000
 /** A job that fails on this many workers is not offered again. */
 const WORKERS_MAX = 16
@@ -30,22 +32,28 @@ export function extendOffer(
 
 /** The workers that fetch from one share partition. */
 export class ActiveWorkers {
-  readonly #fetchedAtMs = new Map<string, number>()
+  readonly #workers = new Map<string, { readonly fetchedAtMs: number; seenAtMs: number }>()
 
   onFetch(memberId: string, nowMs: number): void {
-    this.#fetchedAtMs.set(memberId, nowMs)
+    this.#workers.set(memberId, { fetchedAtMs: nowMs, seenAtMs: nowMs })
+  }
+
+  onLockRequest(memberId: string, nowMs: number): void {
+    const worker = this.#workers.get(memberId)
+    if (worker !== undefined) worker.seenAtMs = nowMs
   }
 
   onSessionEnd(memberId: string): void {
-    this.#fetchedAtMs.delete(memberId)
+    this.#workers.delete(memberId)
   }
 
   /** True if the member must leave the record to another worker. */
   isWithheld({ failedBy, untilMs }: Offer, memberId: string, nowMs: number): boolean {
     if (nowMs >= untilMs || failedBy.length >= WORKERS_MAX || !failedBy.includes(memberId)) return false
 
-    for (const [other, fetchedAtMs] of this.#fetchedAtMs) {
-      if (nowMs - fetchedAtMs < ACTIVE_MS && !failedBy.includes(other)) return true
+    for (const [other, { fetchedAtMs, seenAtMs }] of this.#workers) {
+      const isActive = nowMs - seenAtMs < ACTIVE_MS && nowMs - fetchedAtMs < BUSY_MS_MAX
+      if (isActive && !failedBy.includes(other)) return true
     }
     return false
   }

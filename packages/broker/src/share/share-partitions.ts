@@ -126,6 +126,11 @@ export class SharePartitions {
     }
   }
 
+  /** A worker whose handlers are all busy does not fetch, but its lock requests show that it is alive. */
+  onLockRequest({ groupId, memberId }: ShareSession, nowMs: number): void {
+    for (const shared of this.#groups.get(groupId)?.values() ?? []) shared.workers.onLockRequest(memberId, nowMs)
+  }
+
   onDisconnected(connectionId: string): void {
     for (const session of this.sessions.of(connectionId)) {
       this.evictions++

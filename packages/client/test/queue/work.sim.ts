@@ -84,6 +84,18 @@ for (const mayWrite of [true, false]) {
   )
 }
 
+scenario('a last attempt waits for a healthy worker that runs a long job', async (cluster, open) => {
+  const queue = cluster.kafka.queue('mail')
+  await queue.addMany(numbered(3))
+  let runs = 0
+  void open('healthy').work(() => cluster.sleep(++runs === 1 ? 45_000 : 0))
+  await cluster.until(() => runs > 0)
+  void open('broken').work(fail)
+
+  await cluster.sleep(50_000)
+  assert.deepEqual([runs, (await queue.counts()).failed], [3, 0])
+})
+
 for (const brokerCount of [1, 3]) {
   scenario(
     `a rolling restart of ${brokerCount} brokers repeats and aborts no job`,
