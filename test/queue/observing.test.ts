@@ -47,3 +47,24 @@ test('a rejected delayed job is offered to each partition once', async () => {
   broker.inject('Produce', { error: 'INVALID_RECORD' })
   await assert.rejects(queue.add('b', { delayMs: 60_000 }), { code: 'INVALID_RECORD' })
 })
+
+test('the warning for each failed attempt has the id of the job', async () => {
+  const warnings: string[] = []
+  await using broker = await startKafka()
+  await using kafka = new Kafka({
+    brokers: broker.bootstrapServers,
+    logger: { warn: (text: string) => warnings.push(text) }
+  })
+  const queue = kafka.queue('mail')
+  await queue.add('a')
+
+  const stop = new AbortController()
+  await queue.work(() => Promise.reject(new Error('no gateway')), {
+    attempts: 2,
+    backoff: { initialMs: 1 },
+    signal: stop.signal,
+    onFailure: (_, { isFinal }) => (isFinal ? stop.abort() : undefined)
+  })
+  const [{ id }] = await queue.listFailed()
+  assert.equal(warnings.filter((text) => text.includes(`job ${id}`)).length, 2)
+})

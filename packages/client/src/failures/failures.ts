@@ -30,6 +30,8 @@ export interface FailedAttempt {
   readonly error: unknown
   /** From 1, and counted across retry topics. */
   readonly attempt: number
+  /** Identifies a queue's job in the log, because each of its attempts has a different offset. */
+  readonly jobId?: string | undefined
 }
 
 /** What a queue knows about a failed job beyond its record. */
@@ -197,6 +199,7 @@ export function describeRecord({ topic, partition, offset }: AnyRecord): string 
   return `${topic}-${partition} at offset ${offset}`
 }
 
-function describeAttempt({ record, attempt }: FailedAttempt): string {
-  return `The handler failed for ${describeRecord(record)} (try ${attempt})`
+function describeAttempt({ record, attempt, jobId }: FailedAttempt): string {
+  const ofJob = jobId === undefined ? '' : ` of job ${jobId}`
+  return `The handler failed for ${describeRecord(record)} (try ${attempt}${ofJob})`
 }

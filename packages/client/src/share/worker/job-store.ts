@@ -185,11 +185,12 @@ export class JobStore {
   #describeFailure(delivery: Delivery): FailedAttempt {
     const { job, lock, failure, runs, storedAttempts } = delivery
     const record = this.present(delivery)
-    if (failure?.isCounted) return { record, error: failure.error, attempt: job.attempts }
+    const jobId = this.#queue?.readId(record)
+    if (failure?.isCounted) return { record, jobId, error: failure.error, attempt: job.attempts }
 
     // The job has run out of deliveries, each of which is reported as an attempt.
     const attempt = storedAttempts + lock.deliveryCount - 1 + runs
-    return { record, error: failure?.error ?? deliveriesUsedUp(lock.deliveryCount), attempt }
+    return { record, jobId, error: failure?.error ?? deliveriesUsedUp(lock.deliveryCount), attempt }
   }
 
   /** Creates a topic without retention. If that is refused, the write reports the problem. */
