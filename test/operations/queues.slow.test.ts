@@ -9,8 +9,8 @@ const bench = await openBench()
 const { kafka } = bench
 after(() => bench.close())
 
-async function succeeds(line: string): Promise<string> {
-  const { isSuccess, text } = await bench.run(line, '')
+async function succeeds(line: string, target = bench): Promise<string> {
+  const { isSuccess, text } = await target.run(line, '')
   assert.ok(isSuccess, text)
   return text
 }
@@ -143,15 +143,6 @@ test('failed jobs are paged and reported, and a queue is emptied and deleted', a
   assert.match(await succeeds('GET /queues/paged?state=failed'), /Caused by Socket: refused.*at send.*page 1 of 2/s)
   for (const path of ['/', '/checkup']) assert.match(await succeeds(`GET ${path}`), /1 queue has 101 failed jobs/)
 
-  // Monitoring scripts read the exit code and the findings, and failed jobs change neither.
-  const report = await succeeds('odradek doctor -o text')
-  assert.match(report, /notice: 1 queue has 101 failed jobs/)
-  assert.doesNotMatch(report, /No problems found/)
-  assert.match(await succeeds('odradek doctor -o json'), /^(\[\]\s*)?notice: 1 queue has 101 failed jobs[^{]*$/)
-  assert.match(await succeeds('odradek doctor -o text --ignore jobs-failed'), /^No problems found/)
-  const { findings, notices } = JSON.parse((await succeeds('GET /api/checkup')).slice('200 '.length))
-  assert.deepEqual([findings, notices[0].examples], [[], ['paged']])
-
   assert.match(await succeeds('odradek queue empty paged --dry-run'), /^would empty/)
   assert.equal(
     await succeeds('odradek queue empty paged'),
@@ -229,4 +220,19 @@ test("a job is not added in the transaction of another cluster's producer", asyn
   const adding = producer.transaction((transaction) => queue.add('a', { transaction }))
 
   await assert.rejects(adding, /on the cluster of the queue local/)
+})
+
+test('failed jobs change neither the exit code nor the findings of the doctor', async (t) => {
+  const healthy = await openBench()
+  t.after(() => healthy.close())
+  await healthy.kafka.queue('mail').setUp()
+  await healthy.kafka.producer().send('mail.jobs.failed', { value: '1' })
+
+  const report = await succeeds('odradek doctor -o text', healthy)
+  assert.match(report, /notice: 1 queue has 1 failed job/)
+  assert.doesNotMatch(report, /No problems found/)
+  assert.match(await succeeds('odradek doctor -o json', healthy), /^(\[\]\s*)?notice: 1 queue has 1 failed job[^{]*$/)
+  assert.match(await succeeds('odradek doctor -o text --ignore jobs-failed', healthy), /^No problems found/)
+  const { findings, notices } = JSON.parse((await succeeds('GET /api/checkup', healthy)).slice('200 '.length))
+  assert.deepEqual([findings, notices[0].examples], [[], ['mail']])
 })
