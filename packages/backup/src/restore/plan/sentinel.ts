@@ -6,17 +6,20 @@ import type { Manifest, SavedTopic } from '../../archive/manifest.ts'
 import type { RestoreOptions } from '../options.ts'
 import type { Inputs } from './context.ts'
 
-export function createSentinel(
+/** The sentinels of the runs that this one may resume. The first is for the topics that it creates. */
+export function listSentinels(
   { manifest, topic, asOfMs }: { manifest: Manifest; topic: SavedTopic; asOfMs: number },
   options: RestoreOptions
-): number {
+): number[] {
   // The other topics influence which transactions are kept.
   const identity = [manifest.clusterId, topic.topicId, manifest.timeMs, asOfMs, options.topics?.toSorted()]
   // A run must not report as complete what a run with other options has written.
   if (options.isPartial) identity.push('partial')
-  if (options.includesDeleted) identity.push('deleted')
 
-  return restoreMark(crc32(identity.join(' ')))
+  // Only a run that omits expired records may resume another that did. Release 0.5 never omitted them.
+  const omitsExpired = asOfMs !== Infinity && !options.includesDeleted
+  const identities = omitsExpired ? [[...identity, 'unexpired'], identity] : [identity]
+  return identities.map((each) => restoreMark(crc32(each.join(' '))))
 }
 
 /** The highest backup number to consider. An interrupted restore ignores backups that would change its sources. */
@@ -33,7 +36,7 @@ export function findBackupLimit({ catalog, cluster, options }: Inputs): number {
 
     const asOfMs = options.asOfMs !== undefined && manifest.timeMs > options.asOfMs ? options.asOfMs : Infinity
     for (const topic of manifest.topics) {
-      if (!sentinels.delete(createSentinel({ topic, manifest, asOfMs }, options))) continue
+      if (!listSentinels({ topic, manifest, asOfMs }, options).some((each) => sentinels.delete(each))) continue
       hasFoundSource = true
       // The first backup after a requested time remains the source anyway.
       if (asOfMs === Infinity) limit = Math.min(limit, (firstNewerCopy.get(topic.name) ?? Infinity) - 1)

@@ -10,7 +10,7 @@ import type { RestoreOptions } from '../options.ts'
 import { type Brokers, DEFAULT_FACTOR, MIN_ISR, TOPICS_FACTOR } from './brokers.ts'
 import { type Context, type Inputs, sharesTopic } from './context.ts'
 import type { Copy } from './history.ts'
-import { createSentinel } from './sentinel.ts'
+import { listSentinels } from './sentinel.ts'
 import {
   type Additions,
   type CurrentSettings,
@@ -110,7 +110,8 @@ function isFree({ cluster, options, findings }: Context, source: Source): boolea
   if (!cluster.topicIds.has(topic)) return true
 
   const isResumed =
-    existing?.sentinel === createSentinel(source, options) &&
+    existing?.sentinel !== undefined &&
+    listSentinels(source, options).includes(existing.sentinel) &&
     existing.partitionCount === source.topic.partitions.length &&
     existing.replicationFactor >=
       (options.replicationFactor ?? (earlierTopic(source) ?? source.topic).replicationFactor)
@@ -177,7 +178,8 @@ function planTarget(context: Context, source: Source, brokers: Brokers): Target 
     })
   }
 
-  const sentinel = createSentinel(source, options)
+  const sentinels = listSentinels(source, options)
+  const sentinel = sentinels.find((each) => each === cluster.topics.get(name)?.sentinel) ?? sentinels[0]
   const interim = { ...interimSettings({ configs, effective }), 'retention.ms': String(sentinel) }
   return { name, source, sentinel, replicationFactor, configs, effective, original, interim }
 }
