@@ -154,19 +154,16 @@ async function checkResult(life: Life, wish: Wish, name: string, { gaps, topics,
 
   const hasLaterBackup = findBackups(life, wish, name).some(({ timeMs }) => timeMs > wish.moment.timeMs)
   const row = topics.find(({ topic }) => topic === (options.newName ?? name))
-  if (options.asOfMs === undefined || hasLaterBackup) {
-    const isInexact =
-      options.asOfMs !== undefined &&
-      findings.some(({ code }) => code === 'GROUP_REPEATS' || code === 'RECORDS_CLEANED_UP')
-    return await (isInexact ? checkPartialTopic : checkTopic)(life, wish, name)
-  }
+  if (options.asOfMs === undefined) return await checkTopic(life, wish, name)
+  if (hasLaterBackup) return await checkTopic(life, wish, name, findings)
 
   assert.ok(row === undefined || row.timeMs < options.asOfMs, 'the result has the time reached')
   const moment = life.backups.findLast(({ timeMs, copied }) => timeMs <= wish.moment.timeMs && copied.includes(name))!
   await checkTopic(life, { ...wish, moment, options: { ...options, asOfMs: undefined } }, name)
 }
 
-async function checkTopic(life: Life, wish: Wish, name: string): Promise<void> {
+/** A finding excuses only the offsets or the group that it reports. */
+async function checkTopic(life: Life, wish: Wish, name: string, findings: Result['findings'] = []): Promise<void> {
   const { options, moment } = wish
   const found = await life.observe(options.newName ?? name)
   const backup = findBackupBefore(life, wish, name)
@@ -178,7 +175,24 @@ async function checkTopic(life: Life, wish: Wish, name: string): Promise<void> {
     ([partition]) => Number(partition) < found.partitions.length
   )
   const positions = options.skippedGroups === undefined ? Object.fromEntries(possible) : {}
-  assertSameContents(name, { found, expected: { ...expected, positions } })
+  const partitions = [...expected.partitions]
+  for (const finding of findings) {
+    if (finding.code !== 'RECORDS_CLEANED_UP' || finding.topic !== name) continue
+    const { partition, startOffset, endOffset = 0 } = finding
+    partitions[partition] = (partitions[partition] ?? []).filter(
+      ({ offset }) => offset < startOffset || offset >= endOffset
+    )
+  }
+
+  const mayRepeat = findings.some((each) => each.code === 'GROUP_REPEATS' && each.topic === (options.newName ?? name))
+  for (const [partition, offset] of Object.entries(found.positions)) {
+    const rows = found.partitions[Number(partition)]
+    const wanted = positions[partition] ?? 0
+    const skipsRecord = rows.some((row) => wanted <= row.offset && row.offset < offset)
+    const wasTrimmed = offset > wanted && partitions[Number(partition)] !== expected.partitions[Number(partition)]
+    if ((mayRepeat || wasTrimmed) && !skipsRecord) positions[partition] = offset
+  }
+  assertSameContents(name, { found, expected: { ...expected, partitions, positions } })
   if (backup === undefined) return
 
   // No backup can know when a setting changed or an empty partition was added, so the one before the time counts.
