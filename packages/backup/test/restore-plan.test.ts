@@ -21,11 +21,12 @@ interface Situation {
   hasMembers?: boolean
   expired?: number
   host?: string
+  maySplit?: boolean
 }
 
 function plan(
   options: RestoreOptions,
-  { backups = [{}], existing = [], hasMembers = false, expired = 0, host = '' }: Situation
+  { backups = [{}], existing = [], hasMembers = false, expired = 0, host = '', maySplit = false }: Situation
 ) {
   const brokers = new Brokers([[{ name: 'listeners', value: `PLAINTEXT://${host}:9092`, source: 'DEFAULT_CONFIG' }]])
   const topicIds = new Map(existing.map((name) => [name, name]))
@@ -42,6 +43,7 @@ function plan(
   const topics = sources.map(({ topic }) => {
     const selection = new Selection(wholeLog(savedLogs(topic)[0]), new Commits(Infinity))
     Object.assign(selection.counts, { records: 10, expired })
+    selection.maySplitTransaction = maySplit
     const positions = [{ group: 'billing', topic: topic.name, partition: 0, offset: 1 }]
     return [topic.name, { selections: [selection], positions, parkedJobs: 0 }] as const
   })
@@ -60,6 +62,7 @@ test('a plan has exactly the findings of its situation', () => {
     [{}, {}, ''],
     [{ asOfMs: 1500 }, { backups: [{}, {}] }, ''],
     [{}, { backups: [{}, ONLY_ORDERS] }, 'SOURCE_CHOSEN'],
+    [{ asOfMs: 1500 }, { backups: [{}, {}], maySplit: true }, 'TRANSACTION_UNCERTAIN'],
     [{ backup: 2 }, {}, 'NOT_IN_BACKUP'],
     [{ skipsExisting: true }, live, 'SKIPPED'],
     [copy, { ...live, hasMembers: true }, 'SKIPPED'],

@@ -21,11 +21,11 @@ const LOG = {
 }
 
 /** One producer and three brokers whose clocks differ. Some markers take far longer than a whole transaction. */
-function createHistory(seed: number, { bumpsEpoch, skewMs }: { bumpsEpoch: boolean; skewMs: number }) {
+function createHistory(seed: number, { bumpsEpoch = false, skewMs = 0, stallMs = 40, hasEventTime = false }) {
   const random = createPrng(seed)
   const skews = [-skewMs, 0, skewMs]
   const [decisions, ...logs]: { batch: RecordBatch; atMs: number }[][] = [[], [], [], []]
-  let now = 1000
+  let now = hasEventTime ? 1_000_000 : 1000
   const transactions = Array.from({ length: 8 }, (_, index) => {
     const producer = { producerId: 7, producerEpoch: bumpsEpoch ? index : 0 }
     const ended = { ...producer, producerEpoch: bumpsEpoch ? index + 1 : 0, coordinatorEpoch: 0 }
@@ -36,14 +36,14 @@ function createHistory(seed: number, { bumpsEpoch, skewMs }: { bumpsEpoch: boole
     const records = [{ key: VERSION, value: Buffer.concat([VERSION, state]) }]
     decisions.push({ batch: new RecordBatch(encodeBatch({ baseOffset: index, records }), 0), atMs: decidedMs })
     const parts = logs.map((log, partition) => {
-      const atMs = decidedMs + random.below(random.pick([3, 40]))
+      const atMs = decidedMs + random.below(random.pick([3, stallMs]))
       const batch = new RecordBatch(
         encodeBatch({
           ...producer,
           baseOffset: log.length,
           isTransactional: true,
           baseSequence: 0,
-          timestamp: startMs + 1,
+          timestamp: hasEventTime ? 1 : startMs + 1,
           records: [{}]
         }),
         0
@@ -118,9 +118,24 @@ test("the markers decide atomically when compaction has removed the coordinator'
     const history = { ...createHistory(seed, { bumpsEpoch: false, skewMs: 0 }), decisions: [] }
     for (let asOfMs = 1000; asOfMs <= history.endMs; asOfMs++) {
       const selections = select(history, { asOfMs })
+      assert.ok(!selections.some(({ maySplitTransaction }) => maySplitTransaction), `seed ${seed} at ${asOfMs}`)
       for (const { type, completeMs, parts } of history.transactions) {
         const { length } = parts.filter((batch, index) => selections[index].keptBelow(batch) > batch.baseOffset)
         assert.equal(length, type === 'COMMIT' && completeMs <= asOfMs ? 3 : 0, `seed ${seed} at ${asOfMs}`)
+      }
+    }
+  }
+})
+
+test('a stalled commit of event-time records is never split without notice', () => {
+  for (let seed = 1; seed <= 8; seed++) {
+    const history = { ...createHistory(seed, { stallMs: seed * 100, hasEventTime: true }), decisions: [] }
+    for (const { atMs: asOfMs } of history.logs.flat()) {
+      const selections = select(history, { asOfMs })
+      const isReported = selections.some(({ maySplitTransaction }) => maySplitTransaction)
+      for (const { parts } of history.transactions) {
+        const { length } = parts.filter((batch, index) => selections[index].keptBelow(batch) > batch.baseOffset)
+        assert.ok(length === 0 || length === 3 || isReported, `seed ${seed} at ${asOfMs}`)
       }
     }
   }

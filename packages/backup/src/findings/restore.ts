@@ -118,6 +118,7 @@ export interface RestoreFindings {
   PROTECTION_MISSING: { protection: 'authorizer' | 'sync' }
   SETTING_DELETES_RECORDS: { topic: string; setting: string; value: string }
 
+  TRANSACTION_UNCERTAIN: { topic: string; backup?: number }
   ALL_RECORDS_EXPIRE: Expiry
   RETENTION_REDUCED: { topic: string; configs: Configs }
   OLDER_BACKUP_HAS_MORE: { topic: string; backup: number; cause: keyof typeof OLDER_DATA }
@@ -266,6 +267,13 @@ export const RESTORE_RULES: Rules<RestoreFindings> = {
     fix: ({ setting }) => (setting === 'cleanup.policy' ? undefined : { configs: { [setting]: '-1' } })
   },
 
+  TRANSACTION_UNCERTAIN: {
+    severity: 'warning',
+    when: 'Only a pause between commit markers separates the pre-4.0 transactions before and after `--as-of`.',
+    override: '`--backup` instead of `--as-of`',
+    message: ({ topic, backup }) =>
+      `${topic}: if a commit was stalled at that time, its transaction may be restored in part. No backup has that part of __transaction_state, and the records' timestamps do not separate the transactions.${earlierState(backup)}`
+  },
   ALL_RECORDS_EXPIRE: {
     severity: 'warning',
     when: "All of a topic's restored records are past its retention.",

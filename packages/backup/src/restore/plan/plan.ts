@@ -64,6 +64,9 @@ export function planRestore(
     const scanned = scan.topics.get(topic.name)!
     const { selections, parkedJobs: count } = scanned
     findings.push(...selections.flatMap(({ log }) => log.findings))
+    if (selections.some(({ maySplitTransaction }) => maySplitTransaction)) {
+      findings.push({ code: 'TRANSACTION_UNCERTAIN', topic: target.name, backup: target.source.earlier?.number })
+    }
     checkRetention(context, { ...target, selections }, { isOnlyTopic: chosen.size === 1 })
 
     const parkedTopic = setAsideTopic(topic.name)

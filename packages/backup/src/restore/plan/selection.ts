@@ -41,6 +41,8 @@ export class Selection {
   readonly overlapping = new Set<number>()
   /** Finite if a transaction with a marker before the requested time is omitted to keep it atomic. */
   reachedMs = Infinity
+  /** One of its producers is cut off at a point that may be inside a commit. */
+  maySplitTransaction = false
   readonly #commits: Commits
   readonly #expiredMs: number
   readonly #producers = new Map<number, ProducerParts>()
@@ -64,8 +66,11 @@ export class Selection {
 
     for (const partitions of Map.groupBy(all, ({ id }) => id).values()) {
       const undecided = partitions.flatMap(({ parts }) => parts.undecided)
-      const isKept = undecided.length === 0 ? () => false : partitions[0].selection.#commits.decide(undecided)
-      for (const { selection, parts } of partitions) selection.#settle(parts, isKept)
+      const { isKept, isProven } = partitions[0].selection.#commits.decide(undecided)
+      for (const { selection, parts } of partitions) {
+        selection.maySplitTransaction ||= !isProven && parts.undecided.length > 0
+        selection.#settle(parts, isKept)
+      }
     }
   }
 

@@ -7,6 +7,7 @@
 //     flight while that transaction was open, so the middle of that period separates the markers.
 //  3. If that log was compacted, the markers decide, because a marker stays as long as its records do. A producer's
 //     transactions never overlap, so its markers are split at the last boundary between two transactions.
+//  4. If nothing proves such a boundary, a pause between markers is taken for one, and the restore warns.
 import type { RecordBatch } from '@odradek/protocol'
 import type { SavedLog } from '../../archive/manifest.ts'
 import { transactionChanges } from '../../coordinator-logs.ts'
@@ -30,7 +31,7 @@ export interface CommittedPart {
 
 /** A restore may stop this long before the requested time to keep a transaction atomic. */
 export const STEP_BACK_MS_MAX = 1000
-/** Without a sign of delay, markers that are this far apart belong to different transactions. */
+/** Without a sign of delay, markers that are this far apart probably belong to different transactions. */
 const MARKER_SPREAD_MS = 250
 /** Kafka's default transaction timeout. An older record timestamp is event time, and says nothing about the commit. */
 const OPEN_MS_MAX = 60_000
@@ -80,14 +81,24 @@ export class Commits {
   }
 
   /** Takes one producer's parts around the time, from all partitions. Returns which of them are kept. */
-  decide(parts: readonly CommittedPart[]): (part: CommittedPart) => boolean {
+  decide(parts: readonly CommittedPart[]): { isKept: (part: CommittedPart) => boolean; isProven: boolean } {
     const lastEpoch = parts.reduce((last, { isEarly, epoch }) => (isEarly ? Math.max(last, epoch) : last), -1)
-    const isKnown = this.asOfMs === Infinity || this.#fullyKnown.has(parts[0].producerId)
+    const isKnown = this.asOfMs === Infinity || parts.every(({ producerId }) => this.#fullyKnown.has(producerId))
     const shared = parts.filter(({ hasOwnEpoch }) => !hasOwnEpoch)
     const boundaryMs = isKnown ? Infinity : findBoundary(shared, this.asOfMs)
 
-    return (part) => (part.hasOwnEpoch ? part.epoch <= lastEpoch : part.markerMs < boundaryMs)
+    return {
+      isKept: (part) => (part.hasOwnEpoch ? part.epoch <= lastEpoch : part.markerMs < boundaryMs),
+      isProven: isProvenBoundary(shared, boundaryMs)
+    }
   }
+}
+
+function isProvenBoundary(parts: readonly CommittedPart[], boundaryMs: number): boolean {
+  const lastMs = parts.reduce((last, { markerMs }) => (markerMs < boundaryMs ? Math.max(last, markerMs) : last), -1)
+  const [before, after] = [lastMs, boundaryMs].map((timeMs) => parts.filter(({ markerMs }) => markerMs === timeMs))
+  if (before.length === 0 || after.length === 0) return true
+  return before.some((first) => after.some((second) => areSeparate(first, second)))
 }
 
 /** The timestamp of the first marker to omit. */
@@ -98,7 +109,7 @@ export function findBoundary(parts: readonly CommittedPart[], asOfMs: number): n
 
   const pauses = instants.slice(1, firstLate + 1).map(([endMs, after], index) => {
     const [startMs, before] = instants[index]
-    const isBoundary = before.some((first) => after.some((second) => areSeparate(first, second)))
+    const isBoundary = before.some((first) => after.some((second) => seemSeparate(first, second)))
     return { endMs, lengthMs: endMs - startMs, isBoundary, after }
   })
   const boundaryMs = pauses.findLast(({ isBoundary }) => isBoundary)?.endMs ?? instants[0][0]
@@ -117,8 +128,12 @@ export function findBoundary(parts: readonly CommittedPart[], asOfMs: number): n
 /** Whether two consecutive markers belong to different transactions. */
 function areSeparate(first: CommittedPart, second: CommittedPart): boolean {
   if (first.log === second.log || first.epoch !== second.epoch) return true
-  // A transaction accepts no records after its first marker.
-  if (first.markerMs < second.recordMs && second.recordMs <= second.markerMs) return true
+  // A transaction accepts no records after its first marker. A producer whose clock is ahead proves nothing.
+  return first.recordMs <= first.markerMs && first.markerMs < second.recordMs && second.recordMs <= second.markerMs
+}
+
+function seemSeparate(first: CommittedPart, second: CommittedPart): boolean {
+  if (areSeparate(first, second)) return true
 
   const hasFailover = second.hasNewLeader || first.coordinatorEpoch !== second.coordinatorEpoch
   const wasOpenWithFirst =
