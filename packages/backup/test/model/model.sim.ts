@@ -139,7 +139,8 @@ class Operator {
       }
     } catch (error) {
       if (!isRefusal(error)) throw error
-      const isJustified = topics.some((topic) => !model.isRestorable(topic, timeMs))
+      const lacksCommits = topics.includes('ledger') && !request.newName && model.mayLackCommits(timeMs)
+      const isJustified = lacksCommits || topics.some((topic) => !model.isRestorable(topic, timeMs))
       assert.ok(isJustified, `Needless refusal: ${String(error).replaceAll('\n', ' ')}`)
       assert.deepEqual(await this.#cluster.admin.listTopics(), before, 'a refused restore creates no topic')
       return false

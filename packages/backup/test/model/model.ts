@@ -1,6 +1,7 @@
 // What applications have written, and what each backup could see. It shares no code with the product.
 export const DAY_MS = 86_400_000
 export const RETENTION_MS = 3 * DAY_MS
+export const ROLL_MS = 600_000
 /** `events` has a retention, `profiles` is compacted, and transactions write to `ledger` and `audit`. */
 export const TOPICS = ['audit', 'events', 'ledger', 'mail.jobs', 'profiles', 'typed']
 
@@ -69,6 +70,14 @@ export class Model {
     const last = findIndex(timeMs)
     const first = findIndex(next.timeMs) > last ? findIndex(previous.timeMs) : last
     return [undefined, ...this.commits.map(({ offset }) => offset)].slice(first, last + 1)
+  }
+
+  /** Whether compaction can have removed the first commit since the previous backup, before the next one saved it. */
+  mayLackCommits(timeMs: number): boolean {
+    const { previous, next } = this.#findBackups(timeMs)
+    const unsaved = this.commits.filter((commit) => previous.timeMs < commit.timeMs && commit.timeMs <= next.timeMs)
+    const isReplaced = unsaved.length > 1 && unsaved.some((commit) => commit.timeMs > timeMs)
+    return isReplaced && next.timeMs - unsaved[0].timeMs > ROLL_MS
   }
 
   /** Returns the numbers of the removed backups. */

@@ -5,14 +5,14 @@ import type { Producer } from '@odradek/client'
 import { recoverQuorum } from '@odradek/metadata/recovery'
 import { SimulatedCluster } from '@odradek/testkit/cluster'
 import type { Simulation } from '@odradek/world/sim'
-import { Model, RETENTION_MS, type Row } from './model.ts'
+import { Model, RETENTION_MS, ROLL_MS, type Row } from './model.ts'
 
 const CLEANUP_MS = 1000
 const SETTINGS = {
   'auto.create.topics.enable': 'false',
   'log.retention.ms': '-1',
   // Every log rolls often, so that the logs of the coordinators are compacted too.
-  'log.roll.ms': '600000',
+  'log.roll.ms': String(ROLL_MS),
   'log.cleaner.min.cleanable.ratio': '0',
   'log.cleaner.backoff.ms': String(CLEANUP_MS),
   'log.retention.check.interval.ms': String(CLEANUP_MS),
@@ -141,8 +141,8 @@ export class Workload {
     await using queue = this.cluster.kafka.queue<number>('mail')
     const value = this.random.uint32()
     await queue.add(value, { key: 'job' })
-    const offset = this.model.allowedRows('mail.jobs', Infinity).length
-    this.#record('mail.jobs', { key: 'job', value: String(value) }, { offset })
+    const stored = (await this.cluster.read('mail.jobs')).find((record) => record.value === String(value))
+    this.#record('mail.jobs', { key: 'job', value: String(value) }, stored!)
   }
 
   async drainQueue(): Promise<void> {
