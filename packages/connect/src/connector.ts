@@ -15,6 +15,7 @@ import type { SettingDescription } from '@odradek/config/define'
 import { ConnectError } from './connect-error.ts'
 import type { Schema } from './data/schema.ts'
 import type { ConnectObject, ConnectValue } from './data/value.ts'
+import type { TopicProgress } from './keyed/generations/barrier.ts'
 import type { ConnectHeader, ConnectRecord } from './record.ts'
 import type { Settings } from './settings.ts'
 
@@ -220,6 +221,8 @@ export interface SinkContext {
   isInOrder?(record: SinkRecord): Promise<boolean>
   /** Absent in `writeTo`. */
   readonly notes?: SinkNotes
+  /** For the `GenerationBarrier` of an upsert sink. Use it in `tick`. Absent in `writeTo`. */
+  readonly progress?: TopicProgress | undefined
   /** Only for a keyed copy. */
   readonly copyWatch?: CopyWatch | undefined
   /** Resolves when the dead letters of all rejected records are stored. For a sink that keeps its offsets itself. */

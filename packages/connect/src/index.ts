@@ -48,8 +48,37 @@ export { defineInternalTopic } from './distributed/internal-topics.ts'
 export type { Herder, WorkerOptions } from './herder/herder.ts'
 export { createConcealer } from './herder/secrets.ts'
 export { type HerderOptions, StandaloneHerder } from './herder/standalone.ts'
+export { GenerationBarrier, type TopicProgress } from './keyed/generations/barrier.ts'
+export {
+  afterSwap,
+  decideGeneration,
+  type GenerationDecision,
+  type GenerationState,
+  type TopicEnds
+} from './keyed/generations/decision.ts'
+export {
+  COLUMNS_HEADER,
+  columnsHeader,
+  decodeInitialValue,
+  encodeInitialValue,
+  GENERATION_HEADER,
+  type Generation,
+  generationHeader,
+  readGeneration,
+  readShape,
+  type Shape,
+  type ShapeColumn
+} from './keyed/generations/headers.ts'
+export { diffShapes, restrictShape, type ShapeChange } from './keyed/generations/shapes.ts'
 export { type Checkpoint, type Loss, LossWatch, readTombstoneMs, recreatedTopicLoss } from './keyed/loss-watch.ts'
-export { acceptsLoss, formatConsent, keyedCopySettings } from './keyed/settings.ts'
+export {
+  acceptsLoss,
+  FOLLOW_COLUMNS_SETTING,
+  followsColumns,
+  formatConsent,
+  formatResnapshot,
+  keyedCopySettings
+} from './keyed/settings.ts'
 export { TimeOrder } from './keyed/time-order.ts'
 export { hasOwnTimestamp } from './keyed/truncates.ts'
 export { FileBacking } from './offsets/file-backing.ts'

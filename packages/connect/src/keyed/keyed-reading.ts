@@ -15,6 +15,8 @@ import {
 import { type KeyedCopy, RetriableError } from '../connector.ts'
 import { list, type Settings } from '../settings.ts'
 import { clientSettings, createAdminLike, type TaskHost } from '../worker/task.ts'
+import type { TopicProgress } from './generations/barrier.ts'
+import type { TopicEnds } from './generations/decision.ts'
 import { type Checkpoint, type Loss, LossWatch, readTombstoneMs } from './loss-watch.ts'
 import { acceptsLoss, formatConsent, sharesTopics } from './settings.ts'
 import { TableNotes } from './table-notes.ts'
@@ -58,6 +60,10 @@ export function withWholeTopics(consumer: Settings, connector: Settings): Consum
 export class KeyedReading {
   readonly losses: LossWatch
   readonly notes: TableNotes
+  readonly progress: TopicProgress = {
+    ends: (topic) => this.#readEnds(topic).catch(rethrowForSink),
+    positions: (topic) => this.#readPositions(topic).catch(rethrowForSink)
+  }
   readonly #options: Options
   readonly #admin: Admin
   readonly #order: TimeOrder
@@ -157,7 +163,7 @@ export class KeyedReading {
       const owned = this.#owned(record.topic)
       return this.#wholeTopics.has(record.topic) && (await hasOwnTimestamp(this.#options.asker, record, owned))
     } catch (error) {
-      throw isTemporary(error) ? new RetriableError(error.message, { cause: error }) : error
+      return rethrowForSink(error)
     }
   }
 
@@ -204,6 +210,36 @@ export class KeyedReading {
       return { ...partition, stored: committed && parseCheckpoint(committed) }
     })
     await this.losses.begin(partitions)
+  }
+
+  async #describe(topic: string): Promise<{ topicId: string | undefined; partitions: TopicPartition[] }> {
+    const described = (await this.#admin.describeTopics([topic], { signal: this.#options.signal })).get(topic)
+    if (described === undefined) throw new RetriableError(`the topic ${topic} does not exist`)
+    return {
+      topicId: described.topicId,
+      partitions: described.partitions.map((_, partition) => ({ topic, partition }))
+    }
+  }
+
+  async #readEnds(topic: string): Promise<TopicEnds> {
+    const { asker, signal } = this.#options
+    const { topicId, partitions } = await this.#describe(topic)
+    const ends = await asker.endOffsets(partitions, { signal })
+    return { topicId, offsets: partitions.map((each) => ends.get(topicPartitionKey(each)) ?? Number.MAX_SAFE_INTEGER) }
+  }
+
+  /** The partitions of other tasks count up to their committed offsets. */
+  async #readPositions(topic: string): Promise<number[]> {
+    const { consumer, signal } = this.#options
+    const { partitions } = await this.#describe(topic)
+    const isShared = this.#owned(topic).length < partitions.length
+    const committed = isShared ? await consumer.committed(partitions, { signal }) : undefined
+    const consumed = new Map(consumer.consumedOffsets().map((each) => [topicPartitionKey(each), each.offset]))
+
+    return partitions.map((partition) => {
+      const key = topicPartitionKey(partition)
+      return this.#order.waitingFrom(partition) ?? consumed.get(key) ?? committed?.get(key)?.offset ?? 0
+    })
   }
 
   #owned(topic: string): TopicPartition[] {
@@ -301,6 +337,10 @@ export class KeyedReading {
 }
 
 const isTemporary = (error: unknown): error is KafkaError => error instanceof KafkaError && error.retriable
+
+function rethrowForSink(error: unknown): never {
+  throw isTemporary(error) ? new RetriableError(error.message, { cause: error }) : error
+}
 
 const formatMetadata = ({ safeMs, isTransactional, hasMovedKeys }: Checkpoint): string =>
   METADATA + JSON.stringify({ safeMs, isTransactional, hasMovedKeys })

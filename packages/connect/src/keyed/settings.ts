@@ -6,8 +6,13 @@ import { flag, type Settings } from '../settings.ts'
 const DAY_MS = 86_400_000
 const LOSS_SETTING = 'errors.lost.records.until'
 const SHARE_SETTING = 'tasks.share.topics'
+export const FOLLOW_COLUMNS_SETTING = 'columns.follow.source'
 
 export const keyedCopySettings = {
+  [FOLLOW_COLUMNS_SETTING]: {
+    ...setting.boolean(false),
+    doc: 'Whether the sink drops and renames columns of the target table when the PostgreSQL source reports such a change.'
+  },
   [SHARE_SETTING]: {
     ...setting.boolean(false),
     doc: 'With upserts or deletes, whether several tasks may read one topic. Only for keys that never move to another partition.'
@@ -23,6 +28,11 @@ export const keyedCopySettings = {
 }
 
 export const sharesTopics = (settings: Settings): boolean => flag(settings, SHARE_SETTING, false)
+
+export const followsColumns = (settings: Settings): boolean => flag(settings, FOLLOW_COLUMNS_SETTING, false)
+
+/** The command that starts a new generation, for messages. */
+export const formatResnapshot = (topic: string): string => `odradek resnapshot ${topic}`
 
 export const acceptsLoss = (settings: Settings, nowMs: number): boolean =>
   nowMs < Date.parse(settings[LOSS_SETTING]?.trim() ?? '')

@@ -168,6 +168,7 @@ export class SinkTask implements RunningTask {
       countPartitions: async (topic) => (await this.#consumer.partitionsFor(topic)).length,
       isInOrder: async (record) => (await this.#keyed?.isInOrder(rawRecordOf(record) ?? record)) === true,
       notes: createSinkNotes(this.#host.offsets, this.#id.connector, (message) => this.#warn(message)),
+      progress: this.#keyed?.progress,
       copyWatch: this.#keyed?.notes,
       flushRejected: () => this.#deadLetters.flush(),
       rewind: () => this.#rewind(),
