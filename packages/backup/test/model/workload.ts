@@ -141,7 +141,7 @@ export class Workload {
     await using queue = this.cluster.kafka.queue<number>('mail')
     const value = this.random.uint32()
     await queue.add(value, { key: 'job' })
-    const stored = (await this.cluster.read('mail.jobs')).find((record) => record.value === String(value))
+    const stored = (await this.cluster.read('mail.jobs')).find((record) => String(record.value) === String(value))
     this.#record('mail.jobs', { key: 'job', value: String(value) }, stored!)
   }
 
