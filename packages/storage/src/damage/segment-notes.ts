@@ -1,12 +1,16 @@
-// What the segments of a log cannot tell about themselves: which gaps between them compaction has made, and which of
-// them are damaged. Only a log that was compacted or damaged has the file, and Apache Kafka ignores it.
+// The file `odradek-segments` records what the segments of a log cannot show: which gaps between them were created by
+// compaction, and which segments are damaged. Only a compacted or damaged log has the file. Apache Kafka ignores it.
+//
+// It holds the same line of JSON twice, then a trailer with the format version and the CRC-32C of that line. Releases
+// up to 0.5 compare the two lines, and neither write nor read the trailer.
 
-import type { OffsetSpan } from '@odradek/base'
+import { crc32c, type OffsetSpan } from '@odradek/base'
 import type { Disk } from '@odradek/world'
 import { parsePartitionDirectory } from '../directory/layout.ts'
 import { CHECKED_DIRECTORIES, SEGMENT_NOTES } from '../directory/own-files.ts'
 
 const INT32_MAX = 2147483647
+const FORMAT_VERSION = 1
 
 export interface SegmentNotes {
   /** A higher offset in cleaner-offset-checkpoint shows that a broker has cleaned the log without noting its gaps. */
@@ -21,10 +25,28 @@ export interface SegmentNotes {
 /** The file has `hasUnverifiedGaps` under another name. */
 type StoredNotes = Omit<SegmentNotes, 'hasUnverifiedGaps'> & { readonly hasDoubts?: boolean }
 
-/** The second line shows damage of the first. */
+function formatTrailer(line: string): string {
+  return `version=${FORMAT_VERSION} crc32c=${crc32c(Buffer.from(line)).toString(16).padStart(8, '0')}`
+}
+
 export function formatSegmentNotes({ cleanedOffset, gaps, hasUnverifiedGaps, damaged }: SegmentNotes): Buffer {
   const stored: StoredNotes = { cleanedOffset, gaps, hasDoubts: hasUnverifiedGaps, damaged }
-  return Buffer.from(`${JSON.stringify(stored)}\n`.repeat(2))
+  const line = JSON.stringify(stored)
+  return Buffer.from(`${line}\n${line}\n${formatTrailer(line)}\n`)
+}
+
+/** Returns undefined if the file is damaged or has an unknown version. */
+export function parseSegmentNotes(text: string): SegmentNotes | undefined {
+  const [line, copy, trailer = ''] = text.split('\n')
+  if (line !== copy || !line.startsWith('{"cleanedOffset":')) return undefined
+  if (trailer !== '' && trailer !== formatTrailer(line)) return undefined
+
+  try {
+    const { hasDoubts: hasUnverifiedGaps = false, ...notes }: StoredNotes = JSON.parse(line)
+    return { ...notes, hasUnverifiedGaps }
+  } catch {
+    return undefined
+  }
 }
 
 /** Undefined when the notes are missing, damaged or out of date. */
@@ -36,11 +58,8 @@ export async function readSegmentNotes(
   const path = `${folder}/${SEGMENT_NOTES}`
   if (!(await disk.exists(path))) return undefined
 
-  const [line, copy] = String(await disk.readFile(path)).split('\n')
-  if (line !== copy || !line.startsWith('{"cleanedOffset":')) return undefined
-
-  const { hasDoubts: hasUnverifiedGaps = false, ...notes }: StoredNotes = JSON.parse(line)
-  return notes.cleanedOffset >= cleanerOffset ? { ...notes, hasUnverifiedGaps } : undefined
+  const notes = parseSegmentNotes(String(await disk.readFile(path)))
+  return notes !== undefined && notes.cleanedOffset >= cleanerOffset ? notes : undefined
 }
 
 /** The log directories that no other program has run on since their gaps were noted. */

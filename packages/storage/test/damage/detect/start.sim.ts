@@ -1,7 +1,7 @@
 // What the start of a replicated log finds and reports.
 import assert from 'node:assert/strict'
 import { assertFields } from '@odradek/testkit/assert-fields'
-import { compareGaps, deleteOldSegments, repairWithoutTornTail } from '../../../src/index.ts'
+import { compareGaps, deleteOldSegments, readSegmentNotes, repairWithoutTornTail } from '../../../src/index.ts'
 import { COMPACT, copyOf, FOLDER, pathAt, type Replica, replicaTest, span, TIERED } from '../replica.ts'
 
 const EPOCHS = `${FOLDER}/leader-epoch-checkpoint`
@@ -167,6 +167,10 @@ for (const [text, isHole] of Object.entries({
 
 const staleNotes: Record<string, (replica: Replica) => unknown> = {
   'are damaged': ({ node }) => node.storage.flipBit(NOTES, 17),
+  'have the same damage in both copies': async ({ disk }) => {
+    const text = String(await disk.readFile(NOTES))
+    await disk.writeFileAtomic(NOTES, Buffer.from(text.replaceAll('"cleanedOffset":0', '"cleanedOffset":1')))
+  },
   'are older than the last cleaning': ({ disk }) =>
     disk.writeFileAtomic('/data/cleaner-offset-checkpoint', Buffer.from('0\n1\ntopic 0 4\n')),
   'Apache Kafka has passed over': (replica) => Object.assign(replica, { isInherited: true })
@@ -179,6 +183,7 @@ for (const [what, change] of Object.entries(staleNotes))
       await replica.restart('clean', () => replica.remove(2).then(() => change(replica)))
       assert.equal(await replica.read(), 'ab__e')
       assert.deepEqual(replica.log.damage.gaps, [span(2, 4)])
+      assert.deepEqual((await readSegmentNotes(replica.disk, FOLDER, 0))?.gaps, [span(2, 4)])
     },
     COMPACT
   )
