@@ -3,7 +3,7 @@ import { MergedAggregates, StreamAggregate } from '../processor/aggregate.ts'
 import type { TableOperator } from '../processor/table.ts'
 import type { SerdeSource } from '../serdes/serde-source.ts'
 import { sessionWindowedSource } from '../serdes/windowed.ts'
-import type { LogicalGraph, NodeTraits } from './graph.ts'
+import type { NodeTraits } from './graph.ts'
 import {
   type AggregateOptions,
   type Aggregator,
@@ -15,7 +15,7 @@ import {
   windowAggregate,
   windowedKeySerde
 } from './grouped-stream.ts'
-import { KTable } from './k-table.ts'
+import { type DslGraph, type InDslGraph, KTable } from './k-table.ts'
 import { materialize, merged } from './options.ts'
 import { part, processorNode } from './part.ts'
 import { type FixedWindows, SessionWindows, type SlidingWindows, type Windowed } from './windows.ts'
@@ -147,9 +147,7 @@ function shared<K, V>(operator: TableOperator<K, V>, first: TableOperator<K, V>)
   }
 }
 
-function sharedGraph(
-  groups: ReadonlyMap<{ readonly [part]: { readonly graph: LogicalGraph } }, unknown>
-): LogicalGraph {
+function sharedGraph(groups: ReadonlyMap<{ readonly [part]: InDslGraph }, unknown>): DslGraph {
   const [first] = groups.keys()
   return first[part].graph
 }

@@ -15,9 +15,9 @@ import {
   windowStoreWithHeaders
 } from '../state/create-store.ts'
 import { setStoreTraits } from '../topology/store-traits.ts'
-import { CogroupedKStream } from './cogrouped-stream.ts'
+import type { CogroupedKStream } from './cogrouped-stream.ts'
 import type { GraphNode, NodeTraits } from './graph.ts'
-import { KTable } from './k-table.ts'
+import { type InDslGraph, KTable } from './k-table.ts'
 import { type MaterializedOptions, materialize, merged, type NamedOptions, speaksOfStore } from './options.ts'
 import { type Part, part, processorNode, type StreamPart } from './part.ts'
 import { describeRepartition, repartitionNode } from './repartition.ts'
@@ -67,12 +67,12 @@ export const counting: Aggregation<unknown, unknown, number> = {
 }
 
 export class KGroupedStream<K, V> {
-  readonly [part]: StreamPart<K, V>
+  readonly [part]: StreamPart<K, V> & InDslGraph
   /** Also the name of the repartition topic. */
   readonly groupName: string | undefined
   #repartition: GraphNode | undefined
 
-  constructor(own: StreamPart<K, V>, name: string | undefined) {
+  constructor(own: StreamPart<K, V> & InDslGraph, name: string | undefined) {
     this[part] = own
     this.groupName = name
   }
@@ -108,7 +108,7 @@ export class KGroupedStream<K, V> {
 
   /** Aggregates several grouped streams to one table. */
   cogroup<VOut>(aggregator: Aggregator<K, V, VOut>): CogroupedKStream<K, VOut> {
-    return new CogroupedKStream<K, VOut>().cogroup(this, aggregator)
+    return this[part].graph.createCogroupedStream<K, VOut>().cogroup(this, aggregator)
   }
 
   #aggregate<VOut>(

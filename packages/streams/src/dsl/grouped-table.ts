@@ -5,7 +5,7 @@ import { changeSerdeSource } from '../serdes/change.ts'
 import type { SerdeSource } from '../serdes/serde-source.ts'
 import { GraphNode } from './graph.ts'
 import { type AggregateOptions, type Aggregator, aggregation, longs } from './grouped-stream.ts'
-import { KTable } from './k-table.ts'
+import { type InDslGraph, KTable } from './k-table.ts'
 import { materialize, merged } from './options.ts'
 import { type Part, part, processorNode } from './part.ts'
 import { failOnInvalidTimestamp } from './repartition.ts'
@@ -13,11 +13,11 @@ import { failOnInvalidTimestamp } from './repartition.ts'
 const PREFIX = 'KTABLE-AGGREGATE-'
 
 export class KGroupedTable<K, V> {
-  readonly [part]: Part<K, V>
+  readonly [part]: Part<K, V> & InDslGraph
   readonly #groupName: string | undefined
   #repartition: GraphNode | undefined
 
-  constructor(own: Part<K, V>, name: string | undefined) {
+  constructor(own: Part<K, V> & InDslGraph, name: string | undefined) {
     this[part] = own
     this.#groupName = name
   }

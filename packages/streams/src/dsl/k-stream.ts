@@ -34,7 +34,7 @@ import { TimeOrderedBuffer } from '../state/time-ordered-buffer.ts'
 import { setStoreTraits } from '../topology/store-traits.ts'
 import { GraphNode, type NodeTraits } from './graph.ts'
 import { KGroupedStream } from './grouped-stream.ts'
-import { type GlobalKTable, KTable } from './k-table.ts'
+import { type GlobalKTable, type InDslGraph, KTable } from './k-table.ts'
 import { isVersioned } from './optimisation.ts'
 import {
   type GroupedOptions,
@@ -71,11 +71,11 @@ export interface PrintOptions<K, V> extends NamedOptions {
 }
 
 export class KStream<K, V> {
-  readonly [part]: StreamPart<K, V>
+  readonly [part]: StreamPart<K, V> & InDslGraph
   /** The repartition topic of an earlier join, which later joins share. */
   #joinRepartition: GraphNode | undefined
 
-  constructor(own: StreamPart<K, V>) {
+  constructor(own: StreamPart<K, V> & InDslGraph) {
     this[part] = own
   }
 
@@ -345,10 +345,15 @@ export class KStream<K, V> {
     name: string | undefined,
     supplier: ProcessorSupplier,
     traits: NodeTraits = {},
-    changes: Partial<StreamPart<K, VOut>> = {}
+    changes: Partial<StreamPart<K, VOut> & InDslGraph> = {}
   ): KStream<K, VOut> {
     const node = this.#add(this[part].graph.named(name, prefix), supplier, traits)
-    return new KStream({ ...(this[part] as unknown as StreamPart<K, VOut>), node, name: node.name, ...changes })
+    return new KStream({
+      ...(this[part] as unknown as StreamPart<K, VOut> & InDslGraph),
+      node,
+      name: node.name,
+      ...changes
+    })
   }
 
   #rekeyed<KOut, VOut>(
@@ -406,7 +411,8 @@ export class KStream<K, V> {
       const { name, key, value, otherValue } = options
       const left = this.#forJoin(name && `${name}-left`, { key, value })
       const right = (other as KStream<K, unknown>).#forJoin(name && `${name}-right`, { key, value: otherValue })
-      return new KStream(joinStreams(left[part], right[part], { joiner, windows, outer, options }))
+      const joined: StreamPart<K, VOut> = joinStreams(left[part], right[part], { joiner, windows, outer, options })
+      return new KStream({ ...joined, graph: left[part].graph })
     }
     if (other instanceof KTable) {
       const [, joiner, options = {}] = args as JoinArguments<KTable<K, unknown>, [JoinedOptions<K, V, unknown>?]>

@@ -10,10 +10,11 @@ import { TableJoin, TableJoinMerge } from '../processor/table-join.ts'
 import type { StreamFunction, Sync } from '../processor/types.ts'
 import { StoreBuilder } from '../state/state-store.ts'
 import { SuppressBuffer } from '../state/suppress-buffer.ts'
+import type { CogroupedKStream } from './cogrouped-stream.ts'
 import { joinByForeignKey } from './foreign-key-join.ts'
-import { GraphNode } from './graph.ts'
-import { KGroupedTable } from './grouped-table.ts'
-import { KStream } from './k-stream.ts'
+import { GraphNode, type LogicalGraph } from './graph.ts'
+import type { KGroupedTable } from './grouped-table.ts'
+import type { KStream } from './k-stream.ts'
 import {
   type GroupedOptions,
   type Materialization,
@@ -25,8 +26,30 @@ import {
   speaksOfStore,
   type TableJoinedOptions
 } from './options.ts'
-import { copartition, type GlobalPart, part, processorNode, type TablePart } from './part.ts'
+import {
+  copartition,
+  type GlobalPart,
+  type Part,
+  part,
+  processorNode,
+  type StreamPart,
+  type TablePart
+} from './part.ts'
 import type { Windowed } from './windows.ts'
+
+/**
+ * The DSL classes return instances of each other. To avoid an import cycle, `StreamsBuilder` supplies the constructors
+ * of those classes that import their caller.
+ */
+export interface DslGraph extends LogicalGraph {
+  createStream<K, V>(stream: Omit<StreamPart<K, V>, 'graph'>): KStream<K, V>
+  createGroupedTable<K, V>(table: Omit<Part<K, V>, 'graph'>, name: string | undefined): KGroupedTable<K, V>
+  createCogroupedStream<K, V>(): CogroupedKStream<K, V>
+}
+
+export interface InDslGraph {
+  readonly graph: DslGraph
+}
 
 export type TableOptions<K, V> = NamedOptions & MaterializedOptions<K, V>
 
@@ -66,9 +89,9 @@ export class GlobalKTable<K, V> {
 }
 
 export class KTable<K, V> {
-  readonly [part]: TablePart<K, V>
+  readonly [part]: TablePart<K, V> & InDslGraph
 
-  constructor(own: TablePart<K, V>) {
+  constructor(own: TablePart<K, V> & InDslGraph) {
     this[part] = own
   }
 
@@ -126,15 +149,7 @@ export class KTable<K, V> {
     if (tombstones !== 'keep' && tombstones !== 'drop')
       throw topologyInvalid(`The option tombstones of toStream() is 'keep' or 'drop', not ${tombstones}`)
     const node = graph.add(parent, processorNode(graph.named(name, 'KTABLE-TOSTREAM-'), changesToValues(tombstones)))
-    const stream = new KStream<K, V>({
-      graph,
-      node,
-      name: node.name,
-      key,
-      value,
-      sources,
-      needsRepartition: false
-    })
+    const stream = graph.createStream<K, V>({ node, name: node.name, key, value, sources, needsRepartition: false })
     return typeof first === 'function' ? stream.selectKey(first as StreamFunction<K, V, unknown>) : stream
   }
 
@@ -148,7 +163,7 @@ export class KTable<K, V> {
     const traits = { onVersionedParent: () => Object.assign(regroup, { isVersioned: true }) }
     const node = graph.add(parent, processorNode(name, regroup, traits))
     operator.sendOldValues(true)
-    return new KGroupedTable({ graph, node, name, key: options.key, value: options.value, sources }, options.name)
+    return graph.createGroupedTable({ node, name, key: options.key, value: options.value, sources }, options.name)
   }
 
   /** Delays changes until their window closes, or for a given time. */
@@ -292,7 +307,7 @@ export class KTable<K, V> {
       isLeft: outer.left,
       options
     })
-    return new KTable(joined as unknown as TablePart<K, VOut>)
+    return new KTable(joined as unknown as TablePart<K, VOut> & InDslGraph)
   }
 
   #joinByKey<VOut>(

@@ -6,11 +6,14 @@ import { type ProcessorSupplier, userSupplier } from '../processor/types.ts'
 import { plainUnlessDefault, type SerdeSource } from '../serdes/serde-source.ts'
 import type { StateStore, StoreBuilder } from '../state/state-store.ts'
 import { Topology } from '../topology/topology.ts'
+import { CogroupedKStream } from './cogrouped-stream.ts'
 import { GraphNode, LogicalGraph, type Optimisation } from './graph.ts'
+import { KGroupedTable } from './grouped-table.ts'
 import { KStream } from './k-stream.ts'
-import { GlobalKTable, KTable } from './k-table.ts'
+import { type DslGraph, GlobalKTable, KTable } from './k-table.ts'
 import { optimise } from './optimisation.ts'
 import { type ConsumedOptions, type MaterializedOptions, materialize, merged, type ReadableTopic } from './options.ts'
+import type { Part, StreamPart } from './part.ts'
 
 /** The topics of a stream or table: typed ones contain their serdes. */
 export type ReadFrom<K, V> = string | ReadableTopic<K, V> | readonly (string | ReadableTopic<K, V>)[] | RegExp
@@ -20,6 +23,20 @@ const optimisations: readonly Optimisation[] = [
   'merge.repartition.topics',
   'single.store.self.join'
 ]
+
+class BuilderGraph extends LogicalGraph implements DslGraph {
+  createStream<K, V>(stream: Omit<StreamPart<K, V>, 'graph'>): KStream<K, V> {
+    return new KStream({ ...stream, graph: this })
+  }
+
+  createGroupedTable<K, V>(table: Omit<Part<K, V>, 'graph'>, name: string | undefined): KGroupedTable<K, V> {
+    return new KGroupedTable({ ...table, graph: this }, name)
+  }
+
+  createCogroupedStream<K, V>(): CogroupedKStream<K, V> {
+    return new CogroupedKStream()
+  }
+}
 
 export interface BuildOptions {
   /**
@@ -31,7 +48,7 @@ export interface BuildOptions {
 }
 
 export class StreamsBuilder {
-  readonly #graph = new LogicalGraph()
+  readonly #graph = new BuilderGraph()
   #topology: Topology | undefined
 
   stream<K = Buffer, V = Buffer>(from: ReadFrom<K, V>, options: ConsumedOptions<K, V> = {}): KStream<K, V> {
