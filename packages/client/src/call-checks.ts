@@ -87,8 +87,8 @@ export function requireNames(
 const timeouts = ['timeoutMs', 'idleTimeoutMs', 'endTimeoutMs']
 
 /**
- * Time limits often come from the environment: digits count as their number, and null as not set. A deadline that is
- * computed from text or NaN has passed at once, so that `close` would drop unsent records.
+ * Normalizes timeouts, which often come from environment variables: converts numeric strings, and treats null as unset.
+ * A deadline computed from a string or NaN would expire immediately, so `close` would drop unsent records.
  */
 export function withTimeouts<O extends object>(what: string, options: O, names = timeouts): O {
   for (const name of names) {

@@ -56,8 +56,8 @@ import type { CallOptions } from './types.ts'
 
 export interface KafkaOptions extends ClientOptions<Omit<AdminSettings, 'bootstrap.servers'>>, TypedSecurity {
   /**
-   * `bootstrap.servers`: `host:port`, `[::1]:9092` or `PLAINTEXT://host:port`, several with commas or as a list. An
-   * admin can name `bootstrapControllers` instead.
+   * `bootstrap.servers`: `host:port`, `[::1]:9092` or `PLAINTEXT://host:port`. Pass several as an array or a
+   * comma-separated string. An admin client can set `bootstrapControllers` instead.
    */
   readonly brokers?: string | readonly string[]
   readonly bootstrapServers?: string | readonly string[]
@@ -70,8 +70,8 @@ export interface KafkaOptions extends ClientOptions<Omit<AdminSettings, 'bootstr
   /** Returns the addresses that replace `brokers`. It is called again whenever no broker responds. */
   readonly findBrokers?: FindBrokers
   /**
-   * Makes each connection, with its TLS, as through a proxy: `({ host, port, onConnect }) => net.connect(port, host,
-   * onConnect)`. No thread sends heartbeats then.
+   * Opens each connection, including TLS, for example through a proxy:
+   * `({ host, port, onConnect }) => net.connect(port, host, onConnect)`. This disables the background heartbeat thread.
    */
   readonly socketFactory?: SocketFactory
   /** Clock, timers, network and random numbers. Default: the real ones. */
@@ -93,7 +93,10 @@ const transactionOptions: NamesOf<ConsumeTransactionOptions> = {
   retries: true
 }
 
-/** How long producers wait for a broker's response in a close without a limit, after slow consumers. */
+/**
+ * The minimum time that producers wait for a response in a close without a timeout, even if consumers were slow to
+ * close.
+ */
 const IDLE_MS_MIN = 800
 
 const ownOptions = ['brokers', 'findBrokers', 'socketFactory', 'logger', 'world']
@@ -133,7 +136,7 @@ export class Kafka implements AsyncDisposable {
     return this.adopt(new Admin(cluster))
   }
 
-  /** Throws INVALID_CONFIG for settings that do not exist, have wrong values or contradict each other. */
+  /** Creates a producer. Throws INVALID_CONFIG for unknown, invalid or conflicting settings. */
   producer(options: ProducerOptions = {}): Producer {
     const resolved = this.resolve<ProducerSettings>('producer', producerConfigDefinitions, options)
     const { settings, given } = resolved
@@ -145,7 +148,7 @@ export class Kafka implements AsyncDisposable {
     return this.adopt(new Producer(cluster, resolved, clientId))
   }
 
-  /** Throws INVALID_CONFIG for settings that do not exist, have wrong values or contradict each other. */
+  /** Creates a consumer. Throws INVALID_CONFIG for unknown, invalid or conflicting settings. */
   consumer<K = Buffer, V = Buffer>(options: ConsumerOptions<K, V> = {}): Consumer<K, V> {
     const resolved = this.resolve<ConsumerSettings>('consumer', consumerConfigDefinitions, options, ownConsumerOptions)
     const { settings, given } = resolved
@@ -155,7 +158,7 @@ export class Kafka implements AsyncDisposable {
     return this.adopt(new Consumer<K, V>({ cluster, settings, given, ...own, deadLetters: () => this.#deadLetters() }))
   }
 
-  /** Throws INVALID_CONFIG for settings that do not exist, have wrong values or contradict each other. */
+  /** Creates a share consumer. Throws INVALID_CONFIG for unknown, invalid or conflicting settings. */
   shareConsumer<K = Buffer, V = Buffer>(options: ShareConsumerOptions<K, V> = {}): ShareConsumer<K, V> {
     const { settings, given } = this.resolve<ShareConsumerSettings>(
       'share consumer',
@@ -197,7 +200,7 @@ export class Kafka implements AsyncDisposable {
         'socketFactory makes the whole connection: use tls.connect there, in place of the settings for TLS'
       )
 
-    // A client with addresses of its own is meant to reach whatever is there.
+    // A client with its own bootstrap addresses may connect to another cluster, so it does not share the generation.
     const generation = String(options.brokers) === this.#brokers ? this.#generation : undefined
     const cluster = new Cluster({ ...options, findBrokers: this.#findBrokers, generation })
     startTelemetry(cluster, settings)
@@ -206,8 +209,8 @@ export class Kafka implements AsyncDisposable {
 
   /**
    * Consumes, transforms and produces exactly once: polls `consumer`, and calls `body` with the records in a
-   * transaction that includes their offsets. A failure aborts it and returns the consumer to the start; temporary
-   * errors are retried. Resolves to the number of records.
+   * transaction that includes their offsets. A failure aborts the transaction and rewinds the consumer to the start of
+   * the batch. Transient errors are retried. Resolves to the number of records.
    */
   transaction<K, V>(
     consumer: Consumer<K, V>,
@@ -228,7 +231,7 @@ export class Kafka implements AsyncDisposable {
     return work.run(body, withTimeouts('transaction()', options))
   }
 
-  /** Leaves the closing of a client to the one that uses it, which needs it until its own end. */
+  /** Stops tracking a client, so that the component that uses it can close it after its own shutdown. */
   #disown<C extends Closeable>(client: C): C {
     this.#clients.delete(client)
     return client
@@ -239,9 +242,9 @@ export class Kafka implements AsyncDisposable {
   }
 
   /**
-   * Closes all clients of this object, first the consumers, whose handlers may still send. Waits up to `timeoutMs` for
-   * all of them together (default 9 000, or `endTimeoutMs` of a run). Handlers get all but the last 2 s. Without that
-   * option, records are sent as long as brokers accept them.
+   * Closes all clients created by this object. Consumers close first, because their handlers may still send records.
+   * `timeoutMs` limits the total time (default 9,000, or a run's `endTimeoutMs`), of which up to 2 s are reserved for
+   * the final commit. Without `timeoutMs`, producers keep flushing as long as brokers accept records.
    */
   async close(options: { readonly timeoutMs?: number } = {}): Promise<void> {
     warnOfNames('close()', options, ['timeoutMs'], this.#world.logger)
@@ -250,7 +253,7 @@ export class Kafka implements AsyncDisposable {
     const deadlineMs = clock.monotonicMs() + (timeoutMs ?? END_TIMEOUT_MS)
     const workDeadlineMs = clock.monotonicMs() + workBudgetMs(timeoutMs ?? END_TIMEOUT_MS)
 
-    // Lingering records leave now, because a consumer whose coordinator hangs can use up the whole time.
+    // Send lingering records now, because a consumer whose coordinator hangs can use up the whole time.
     for (const client of this.#clients) {
       if (client instanceof Producer) client.flush().catch(() => {})
     }

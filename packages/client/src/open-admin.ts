@@ -17,10 +17,7 @@ export { failedTopicSettings, KEEP_RECORDS, READ_ALL_JOBS } from './queue/settin
 export { partitionKey } from './types.ts'
 export { Admin, Cluster }
 
-/**
- * The caller closes the admin client. Throws INVALID_CONFIG for settings that do not exist, have wrong values or
- * contradict each other.
- */
+/** The caller closes the admin client. Throws INVALID_CONFIG for unknown, invalid or conflicting settings. */
 export function openAdmin(options: AdminOptions, logger: Logger, world?: World): Admin {
   return new Admin(openCluster(options, logger, world))
 }

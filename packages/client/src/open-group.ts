@@ -10,10 +10,7 @@ import { resolveOptions } from './options.ts'
 
 export type { GroupMember, GroupMemberOptions, GroupRound, JoinedGroup } from './group/group-member.ts'
 
-/**
- * The caller closes the member. Throws INVALID_CONFIG for settings that do not exist, have wrong values or contradict
- * each other.
- */
+/** The caller closes the member. Throws INVALID_CONFIG for unknown, invalid or conflicting settings. */
 export function openGroupMember(world: World, clients: AdminOptions, options: GroupMemberOptions): GroupMember {
   const { settings, given } = resolveOptions<AdminSettings>('group member', adminConfigDefinitions, clients)
   return new GroupMember(

@@ -18,8 +18,8 @@ export type CamelCase<S extends string> = S extends `${infer Head}.${infer Tail}
   : S
 
 /**
- * The settings of `S` under both names. A number may be written as text, a list as text with commas, as in properties
- * files.
+ * The settings of `S` under both names. A number may be written as a string, and a list as a comma-separated string, as
+ * in properties files.
  */
 export type ClientOptions<S> = Pick<
   ClientSettings,
@@ -187,7 +187,7 @@ export function aKind(value: unknown): string {
   return typeof value === 'object' ? 'an object' : `a ${typeof value}`
 }
 
-/** For messages: text is in quotes, because '0' is not 0. */
+/** Formats a value for a message. Strings are quoted, to distinguish '0' from 0. */
 export function quoted(value: unknown): string {
   return typeof value === 'string' ? JSON.stringify(value) : String(value)
 }

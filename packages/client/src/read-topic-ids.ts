@@ -1,5 +1,5 @@
-// Tells a producer which topic a consumer's offsets are of, since a topic that is created again has the same name.
-// The metadata of the group is the only thing that a program passes from the one to the other.
+// Passes the topic ids of a consumer's offsets to a producer, because a recreated topic has the same name. They are
+// keyed by the group metadata, which is the only object that an application passes between the two.
 import type { Uuid } from '@odradek/base'
 import type { TopicPartition } from './types.ts'
 

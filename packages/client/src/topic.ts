@@ -1,4 +1,5 @@
-// One object for everything that both sides of a topic must agree on: its name, types, serdes and settings.
+// One object for everything that the producers and consumers of a topic must agree on: its name, types, serdes and
+// settings.
 
 import { warnOfNames } from '@odradek/world'
 import { requireNames } from './call-checks.ts'
@@ -22,9 +23,9 @@ export interface TopicCreation {
 }
 
 export interface TopicOptions<K, V, KeyIn, ValueIn> {
-  /** The serde of keys. Default: text or bytes. */
+  /** The key serde. Default: writes strings or bytes, and reads bytes. */
   readonly key?: Serde<K, KeyIn>
-  /** The serde of values. A serde never gets null. */
+  /** The value serde. A serde is never called with null. */
   readonly value?: Serde<V, ValueIn>
   /**
    * `{ numPartitions, replicationFactor, configs }`, with which `admin.createTopics` and `startKafka` create the topic.

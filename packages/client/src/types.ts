@@ -36,8 +36,8 @@ export interface CallOptions {
    */
   readonly signal?: AbortSignal
   /**
-   * The timeout of the whole call with its retries, ms. Default: `default.api.timeout.ms`. Digits as text are accepted
-   * too.
+   * The timeout of the whole call including retries, in ms. Numeric strings are accepted. Default:
+   * `default.api.timeout.ms`.
    */
   readonly timeoutMs?: number
 }

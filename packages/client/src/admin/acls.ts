@@ -187,7 +187,7 @@ const filterNames: NamesOf<AclBindingFilter> = {
 /** The names in kafkajs. */
 const filterHints = { resourcePatternType: 'patternType', permissionType: 'permission' }
 
-/** Refuses DENY or PREFIXED under a wrong name, which would create the opposite rule or another one. */
+/** Rejects DENY or PREFIXED in a misnamed field. Ignoring the field would create a different or opposite rule. */
 function refuseLostRestriction(acl: AclBinding): void {
   const restrictions = Object.entries(acl).filter(([, value]) => /^(deny|prefixed)$/i.test(String(value)))
   requireNames('An entry of createAcls()', Object.fromEntries(restrictions), filterNames, filterHints)

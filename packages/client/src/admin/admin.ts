@@ -57,14 +57,16 @@ export class Admin extends MeasuredClient implements AsyncDisposable {
   }
 
   /**
-   * Raises the number of partitions of topics to the given totals, and waits until the brokers know them. Keys then map
-   * to other partitions.
+   * Increases the partition counts of topics to the given totals, and waits until the brokers have the new metadata.
+   * This changes which partition a key maps to.
    */
   createPartitions(...args: Rest<typeof topics.createPartitions>): ReturnType<typeof topics.createPartitions> {
     return topics.createPartitions(this.#cluster, ...args)
   }
 
-  /** Lists all topics that this client may see, without Kafka's internal ones unless `listInternal`. */
+  /**
+   * Lists all topics that this client is authorized to describe. Internal topics are included only with `listInternal`.
+   */
   listTopics(...args: Rest<typeof topics.listTopics>): ReturnType<typeof topics.listTopics> {
     return topics.listTopics(this.#cluster, ...args)
   }
@@ -84,7 +86,7 @@ export class Admin extends MeasuredClient implements AsyncDisposable {
     return configs.describeConfigs(this.#cluster, ...args)
   }
 
-  /** Sets and deletes single settings; the others stay unchanged. Needs Kafka 2.3. */
+  /** Sets and deletes individual settings; the others stay unchanged. Needs Kafka 2.3. */
   incrementalAlterConfigs(
     ...args: Rest<typeof configs.incrementalAlterConfigs>
   ): ReturnType<typeof configs.incrementalAlterConfigs> {
@@ -99,7 +101,7 @@ export class Admin extends MeasuredClient implements AsyncDisposable {
   }
 
   /**
-   * Lists the names of the subscriptions to client metrics. Kafka has deprecated this method in favour of
+   * Lists the names of the client metrics subscriptions. Kafka has deprecated this method in favour of
    * `listConfigResources`.
    */
   async listClientMetricsResources(options: CallOptions = {}): Promise<readonly string[]> {
@@ -118,7 +120,7 @@ export class Admin extends MeasuredClient implements AsyncDisposable {
   }
 
   /**
-   * Deletes the records of partitions before an offset, and returns the new start of each log. Delayed records are kept
+   * Deletes the records of partitions before an offset, and returns the new log start offsets. Delayed records are kept
    * unless `cancelDelayed` is true.
    */
   deleteRecords(...args: Rest<typeof offsets.deleteRecords>): ReturnType<typeof offsets.deleteRecords> {
@@ -128,25 +130,26 @@ export class Admin extends MeasuredClient implements AsyncDisposable {
   // ---- groups
 
   /**
-   * Lists the groups of all brokers. A filter of states needs Kafka 2.6, and one of types without `classic` Kafka 3.8.
+   * Lists the groups of all brokers. Filtering by state needs Kafka 2.6. A type filter that excludes `classic` needs
+   * Kafka 3.8.
    */
   listGroups(...args: Rest<typeof groups.listGroups>): ReturnType<typeof groups.listGroups> {
     return groups.listGroups(this.#cluster, ...args)
   }
 
-  /** Lists the groups of consumers, of both protocols, and groups that only have offsets. */
+  /** Lists consumer groups of both protocols, including groups that only have committed offsets. */
   listConsumerGroups(...args: Rest<typeof groups.listConsumerGroups>): ReturnType<typeof groups.listConsumerGroups> {
     return groups.listConsumerGroups(this.#cluster, ...args)
   }
 
-  /** Describes state, members and assignment of groups of consumers, of both protocols. */
+  /** Describes the state, members and assignment of consumer groups of both protocols. */
   describeConsumerGroups(
     ...args: Rest<typeof groups.describeConsumerGroups>
   ): ReturnType<typeof groups.describeConsumerGroups> {
     return groups.describeConsumerGroups(this.#cluster, ...args)
   }
 
-  /** Describes groups of the classic protocol, also those without consumers. */
+  /** Describes groups that use the classic protocol, including those whose members are not consumers. */
   describeClassicGroups(
     ...args: Rest<typeof groups.describeClassicGroups>
   ): ReturnType<typeof groups.describeClassicGroups> {
@@ -160,17 +163,17 @@ export class Admin extends MeasuredClient implements AsyncDisposable {
     return groups.removeMembersFromConsumerGroup(this.#cluster, ...args)
   }
 
-  /** Deletes groups without members, with their offsets. */
+  /** Deletes consumer groups and their committed offsets. The groups must have no members. */
   deleteConsumerGroups(...args: Rest<typeof groups.deleteGroups>): ReturnType<typeof groups.deleteGroups> {
     return groups.deleteGroups(this.#cluster, ...args)
   }
 
-  /** Deletes share groups without members. */
+  /** Deletes share groups. The groups must have no members. */
   deleteShareGroups(...args: Rest<typeof groups.deleteGroups>): ReturnType<typeof groups.deleteGroups> {
     return groups.deleteGroups(this.#cluster, ...args)
   }
 
-  /** Deletes groups of Kafka Streams without members. */
+  /** Deletes streams groups. The groups must have no members. */
   deleteStreamsGroups(...args: Rest<typeof groups.deleteGroups>): ReturnType<typeof groups.deleteGroups> {
     return groups.deleteGroups(this.#cluster, ...args)
   }
@@ -249,7 +252,7 @@ export class Admin extends MeasuredClient implements AsyncDisposable {
     return shareGroups.alterShareGroupOffsets(this.#cluster, ...args)
   }
 
-  /** Deletes the positions of a share group in topics. */
+  /** Deletes a share group's offsets for the given topics. */
   deleteShareGroupOffsets(
     ...args: Rest<typeof shareGroups.deleteShareGroupOffsets>
   ): ReturnType<typeof shareGroups.deleteShareGroupOffsets> {
@@ -258,7 +261,7 @@ export class Admin extends MeasuredClient implements AsyncDisposable {
 
   // ---- streams groups
 
-  /** Describes state, members and topology of groups of Kafka Streams. */
+  /** Describes the state, members and topology of streams groups. */
   describeStreamsGroups(
     ...args: Rest<typeof streamsGroups.describeStreamsGroups>
   ): ReturnType<typeof streamsGroups.describeStreamsGroups> {
@@ -378,14 +381,17 @@ export class Admin extends MeasuredClient implements AsyncDisposable {
     return tokens.createDelegationToken(this.#cluster, ...args)
   }
 
-  /** Extends a token; resolves to its new expiry, ms. */
+  /** Renews a delegation token. Resolves to its new expiry time, in ms since the epoch. */
   renewDelegationToken(
     ...args: Rest<typeof tokens.renewDelegationToken>
   ): ReturnType<typeof tokens.renewDelegationToken> {
     return tokens.renewDelegationToken(this.#cluster, ...args)
   }
 
-  /** Sets the expiry of a token, or expires it immediately; resolves to the new expiry, ms. */
+  /**
+   * Sets the expiry time of a delegation token, or expires it immediately. Resolves to that time, in ms since the
+   * epoch.
+   */
   expireDelegationToken(
     ...args: Rest<typeof tokens.expireDelegationToken>
   ): ReturnType<typeof tokens.expireDelegationToken> {
@@ -462,14 +468,14 @@ export class Admin extends MeasuredClient implements AsyncDisposable {
     return replicas.alterReplicaLogDirs(this.#cluster, ...args)
   }
 
-  /** Moves partitions to other brokers; `null` cancels a running move. Needs Kafka 2.4. */
+  /** Reassigns partitions to other brokers. `null` cancels a reassignment in progress. Needs Kafka 2.4. */
   alterPartitionReassignments(
     ...args: Rest<typeof replicas.alterPartitionReassignments>
   ): ReturnType<typeof replicas.alterPartitionReassignments> {
     return replicas.alterPartitionReassignments(this.#cluster, ...args)
   }
 
-  /** Lists the running moves of these partitions, or of all. Needs Kafka 2.4. */
+  /** Lists the reassignments in progress for the given partitions, or for all partitions. Needs Kafka 2.4. */
   listPartitionReassignments(
     ...args: Rest<typeof replicas.listPartitionReassignments>
   ): ReturnType<typeof replicas.listPartitionReassignments> {

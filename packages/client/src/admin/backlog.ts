@@ -23,9 +23,12 @@ import { describeTopics } from './topics.ts'
 export interface DescribeBacklogOptions extends CallOptions {
   /** A share group. Without one, only delayed records are reported. */
   readonly groupId?: string | undefined
-  /** The most records to list of each kind, up to 10,000. Default 0. */
+  /** The maximum number of records to list of each kind, up to 10,000. Default 0. */
   readonly limit?: number | undefined
-  /** Counts as a queue's worker reads: from the log start, and only what is committed. Default: as the group is set. */
+  /**
+   * Counts what a queue worker would read: committed records, from the log start offset. Default: use the group's
+   * settings.
+   */
   readonly isQueue?: boolean | undefined
 }
 
@@ -77,7 +80,7 @@ export interface Backlog extends BacklogCounts {
   /** The first waiting and acquired records of the partitions, the oldest first. */
   readonly unfinishedRecords: readonly UnfinishedRecord[]
   /**
-   * The limit that each list meets. It is below `limit` when the records are too large: a broker lists about 16 MB of
+   * The effective limit of each list. It is below `limit` when the records are too large: a broker lists about 16 MB of
    * each kind.
    */
   readonly limits: { readonly delayed: number; readonly unfinished: number }
@@ -105,7 +108,7 @@ export async function describeBacklog(
   const query = { groupId: groupId ?? '', limit, isQueue }
   const reports = new Map(await askLeaders(cluster, partitions, query, call))
 
-  // The partitions of a request share its room evenly, so those that have filled theirs get more by themselves.
+  // The partitions of a request share its size limit evenly, so those whose lists were truncated are requested again.
   const isCut = (report: PartitionReport) => Math.min(report.delayedLimit, report.unfinishedLimit) < limit
   const cut = [...reports.values()].filter(isCut).map(({ partition }) => ({ topic, partition }))
   if (cut.length > 0 && cut.length < partitions.length) {

@@ -246,7 +246,7 @@ export interface SupportedApiVersions {
 }
 
 /**
- * Asks each node for its API versions. Keys are node ids as text. Kafka's Admin has no such method; its tool has a
+ * Asks each node for its API versions. Keys are node ids as strings. Kafka's Admin has no such method; its tool has a
  * client of its own.
  */
 export function describeApiVersions(

@@ -24,7 +24,7 @@ import {
   configTypes
 } from './names.ts'
 
-/** The name of a broker is its id as text; '' means all brokers. */
+/** The name of a broker is its id as a string; '' selects the cluster-wide defaults. */
 export interface ConfigResource {
   readonly type: ConfigResourceTypeName
   readonly name: string
@@ -242,7 +242,7 @@ export async function listConfigResources(
 
 export const DELAY_SETTING = 'odradek.deliver.at.enable'
 
-/** Says why a topic ignores the header deliverAt; undefined when it delays records. */
+/** Returns the reason why a topic ignores the header deliverAt; undefined when it delays records. */
 export async function findDelayObstacle(
   cluster: Cluster,
   topic: string,

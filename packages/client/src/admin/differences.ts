@@ -9,7 +9,7 @@ export interface PresentValue<V> {
   readonly type?: ConfigEntry['type']
 }
 
-/** The wanted values that are not present. null wants a name to be absent. */
+/** Returns the desired values that differ from the current ones. null means that the name should be unset. */
 export function findDifferences<V extends string | number | null>(
   wanted: Readonly<Record<string, V>>,
   present: ReadonlyMap<string, PresentValue<string | number>>
@@ -22,17 +22,17 @@ export function findDifferences<V extends string | number | null>(
   return Object.fromEntries(Object.entries(wanted).filter(differs))
 }
 
-/** A broker shows a value in its own spelling. Before Kafka 2.6 it reports no type. */
+/** A broker returns values in a normalized form. Before Kafka 2.6 it reports no type. */
 function toComparable(text: string, type: string = 'STRING'): string | number {
   if (type === 'STRING') return text
 
-  // A long has more digits than a number.
+  // A long can exceed the precision of a JavaScript number.
   const plain = text.toLowerCase().replace(/\s/g, '')
   if (/^[+-]?\d+$/.test(plain)) return String(BigInt(plain))
   return Number.isNaN(+plain) || !plain ? [...new Set(plain.split(','))].sort().join() : String(+plain)
 }
 
-/** The settings that a resource has itself, without those that it inherits. */
+/** The resource's overrides, without inherited settings. */
 export function ownSettings({ type, name, entries }: ResourceConfig): Map<string, ConfigEntry> {
   const own = type === 'BROKER' && name === '' ? 'DYNAMIC_DEFAULT_BROKER_CONFIG' : `DYNAMIC_${type}_CONFIG`
   return new Map([...entries].filter(([, { source }]) => source === own))
@@ -43,7 +43,7 @@ export function toPresent<V>(values: Readonly<Record<string, V>> = {}): Map<stri
   return new Map(Object.entries(values).map(([name, value]) => [name, { value }]))
 }
 
-/** The wanted ACLs that are not present. */
+/** The desired ACLs that do not exist yet. */
 export function findLackingAcls<A extends AclBinding>(wanted: readonly A[], present: readonly AclBinding[]): A[] {
   const keys = new Set(present.map(aclKey))
   return wanted.filter((acl) => !keys.has(aclKey(acl)))

@@ -96,7 +96,9 @@ export function listOffsets(
   queries: readonly Named<OffsetQuery>[],
   options: CallOptions & {
     readonly isolationLevel?: 'read_uncommitted' | 'read_committed'
-    /** Looks up to the log end offset, beyond the high watermark. A broker that has just lost the lead responds too. */
+    /**
+     * Looks up to the log end offset, beyond the high watermark. A broker that has just lost leadership responds too.
+     */
     readonly includeUnreplicated?: boolean
   } = {}
 ): KeyedResult<ListedOffset> {
@@ -183,7 +185,7 @@ export function deleteRecords(
 
 /**
  * Deletes only from the topic with `topicId`. Apache Kafka ignores the id, so the leader is asked for it on the same
- * connection before each request. Only a request that is held up on its way can then meet another topic.
+ * connection before each request. Only a request that is delayed in transit can then affect a recreated topic.
  */
 export function deleteRecordsChecked(
   cluster: Cluster,

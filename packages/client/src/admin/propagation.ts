@@ -22,11 +22,14 @@ export interface ExpectedTopic {
 }
 
 const WAIT_MAX_MS = 30_000
-/** A silent broker may be gone, and the change is made. A shorter time would also pass over one that is only busy. */
+/**
+ * An unresponsive broker may be down, and the change has already succeeded. A shorter timeout would also skip busy
+ * brokers.
+ */
 const SILENCE_MS = 5_000
 const BACKOFF = { initialMs: 10, maxMs: 250 }
 
-/** Resolves when all brokers that respond know the topics, or when the time is over. Only the signal rejects it. */
+/** Resolves when all brokers that respond know the topics, or when the timeout expires. Only the signal rejects it. */
 export async function untilBrokersKnow(
   cluster: Cluster,
   topics: readonly ExpectedTopic[],

@@ -40,7 +40,7 @@ export interface LogDirDescription {
   readonly isCordoned: boolean
 }
 
-/** Keys are broker ids as text. */
+/** Keys are broker ids as strings. */
 export function describeLogDirs(
   cluster: Cluster,
   brokers: readonly number[],

@@ -47,7 +47,7 @@ export interface TypedTopic extends NamedTopic {
 }
 
 export interface CreateTopicsOptions extends CallOptions {
-  /** An existing topic is no error and stays unchanged. */
+  /** Succeeds for a topic that already exists, and leaves it unchanged. */
   readonly ifNotExists?: boolean
   /** Validates the request without applying it. */
   readonly validateOnly?: boolean
@@ -60,7 +60,7 @@ export interface CreatedTopic {
   /** False when the topic existed before (`ifNotExists`); `configs` is then empty. */
   readonly isNew: boolean
   readonly topicId: Uuid
-  /** -1 when this client may not see it. */
+  /** -1 when this client is not authorized to read it. */
   readonly numPartitions: number
   readonly replicationFactor: number
   readonly configs: readonly {
@@ -393,7 +393,7 @@ export async function listTopics(
   return new Map(listings.map((listing) => [listing.name, listing]))
 }
 
-/** A broker answers nothing if one of the topics in the request has no name. */
+/** A broker returns no results if one of the topics in the request has no name. */
 const toAnyNodeByName: Router = (keys) => {
   const names = keys.filter((name) => name !== '')
   const unnamed = new KafkaError(ErrorCode.INVALID_TOPIC_EXCEPTION, { message: 'A topic needs a name' })

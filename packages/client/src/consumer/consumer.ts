@@ -85,7 +85,9 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
   readonly #wait: PollWait
   #isPolling = false
   #isUpdateDue = false
-  /** Ends the next work for the group. It is kept until there is some, because a signal for each poll is costly. */
+  /**
+   * Aborts the next wait for group work. It is reused until then, because creating a signal for each poll is costly.
+   */
   #groupWorkStop = new AbortController()
   #closed: Promise<void> | undefined
   readonly #pollTimer: PollTimer
@@ -168,7 +170,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
   // ---- subscription and assignment
 
   /**
-   * Subscribes by name, by typed topic, by a pattern for all topics of the cluster, or by a pattern that the
+   * Subscribes to topics by name, by typed topic, by a RegExp that the client matches, or by a `{ regex }` that the
    * coordinator matches (KIP-848).
    */
   subscribe(to: SubscribeTo | readonly Topic<K, V, never, never>[], listener: RebalanceListener = {}): void {
@@ -193,8 +195,8 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
   }
 
   /**
-   * Reads these partitions without a group, in place of an earlier assignment. An error while the consumer is
-   * subscribed.
+   * Assigns partitions manually, without joining a group, and replaces any previous assignment. Throws if the consumer
+   * is subscribed.
    */
   assign(given: readonly Named<TopicPartition>[]): void {
     this.#ensureOpen()
@@ -259,9 +261,9 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
   }
 
   /**
-   * Returns records one by one. Asking for the next record finishes the last one, so a reader that asks ahead, such as
-   * `pipeline`, needs `ack: 'manual'`. Ending the loop commits finished records and, when the stream has subscribed,
-   * leaves the group.
+   * Returns an async iterator of records. Requesting the next record marks the previous one as finished, so a reader
+   * that reads ahead, such as `pipeline`, needs `ack: 'manual'`. Exiting the loop commits the finished records, and
+   * leaves the group if this call made the subscription.
    */
   stream<SK = K, SV = V>(
     to?: Topic<SK, SV, never, never> | SubscribeTo,
@@ -274,7 +276,9 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
     return new RecordStream<SK, SV>(this.#engine<SK, SV>(), options, to !== undefined)
   }
 
-  /** Calls `handler` for each record until the signal aborts or a record fails finally. */
+  /**
+   * Calls `handler` for each record, until the signal aborts or a record fails with no retry or dead letter topic left.
+   */
   async run<SK = K, SV = V>(
     to: Topic<SK, SV, never, never> | SubscribeTo | undefined,
     handler: Handler<NoInfer<SK>, NoInfer<SV>>,
@@ -308,9 +312,9 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
   // ---- positions
 
   /**
-   * The next poll starts at this offset. A leader epoch that the broker has not reached is reset by
-   * `auto.offset.reset`. With `inTopicId`, the `topicId` of a record, a topic that has been created again since is read
-   * from its start.
+   * Sets the offset from which the next poll reads. If the broker has not reached the given leader epoch,
+   * `auto.offset.reset` applies. Pass a record's `topicId` as `inTopicId` to read from the beginning if the topic has
+   * since been recreated.
    */
   seek(target: Named<TopicPartition>, to: number | (OffsetAndMetadata & { inTopicId?: string | undefined })): void {
     const { offset, leaderEpoch = -1, inTopicId } = typeof to === 'number' ? { offset: to } : to
@@ -322,12 +326,12 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
     this.#updateFetchesSoon()
   }
 
-  /** Without partitions, it applies to all assigned ones. */
+  /** Seeks to the first offset of the given partitions. Default: all assigned partitions. */
   seekToBeginning(partitions: readonly Named<TopicPartition>[] = []): void {
     this.#resetTo(partitions, 'earliest')
   }
 
-  /** Without partitions, it applies to all assigned ones. */
+  /** Seeks to the end of the given partitions. Default: all assigned partitions. */
   seekToEnd(partitions: readonly Named<TopicPartition>[] = []): void {
     this.#resetTo(partitions, 'latest')
   }
@@ -347,7 +351,10 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
     return state.deliveredOffset
   }
 
-  /** Takes effect at once: fetched records are kept but not delivered. */
+  /**
+   * Stops delivering records of these partitions immediately. Records that were already fetched are kept until
+   * `resume`.
+   */
   pause(partitions: readonly Named<TopicPartition>[]): void {
     for (const partition of partitions) this.#assignment.require(partition).isPaused = true
   }
@@ -368,7 +375,10 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
     return this.#assignment.require(target).lag(this.#isolation)
   }
 
-  /** How long ago a broker last showed that no record follows the position, ms. Infinity when one does, or may. */
+  /**
+   * The time in ms since a broker last confirmed that the consumer had reached the end of the partition. Infinity if
+   * there are, or may be, more records.
+   */
   caughtUpAgoMs(target: Named<TopicPartition>, isolation: Isolation = this.#isolation): number {
     const state = this.#assignment.require(target)
     return state.lag(isolation) === 0 ? this.#now() - state.endSeenAtMs : Number.POSITIVE_INFINITY
@@ -395,7 +405,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
   }
 
   /**
-   * The first record at or after the time (ms); undefined when there is none. Keys have Kafka's format for partitions:
+   * Finds each partition's first record at or after a timestamp (ms), or undefined if there is none. Keys have the form
    * `orders-0`.
    */
   offsetsForTimes(
@@ -410,8 +420,8 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
   // ---- commits
 
   /**
-   * Without a list, commits the delivered records (in stream and run, the finished ones). Rejects when the group has
-   * rebalanced.
+   * Commits the given offsets. By default it commits all delivered records, or the finished ones in `stream` and `run`.
+   * Rejects if the group has rebalanced.
    */
   async commitSync(offsets?: readonly Named<TopicPartitionOffset>[], options: CallOptions = {}): Promise<void> {
     const given = this.#commits.prepare(offsets)
@@ -428,7 +438,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
     else this.#commits.inBackground(this.#commits.prepare(offsets), callback)
   }
 
-  /** A partition without a committed offset has the value undefined. */
+  /** Returns the group's committed offsets. The value is undefined for a partition that has none. */
   committed(
     partitions: readonly Named<TopicPartition>[],
     options: CallOptions = {}
@@ -470,14 +480,14 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
     return (await fetchPartitionInfos(this.#cluster, name, { ...options, allowAutoTopicCreation })).get(name) ?? []
   }
 
-  /** All topics that this client may see, by name. */
+  /** All topics that this client is authorized to describe, by name. */
   listTopics(options: CallOptions = {}): Promise<Map<string, PartitionInfo[]>> {
     return fetchPartitionInfos(this.#cluster, undefined, options)
   }
 
   /**
-   * Commits finished records (with automatic commits), leaves the group and closes the connections. Can be called
-   * twice.
+   * Commits finished records (with automatic commits), leaves the group and closes the connections. Safe to call more
+   * than once.
    */
   close(options: CloseOptions = {}): Promise<void> {
     this.#closed ??= this.#close(options)
@@ -660,7 +670,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
     this.#wait.wake()
   }
 
-  /** Does that once after the current code, because programs seek or resume many partitions in a loop. */
+  /** Defers `#updateFetches` and runs it once, because applications seek or resume many partitions in a loop. */
   #updateFetchesSoon(): void {
     if (this.#isUpdateDue) return
     this.#isUpdateDue = true

@@ -39,7 +39,7 @@ export class ConsumerInterceptors {
     let left: readonly AnyRecord[] = [...records]
     for (const each of this.#interceptors)
       this.#guarded(() => {
-        // A result that is no list, such as a promise, throws here and so has no effect.
+        // A result that is not an array, such as a promise, throws here and so has no effect.
         left = [...(each.onConsume?.(left) ?? left)]
       })
 

@@ -38,17 +38,17 @@ export interface ConsumerOptions<K = Buffer, V = Buffer> extends Omit<ClientOpti
   readonly interceptorClasses?: readonly ConsumerInterceptor[]
   readonly 'interceptor.classes'?: readonly ConsumerInterceptor[]
   /**
-   * Bytes fetched ahead of the reader, all partitions together; paused ones may exceed it. Default: 32 MiB, or
-   * fetch.max.bytes where that is less.
+   * The maximum number of prefetched bytes across all partitions. Paused partitions may exceed it. Default: the smaller
+   * of 32 MiB and `fetch.max.bytes`.
    */
   readonly prefetchBytes?: number
   /**
-   * The size limit of one batch after decompression. A larger one is CORRUPT_MESSAGE, because a few bytes may
+   * The size limit of one batch after decompression. A larger one fails with CORRUPT_MESSAGE, because a few bytes may
    * decompress to gigabytes. Default 256 MiB.
    */
   readonly decompressedBytesMax?: number
   /**
-   * Called with a position that the log does not have, as after retention, before auto.offset.reset replaces it. It
+   * Called when a position is out of range, for example because of retention, before `auto.offset.reset` applies. It
    * must not throw.
    */
   readonly onOffsetReset?: (position: TopicPartitionOffset) => void

@@ -30,11 +30,11 @@ const noHeaders: readonly RecordHeader[] = Object.freeze([])
 const noBytes = Buffer.alloc(0)
 
 export class ConsumerRecord<K = Buffer, V = Buffer> {
-  // `declare` spares each record a first initialization of its fields with undefined.
+  // `declare` avoids initializing each field to undefined before the constructor sets it.
   declare readonly offset: number
   /** ms since the epoch. */
   declare readonly timestamp: number
-  // These fields are not #private, because `assert.deepEqual` would then take records with different values for equal.
+  // These fields are not #private, because `assert.deepEqual` would then treat records with different values as equal.
   declare private readonly source: RecordSource<K, V>
   declare private readonly buffer: Buffer
   declare private readonly keyStart: number
@@ -115,7 +115,7 @@ export class ConsumerRecord<K = Buffer, V = Buffer> {
     return this.valueLength < 0 ? null : this.buffer.subarray(this.valueStart, this.valueStart + this.valueLength)
   }
 
-  /** Deserialized at each use; null: the record has no key. */
+  /** Deserialized on each access. null if the record has no key. */
   get key(): K | null {
     const { key, topic } = this.source
     const bytes = this.rawKey
@@ -123,7 +123,7 @@ export class ConsumerRecord<K = Buffer, V = Buffer> {
     return key.deserialize(key.withHeaders?.(bytes, this.headers, 'key') ?? bytes, topic)
   }
 
-  /** Deserialized at each use; null: a tombstone. */
+  /** Deserialized on each access. null for a tombstone. */
   get value(): V | null {
     const { value, topic } = this.source
     const bytes = this.rawValue
@@ -151,7 +151,7 @@ export class ConsumerRecord<K = Buffer, V = Buffer> {
     return Math.max(-1, this.valueLength)
   }
 
-  /** Finishes the record, so that it can be committed with all finished records before it. */
+  /** Marks the record as finished. Its offset can be committed once all earlier records are finished too. */
   ack(): void {
     this.source.onAck?.(this.offset)
   }
@@ -181,7 +181,7 @@ export function overrideFields<K, V>(
   return Object.create(ConsumerRecord.prototype, Object.getOwnPropertyDescriptors({ ...record, ...fields }))
 }
 
-/** The same record with bytes of its own. A handler may write to its bytes, and must not change a retry by that. */
+/** Copies the record and its bytes, so that a handler that modifies them does not affect a retry. */
 export function copyRecord<K, V>(record: ConsumerRecord<K, V>): ConsumerRecord<K, V> {
   const at: RecordBytes = Object(record)
   const headers = record.headers.map((header) => ({

@@ -57,7 +57,7 @@ export interface CloseOptions extends CallOptions {
 
 export type CommitCallback = (error: Error | undefined, offsets: readonly TopicPartitionOffset[]) => void
 
-/** Offsets from `from` to before `to`, which hold no records for this consumer. */
+/** The offsets from `from` (inclusive) to `to` (exclusive), which contain no records for this consumer. */
 export interface SkippedOffsets extends TopicPartition {
   readonly from: number
   readonly to: number

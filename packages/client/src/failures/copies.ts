@@ -60,7 +60,7 @@ export function describeFailure(error: unknown): { readonly name: string; readon
   return { name: String(name).slice(0, MESSAGE_MAX), message: message.slice(0, MESSAGE_MAX) }
 }
 
-/** Some libraries throw plain objects, whose text would be "[object Object]". */
+/** Some libraries throw plain objects, whose string form would be "[object Object]". */
 function readMessage(error: unknown): string {
   if (isError(error) || typeof error !== 'object' || error === null) return errorText(error)
 

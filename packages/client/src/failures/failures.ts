@@ -1,5 +1,5 @@
-// What becomes of a record whose handler has failed, for the runs of consumers and of share consumers: another attempt
-// in place, a copy in a retry topic, a dead letter, or the end of the run. The run does the waiting.
+// Decides what happens to a record whose handler has failed, for consumers and share consumers: retry in place, copy it
+// to a retry topic, write a dead letter, or stop the run. The caller implements the delays.
 import { ErrorCode } from '@odradek/protocol'
 import type { World } from '@odradek/world'
 import type { ConsumerRecord } from '../consumer/record.ts'
@@ -12,7 +12,7 @@ import { type DeadLetter, type DeadLetterSender, describeFailure, isTooLarge } f
 
 type AnyRecord = ConsumerRecord<unknown, unknown>
 
-/** A handler throws it when another attempt cannot help: the record skips its retries. */
+/** Throw this from a handler to skip the remaining retries of a record. */
 export class PermanentError extends Error {
   override name = 'PermanentError'
 }
@@ -55,7 +55,9 @@ export class Failures {
     this.#options = options
   }
 
-  /** Decides on the next step, and writes the copy if it is one. Rejects when that cannot be written. */
+  /**
+   * Chooses the next step, and writes the retry or dead letter record if one is needed. Rejects if that write fails.
+   */
   async handle(failed: FailedAttempt): Promise<NextStep> {
     const retried = failed.error instanceof PermanentError ? undefined : await this.#retry(failed)
     return retried ?? this.giveUp(failed)
@@ -137,7 +139,7 @@ export class Failures {
   }
 
   /**
-   * Writes a record that leaves no room for more headers as it is, and then a record with the report of its failure.
+   * For a record that is too large to take more headers: writes it unchanged, followed by a separate failure report.
    */
   async #sendInTwo(record: AnyRecord, copy: DeadLetter, report: DeadLetter['headers']): Promise<void> {
     const { topic } = copy

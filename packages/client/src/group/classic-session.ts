@@ -39,7 +39,7 @@ export interface ClassicSessionOptions {
   closing(): AbortSignal
   /** Called after a heartbeat while the member is not stable. */
   wake(): void
-  /** The coordinator has refused a heartbeat for good. */
+  /** The coordinator has rejected a heartbeat with a non-retriable error. */
   onRefused(error: KafkaError): void
   /** The coordinator has not responded for a whole session, so it gives the member's work to others. */
   onSilence(): void
@@ -59,7 +59,7 @@ export interface JoinSteps<T> {
 
 /** The number of consecutive joins without a back-off, in case a coordinator always asks for another one. */
 const PROMPT_JOINS = 5
-/** Living members rejoin after one heartbeat, and a new group waits for further members twice, each 3 s by default. */
+/** Live members rejoin after one heartbeat, and a new group waits for further members twice, each 3 s by default. */
 const SLOW_JOIN_MS = 7_000
 const REASON_LENGTH_MAX = 255
 

@@ -103,8 +103,8 @@ export class GroupMember {
   }
 
   /**
-   * Lets others take over the work without waiting for the end of the session. Resolves also when the coordinator
-   * cannot be reached.
+   * Lets others take over the work without waiting for the end of the session. Resolves even if the coordinator cannot
+   * be reached.
    */
   async leave(reason: string, options: CallOptions = {}): Promise<void> {
     const { memberId } = this.#session.member

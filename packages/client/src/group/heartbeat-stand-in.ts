@@ -1,8 +1,8 @@
-// The heartbeats of a member while synchronous code blocks the event loop. The member leaves its next heartbeat with
-// the world's thread, which sends it on a connection of its own, until max.poll.interval.ms after the last poll. A
-// frozen process sends none. Without SASL the thread connects when it is needed. Logins may call functions of the
-// application, so with SASL the event loop logs in beforehand, through a connection of the thread. A failure here only
-// leaves the member with its own heartbeats.
+// Sends a member's heartbeats while synchronous code blocks the event loop. The member hands its next heartbeat to the
+// world's background thread, which sends it on a connection of its own, until max.poll.interval.ms after the last poll.
+// A frozen process sends none. Without SASL the thread connects when it is needed. Logins may call functions of the
+// application, so with SASL the event loop logs in beforehand, through a connection of the thread. If the thread fails,
+// the member still sends heartbeats from the event loop.
 import { decodeResponseHeader, encodeRequestFrame, type Input, type MessageCodec } from '@odradek/protocol'
 import { ClientConnection } from '@odradek/transport'
 import type { ConnectOptions, LoginSocket, StandIn } from '@odradek/world'
@@ -20,7 +20,7 @@ export interface StandInOptions<R> {
 }
 
 interface Coordinator extends Endpoint {
-  /** The address at which the event loop has reached it. Another address of its name may be silent. */
+  /** The address at which the event loop has reached it. Another address of its name may be unreachable. */
   readonly remoteAddress: string
   readonly version: number
 }
@@ -79,7 +79,7 @@ export class HeartbeatStandIn<R> {
     thread.setHeartbeat({ frame, epochAt, intervalMs, timeoutMs: cluster.requestTimeoutMs })
   }
 
-  /** The member is not in the group just now. */
+  /** Stops the background heartbeats while the member is not in the group. */
   withdraw(): void {
     this.#thread?.setHeartbeat(undefined)
   }

@@ -12,9 +12,9 @@ export abstract class MeasuredClient {
   }
 
   /**
-   * The current metrics under the names of Java's client: iterate over them, or `get` one. Brokers that subscribe to
-   * them (KIP-714) get them from producers and consumers unless `enableMetricsPush` is false, and from an admin only if
-   * it is true.
+   * Returns a snapshot of the metrics, named as in the Java client. Iterate over it, or call `get(name, tags)`. Brokers
+   * that subscribe to them (KIP-714) get them from producers and consumers unless `enableMetricsPush` is false, and
+   * from an admin only if it is true.
    */
   metrics(): MetricsSnapshot {
     return this.#cluster.metrics.snapshot()

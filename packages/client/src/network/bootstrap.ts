@@ -12,7 +12,7 @@ export type FindBrokers = () => readonly string[] | Promise<readonly string[]>
 const ADDRESS = /^(?:[\w.-]+:\/\/)?(?:\[([^\]]+)\]|([^:/]+|[\da-f.]*:[\da-f.]*:[\da-f:.]*(?:%\w+)?)):(\d{1,5})$/i
 
 /**
- * `host:port,[::1]:9092`, or a list of such texts; the port is required. A listener name before an address
+ * `host:port,[::1]:9092`, or a list of such strings; the port is required. A listener name before an address
  * (`PLAINTEXT://host:port`, as Testcontainers writes it) has no effect, as with Java's clients; security.protocol
  * selects the protocol. Duplicates are removed.
  */

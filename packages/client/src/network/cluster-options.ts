@@ -44,7 +44,7 @@ export interface ClusterIdentity extends TypedSecurity {
   readonly given: ReadonlySet<string>
 }
 
-/** Java's defaults are left out: a fixed size ends the kernel's tuning, which is better. */
+/** Java's defaults are not applied, because a fixed buffer size disables the kernel's auto-tuning. */
 function socketBuffers(settings: NetworkSettings, given: ReadonlySet<string>): ClusterOptions['socketBuffers'] {
   const [sendBytes, receiveBytes] = (['send.buffer.bytes', 'receive.buffer.bytes'] as const).map((name) =>
     given.has(name) && settings[name] > 0 ? settings[name] : undefined

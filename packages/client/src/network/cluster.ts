@@ -467,7 +467,7 @@ export class Cluster {
     return () => this.#silenceListeners.delete(listener)
   }
 
-  /** Rejects waiting calls. Can be called twice. `isOverdue`: the brokers get no time to close their side. */
+  /** Rejects waiting calls. Safe to call more than once. `isOverdue`: the brokers get no time to close their side. */
   close({ isOverdue = false } = {}): void {
     if (this.isClosed) return
     this.onClosing?.(this.#pool.anyOpen())

@@ -68,7 +68,7 @@ export class ConnectionPool {
       this.#slots.set(key, slot)
     }
     if (slot.connection !== undefined) return Promise.resolve(slot.connection)
-    // Callers with outdated metadata must not keep the bootstrap from an address that it shares with them.
+    // Callers with stale metadata must not block a bootstrap connection to the same address.
     if (slot.opening === undefined || endpoint.id === undefined) slot.nodeId = endpoint.id
     slot.opening ??= this.#open(endpoint, slot)
     return unlessAborted(slot.opening, signal)
@@ -178,7 +178,7 @@ export class ConnectionPool {
       slot.failures++
       metrics.failed(address, error)
 
-      // logs the 1st, 2nd, 4th, 8th, … failure in a row, so that a retrying client is neither silent nor fills the log
+      // Log the 1st, 2nd, 4th, 8th, … consecutive failure, so that retries are visible without flooding the log.
       if (Number.isInteger(Math.log2(slot.failures)))
         world.logger.log(
           'WARN',

@@ -1,5 +1,5 @@
-// The end of a client or of one of its activities: one deadline for running handlers, the last commit and leaving the
-// group. Requests to brokers end earlier when no broker has responded for a second.
+// The deadline for shutting down a client, a run or a subscription. It covers running handlers, the last commit and
+// leaving the group. Requests to brokers are aborted early when no broker has responded for a second.
 
 import type { TimerHandle } from '@odradek/world'
 import { timedOut, toKafkaError } from '../errors.ts'
@@ -48,7 +48,7 @@ export class Ending {
     else this.#silenceTimer = world.timers.schedule(SILENCE_MS - silentMs, () => this.#onSilence())
   }
 
-  /** Ends the waiting for brokers. */
+  /** Aborts requests to brokers. */
   get signal(): AbortSignal {
     return this.#controller.signal
   }

@@ -1,5 +1,6 @@
-// Keeps a client that has met a recovered cluster away from the brokers that have missed its recovery. Old voters that
-// return and reach only each other go on under the same cluster id, and would acknowledge records that nobody reads.
+// Protects against split brain: once a client has seen a recovered cluster, it avoids brokers that missed the recovery.
+// Old voters that restart and reach only each other keep the same cluster id, and would acknowledge records that nobody
+// reads.
 import { ApiKey, ErrorCode, ExtensionValue, MetadataRequest, MetadataResponse } from '@odradek/protocol'
 import type { ClientConnection } from '@odradek/transport'
 import { KafkaError } from '../errors.ts'
@@ -8,7 +9,7 @@ export class KnownGeneration {
   #generation = 0
   #clusterId: string | null = null
 
-  /** False also for a controller, and for a broker that does not say how far its metadata is. */
+  /** Also false for a controller, and for a broker that does not report its metadata position. */
   differsFrom(connection: ClientConnection): boolean {
     const theirs = readGeneration(connection)
     return theirs >= 0 && theirs !== this.#generation && connection.apiVersions.ranges.has(ApiKey.METADATA)
@@ -20,7 +21,7 @@ export class KnownGeneration {
       const theirs = readGeneration(connection)
       const { clusterId } = await connection.send(MetadataRequest, MetadataResponse, { topics: [] }, { signal })
 
-      // Another cluster may have taken over the address, as for the restore of a backup.
+      // Another cluster may have taken over the address, for example after a restore from backup.
       if (theirs < this.#generation && clusterId === this.#clusterId) {
         const message = `${connection.address} has missed a recovery of the quorum: stop that node, or restart this client to use it`
         throw new KafkaError(ErrorCode.BROKER_NOT_AVAILABLE, { message, retriable: true })

@@ -46,7 +46,7 @@ export interface LoaderOptions {
   readonly rebootstraps: boolean
   /** metadata.recovery.rebootstrap.trigger.ms: without a response for so long, the bootstrap addresses come first. */
   readonly rebootstrapTriggerMs: number
-  /** Until this monotonic time, names of bootstrap servers may still get an address (KIP-909). */
+  /** Until this monotonic time, names of bootstrap servers may still become resolvable (KIP-909). */
   readonly resolveUntilMs: number
   readonly backoff: Backoff
   readonly timeoutMs: number
@@ -62,7 +62,8 @@ const RELIABLE_EPOCHS_FROM = 9
 const TIMER_MAX_MS = 2 ** 31 - 1
 
 /**
- * The wants of all callers of the next request. It is changed in place, because there may be a caller for each topic.
+ * The combined requirements of all callers of the next request. It is changed in place, because there may be a caller
+ * for each topic.
  */
 interface Collected extends Wants {
   isAll: boolean

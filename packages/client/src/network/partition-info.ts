@@ -8,7 +8,7 @@ import type { ClusterMetadata, Node, TopicMetadata } from './metadata.ts'
 export interface PartitionInfo extends TopicPartition {
   /** undefined while there is no leader. */
   readonly leader: Node | undefined
-  /** A broker that the cluster does not name at this time has no host and port -1. */
+  /** A broker that is missing from the current metadata has no host, and its port is -1. */
   readonly replicas: readonly Node[]
   readonly inSyncReplicas: readonly Node[]
   readonly offlineReplicas: readonly Node[]

@@ -1,4 +1,4 @@
-// Waiting with bounds: sleeping, backing off, and trying again until a deadline or a signal ends it.
+// Sleep, backoff and retry helpers, each bounded by a deadline or a signal.
 import { OdradekError } from '@odradek/base'
 import { type Backoff, backoffMs, sleep, unlessAborted, type World } from '@odradek/world'
 import { type KafkaError, timedOut, toKafkaError } from '../errors.ts'
@@ -50,15 +50,15 @@ export interface RetryOptions {
   /** Default: until the deadline. */
   readonly retries?: number
   /**
-   * The error to report when the time is over before the first attempt has failed: the reason why the attempt itself
+   * The error to report when the deadline passes before the first attempt has failed: the reason why the attempt itself
    * was waiting.
    */
   readonly obstacle?: () => KafkaError | undefined
 }
 
 /**
- * Runs `attempt` until it succeeds, fails finally, or the time is over. A timeout is REQUEST_TIMED_OUT with the last
- * failure as its cause. The signal that `attempt` gets ends with the deadline and with the caller's own.
+ * Runs `attempt` until it succeeds, fails with a non-retriable error, or times out. A timeout is REQUEST_TIMED_OUT with
+ * the last failure as its cause. The signal that `attempt` gets aborts at the deadline, or with the caller's signal.
  */
 export async function retrying<T>(
   options: RetryOptions,

@@ -15,8 +15,8 @@ export interface AccumulatorOptions extends BatchSettings {
   readonly batchBytes: number
   readonly lingerMs: number
   /**
-   * linger.ms was not set, so batches wait only while a request is in flight. Nothing joins a batch whose sender awaits
-   * it.
+   * linger.ms was not set, so batches wait only while a request is in flight. Lingering is useless if the caller awaits
+   * each send.
    */
   readonly sendsWhenIdle?: boolean
   /** The records of a list may exceed batch.size, because a request takes only one batch of a partition. */

@@ -1,10 +1,10 @@
-// The numbers of an idempotent producer (KIP-98, KIP-360): its id and epoch, and the sequence of each batch of a
+// The state of an idempotent producer (KIP-98, KIP-360): its id and epoch, and the sequence of each batch of a
 // partition.
 //
 // Plain state without clock or I/O. Batches of a partition are numbered in the order in which they are first sent, and
-// sent again in that order. When it is unknown whether a batch was written, or when the broker has lost the numbers,
-// the epoch is increased and all outstanding batches are numbered from 0 again. An idempotent producer increases its
-// epoch itself; a transactional one gets it from the coordinator (transactions.ts).
+// sent again in that order. When it is unknown whether a batch was written, or when the broker has lost the producer
+// state, the epoch is increased and all outstanding batches are numbered from 0 again. An idempotent producer increases
+// its epoch itself; a transactional one gets it from the coordinator (transactions.ts).
 
 import { assert } from '@odradek/base'
 import { partitionKey } from '../types.ts'
@@ -71,8 +71,8 @@ export class IdentityKeeper {
   }
 
   /**
-   * The batch has failed finally. `wasNotWritten` means that this is certain: later batches then take over its numbers.
-   * Otherwise the next number is unknown and has to be determined before new batches are sent.
+   * The batch has failed permanently. `wasNotWritten` means that this is certain: later batches then take over its
+   * numbers. Otherwise the next number is unknown and has to be determined before new batches are sent.
    */
   failed(queue: PartitionQueue, batch: ProducerBatch, wasNotWritten: boolean): void {
     const at = queue.outstanding.indexOf(batch)

@@ -1,7 +1,7 @@
 // How work that sends its records later, such as `add` of a queue, becomes a part of the open transaction at once.
 import type { RecordFor, RecordMetadata, SendOptions, SendTarget } from './types.ts'
 
-/** A method of producers and of their `tx`. It is no part of their public types. */
+/** A method of producers and of their `tx`. It is not part of their public types. */
 export const JOIN = Symbol.for('odradek.join')
 
 /** An internal option of `sendBatch`: an empty list that receives the result of each record. */

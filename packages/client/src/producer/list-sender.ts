@@ -1,6 +1,6 @@
-// The calls of `sendBatch`. A list is passed on only as far as buffer.memory has room, so that a long one is not
-// limited by max.block.ms. Later calls must not overtake the rest of a list: lists take turns, and `drain` passes the
-// rest on at once.
+// Implements `sendBatch`. A list is passed on only as far as buffer.memory has room, so that a long one is not limited
+// by max.block.ms. Later calls must not overtake the rest of a list: lists are queued, and `drain` passes the rest on
+// at once.
 import { unlessAborted } from '../network/retry.ts'
 import { observe, settleAll } from './delivery.ts'
 import type { RecordMetadata } from './types.ts'

@@ -8,7 +8,7 @@ import { murmur2, toPositive } from '@odradek/base'
 import type { Bytes } from './producer-batch.ts'
 
 export interface Draw {
-  /** A whole number in [0, bound). */
+  /** An integer in [0, bound). */
   below(bound: number): number
 }
 

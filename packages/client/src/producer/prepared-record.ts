@@ -31,7 +31,7 @@ type AnyRecord = ProducerRecord<unknown, unknown>
 const recordFields = ['topic', 'key', 'value', 'headers', 'partition', 'timestamp']
 const FIELDS_MAX = 100
 
-/** Programs without types may give anything here; `prepare` refuses it. */
+/** JavaScript callers may pass anything here; `prepare` refuses it. */
 export function topicName(target: TopicLike<unknown, unknown>): string {
   return typeof target === 'string' ? target : target?.name
 }

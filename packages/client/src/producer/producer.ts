@@ -59,7 +59,10 @@ import { WaitingRoom } from './waiting-room.ts'
 
 export type RecordWithTopic<K, V> = ProducerRecord<K, V> & { readonly topic: TopicLike<K, V> }
 
-/** Every setting of Java's producer by both its names; serializers, partitioner and interceptors as objects. */
+/**
+ * All settings of the Java producer, with dotted or camelCase names. Serializers, the partitioner and interceptors can
+ * be objects or functions.
+ */
 export interface ProducerOptions
   extends ClientOptions<
     Omit<
@@ -75,7 +78,7 @@ export interface ProducerOptions
   /**
    * A function, or `'RoundRobinPartitioner'`. By default a key goes to the same partition as with Java's producer, and
    * records without a key go to one partition for each batch, less often to slow brokers. Unlike in Java, a partition
-   * that does not exist is an error at once.
+   * that does not exist causes an immediate error.
    */
   readonly partitionerClass?: Partitioner | string
   readonly 'partitioner.class'?: Partitioner | string
@@ -125,7 +128,7 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
   readonly #delays: DelayChecks
   /** The queue of the calls of `transaction`; undefined before the first one. */
   #turns: TransactionTurns | undefined
-  /** True during a call through `tx`, which belongs to its transaction whoever makes it. */
+  /** True during a call through `tx`, which belongs to its transaction regardless of the async context. */
   #isCallOfTx = false
   /** The unfinished work that has joined the open transaction. An abort replaces the set. */
   #joined = new Set<Promise<unknown>>()
@@ -134,7 +137,9 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
   #closing: Promise<void> | undefined
   /** The last commit. */
   #committing: Promise<void> | undefined
-  /** True after `transaction` has failed to abort, of which its caller knows nothing. */
+  /**
+   * True if `transaction` failed to abort. Its caller does not see that failure, so the next call repeats the abort.
+   */
   #owesAbort = false
   #unlisten: (() => void) | undefined
 
@@ -239,11 +244,11 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
   // ---- sending
 
   /**
-   * Sends one record. The promise resolves when the broker has acknowledged it according to `acks`, and rejects with a
-   * KafkaError. With a callback the promise can be ignored; the callbacks of a partition run in the order of its
-   * records. It need not be awaited: a failed batch is an unhandled rejection only when nothing handles any of its
-   * results. The bytes are copied before the call returns. Without free memory it waits, in its order, for up to
-   * `max.block.ms`. Errors that Java's `send` throws reject the promise, and the result has no serialized sizes.
+   * Sends one record. The promise resolves when the broker has acknowledged the record according to `acks`, or rejects
+   * with a KafkaError. You do not have to await it: a failed batch causes an unhandled rejection only if none of its
+   * results is handled. You can pass a callback instead, and the callbacks of a partition run in record order. The
+   * bytes are copied before the call returns. If the buffer is full, the record waits for up to `max.block.ms` and
+   * keeps its order. Unlike in Java, all errors reject the promise, and the result has no serialized sizes.
    */
   send<T extends SendTarget>(first: T & Fitting<T>, ...rest: SendArguments<T>): Promise<RecordMetadata> {
     // The call is send(topic, record, options) or send({ topic, ...record }, options).
@@ -289,20 +294,20 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
   }
 
   /**
-   * buffer.memory is used up by records that wait to be sent or for their topic's metadata: the next send has to wait.
+   * True if `buffer.memory` is exhausted, so that the next `send` has to wait. Use it with `ready()` for backpressure.
    */
   get isFull(): boolean {
     return this.#waiting.isFull
   }
 
-  /** Resolves when there is room again. */
+  /** Resolves when the buffer has free space again. */
   ready(): Promise<void> {
     return this.#waiting.ready()
   }
 
   /**
    * Sends all records without lingering. Resolves when every record sent before this call is delivered or has failed,
-   * which takes up to delivery.timeout.ms. `timeoutMs` ends the waiting with REQUEST_TIMED_OUT, not the sending.
+   * which takes up to delivery.timeout.ms. After `timeoutMs` it rejects with REQUEST_TIMED_OUT, but sending continues.
    */
   async flush({ timeoutMs = Infinity, signal }: CallOptions = {}): Promise<void> {
     if (this.#cluster.isClosed) return
@@ -322,8 +327,8 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
   }
 
   /**
-   * Sends all records, then closes the connections. Waits up to `timeoutMs`; without it, as long as brokers accept
-   * something every `idleTimeoutMs` (default 9 000). Can be called twice.
+   * Flushes all records, then closes the connections. Waits up to `timeoutMs`. Without that option, it waits as long as
+   * brokers acknowledge a batch every `idleTimeoutMs` (default 9,000). Safe to call more than once.
    */
   close({ timeoutMs = Infinity, idleTimeoutMs = END_TIMEOUT_MS }: ProducerCloseOptions = {}): Promise<void> {
     this.#lists.drain()
@@ -338,8 +343,8 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
   // ---- transactions
 
   /**
-   * Takes over the `transactionalId`, and aborts what its last owner left open. Unlike in Java, it may be called again,
-   * which also recovers from an expired id.
+   * Fences earlier producers with this `transactionalId`, and aborts their open transaction. Unlike in Java, it may be
+   * called again, which also recovers from an expired id.
    */
   async initTransactions(options: CallOptions = {}): Promise<void> {
     const transactions = this.#transactional()
@@ -354,7 +359,8 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
   }
 
   /**
-   * Begins a transaction. It takes every record of this producer until it ends: concurrent callers need `transaction`.
+   * Begins a transaction, which includes every record that this producer sends until the commit or abort. Use
+   * `transaction()` if there are concurrent callers.
    */
   beginTransaction(): void {
     this.#throwIfUnusable()
@@ -363,9 +369,9 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
   }
 
   /**
-   * Flushes and commits. Rejects when a record or an offset failed; the transaction must then be aborted. That includes
-   * a serializer that threw. It first waits for earlier `sendOffsets`, and records sent after it are refused. Without a
-   * response the transaction can still be aborted, unless it was committed.
+   * Waits for pending `sendOffsets` calls, flushes, and commits. Records sent after this call are rejected. If a
+   * record, a serializer or an offset commit has failed, the call rejects and you must abort the transaction. If the
+   * broker does not respond, you can still abort, unless the commit took effect.
    */
   async commitTransaction(options: CallOptions = {}): Promise<void> {
     const transactions = this.#transactional()
@@ -402,8 +408,8 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
   }
 
   /**
-   * Drops unsent records, and hides the sent ones from readers of committed records. It first waits for earlier
-   * `sendOffsets`.
+   * Aborts the transaction, after waiting for pending `sendOffsets` calls. Unsent records are dropped, and
+   * `read_committed` consumers skip the sent ones.
    */
   async abortTransaction(options: CallOptions = {}): Promise<void> {
     const transactions = this.#transactional()
@@ -449,11 +455,11 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
 
   /**
    * Runs `body` in a transaction: commits when it returns, aborts when it throws. Initializes on the first use. `tx`
-   * has `send`, `sendBatch` and `sendOffsets`, and refuses calls after the end. An abort that could not be completed is
-   * repeated by the next call. If the transactional id has expired, one call rejects with
-   * INVALID_PRODUCER_ID_MAPPING, and the next one registers the id again, unless another producer holds it.
-   * Simultaneous calls take turns, and wait up to `timeoutMs` (default `max.block.ms`). A `send` from outside of `body`
-   * is refused, and aborts the transaction.
+   * has `send`, `sendBatch` and `sendOffsets`, and rejects calls once the transaction has ended. An abort that could
+   * not be completed is repeated by the next call. If the transactional id has expired, one call rejects with
+   * INVALID_PRODUCER_ID_MAPPING, and the next one registers the id again, unless another producer holds it. Concurrent
+   * calls are queued, and wait up to `timeoutMs` (default `max.block.ms`). A `send` from outside `body` is rejected,
+   * and aborts the transaction.
    */
   async transaction<T>(body: (transaction: Transaction) => Promise<T>, options: CallOptions = {}): Promise<T> {
     this.#turns ??= new TransactionTurns(this.#cluster)
@@ -489,7 +495,10 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
 
   // ---- internals
 
-  /** Wraps a method so that it belongs to a transaction whoever calls it, and is refused after that has ended. */
+  /**
+   * Binds a method to its transaction, regardless of the async context. Calls are rejected once the transaction has
+   * ended.
+   */
   #callOfTx<A extends unknown[], R>(call: (...args: A) => Promise<R>, hasEnded: () => boolean) {
     return (...args: A): Promise<R> => {
       if (hasEnded()) return refuseCall(stateError(LATE_CALL), Object.is(call, this[JOIN]) ? undefined : args.at(-1))
@@ -540,7 +549,8 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
       return result
     } catch (error) {
       const { fatalError, isInTransaction } = this.#transactional()
-      // The error of the function explains more than one of the abort. The signal ends the function, but not the abort.
+      // The function's error is more useful than an error from the abort. The signal cancels the function, but not the
+      // abort.
       const { timeoutMs } = options
       if (fatalError === undefined && isInTransaction) await this.#abortOrOwe({ timeoutMs }).catch(() => {})
 
@@ -595,7 +605,7 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
     return this.#preparer.prepare(target, record, nowMs)
   }
 
-  /** Appends the record to a batch, or lets it wait in its order for its topic's metadata or for memory. */
+  /** Appends the record to a batch, or queues it to wait for its topic's metadata or for memory. */
   #sendPrepared(record: PreparedRecord, signal: AbortSignal | undefined): Promise<RecordMetadata> {
     const { topic } = record
     const waiting = this.#waiting
@@ -697,7 +707,7 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
     this.#sender.wake()
   }
 
-  /** Requests the topic's metadata, again and again while records wait for it. */
+  /** Requests the topic's metadata, repeatedly while records wait for it. */
   #lookUp(topic: string): void {
     this.#findTopic(topic, this.#waiting.firstPartition(topic), { timeoutMs: this.#waiting.timeLeftMs(topic) }).then(
       (state) => {
@@ -834,7 +844,7 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
       }
       const done = (isOpen ? this.abortTransaction() : flushed()).catch(() => {})
 
-      // Without a time limit the wait goes on as long as brokers acknowledge batches.
+      // Without a time limit the wait continues as long as brokers acknowledge batches.
       for (let before = -1; before !== this.#sender.acknowledged; ) {
         before = this.#sender.acknowledged
         const isDone = await endsWithin(this.#world, done, idleTimeoutMs)

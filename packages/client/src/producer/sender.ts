@@ -256,7 +256,7 @@ export class Sender {
   #mayDrain(queue: PartitionQueue, now: number): boolean {
     if (!this.#accumulator.isReady(queue, now)) return false
 
-    // The last retry is not spent on metadata that is being replaced.
+    // Do not spend the last retry on stale metadata while a refresh is in progress.
     const isLastRetry = queue.batches[0].attempts >= Math.max(1, this.#options.retries)
     if (isLastRetry && this.#isRefreshing) return false
 

@@ -1,5 +1,5 @@
-// Takes the refused records out of a shared producer's batch, so that all others go on together after one round trip.
-// Only the HTTP service imports it, which keeps it out of the bundles of applications.
+// Removes the rejected records from a shared producer's batch, so that all others are resent together after one round
+// trip. Only the HTTP service imports it, which keeps it out of the bundles of applications.
 import { ErrorCode, type KafkaRecord, RECORD_BATCH_OVERHEAD } from '@odradek/protocol'
 import type { Clock } from '@odradek/world'
 import type { KafkaError } from '../errors.ts'
@@ -16,7 +16,7 @@ const afterRetry = new WeakSet<object>()
 export const isAfterRetry = (error: unknown): boolean => afterRetry.has(error as object)
 
 export function createSeparation(clock: Clock): NonNullable<Sharing['separate']> {
-  /** The last record that was too large by itself. Brokers name neither such records nor their limit. */
+  /** The last record that was too large by itself. Brokers report neither such records nor their limit. */
   const tooLarge = new WeakMap<PartitionQueue, { readonly bytes: number; readonly untilMs: number }>()
 
   const separateTooLarge = (batch: ProducerBatch, error: KafkaError): ProducerBatch[] | undefined => {

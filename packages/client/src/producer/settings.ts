@@ -54,7 +54,7 @@ export function producerConfig({ settings, given }: ResolvedOptions<ProducerSett
   }
 }
 
-/** Where batches differ from Java's, as long as the program has not chosen. */
+/** The batching behaviour that differs from Java's, unless the application has set the related options. */
 export function defaultBatching(given: ResolvedOptions<ProducerSettings>['given'], { isIdempotent }: ProducerConfig) {
   return {
     sendsWhenIdle: !given.has('linger.ms'),

@@ -1,5 +1,5 @@
-// Shares one producer among the callers of `transaction(body)`. They take turns, in the order of their calls, and a
-// turn knows which calls come from its own body.
+// Serializes concurrent calls of `transaction(body)` on one producer, in call order. The async context identifies the
+// calls that come from the running transaction's body.
 
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { ErrorCode } from '@odradek/protocol'
@@ -9,7 +9,7 @@ import { unlessAborted } from '../network/retry.ts'
 import type { CallOptions } from '../types.ts'
 import { stateError } from './transactions.ts'
 
-/** A method of producers that is no part of their public type. */
+/** A method of producers that is not part of their public type. */
 export const UNTIL_IDLE = Symbol('untilIdle')
 
 export function foreignCallError(): KafkaError {
@@ -24,7 +24,7 @@ export function foreignCallError(): KafkaError {
 export class TransactionTurns {
   readonly #cluster: Cluster
   readonly #caller = new AsyncLocalStorage<symbol>()
-  /** The function that wakes each waiting turn. */
+  /** The function that wakes each queued transaction. */
   readonly #waiting = new Map<symbol, () => void>()
   #current: symbol | undefined
 
@@ -32,12 +32,12 @@ export class TransactionTurns {
     this.#cluster = cluster
   }
 
-  /** True when a turn is running, and the caller is no part of it. */
+  /** True if a transaction is running and the caller is outside its body. */
   get isForeignCall(): boolean {
     return this.#current !== undefined && this.#caller.getStore() !== this.#current
   }
 
-  /** Runs `work` when earlier turns have ended. The options limit the wait. */
+  /** Runs `work` when earlier transactions have ended. The options limit the wait. */
   async take<T>(work: () => Promise<T>, options: CallOptions): Promise<T> {
     if (this.#current !== undefined && !this.isForeignCall) {
       throw stateError('transaction() inside a transaction of the same producer would wait for itself: pass its tx on')
@@ -64,7 +64,7 @@ export class TransactionTurns {
     const [turn, wake] = this.#waiting.entries().next().value ?? []
     this.#current = turn
     wake?.()
-    // Tracking ends with the last turn, because before Node 24 it slows down every promise of the process.
+    // Tracking ends with the last transaction, because before Node 24 it slows down every promise of the process.
     if (turn === undefined) this.#caller.disable()
   }
 }

@@ -3,10 +3,13 @@ import type { Serializer } from '../serdes/serde.ts'
 import type { Topic } from '../topic.ts'
 import type { CallOptions } from '../types.ts'
 
-/** A topic by name, with unchanged text and bytes (or the serializers of the producer), or a typed topic. */
+/**
+ * A typed topic, or a topic name. With a name, the producer's serializers apply, or else strings and bytes are sent
+ * unchanged.
+ */
 export type TopicLike<K, V> = string | Pick<Topic<unknown, unknown, K, V>, 'name' | 'key' | 'value'>
 
-/** Text is written as UTF-8. */
+/** Strings are written as UTF-8. */
 export type HeaderValue = Uint8Array | string | null
 
 export interface Header {
@@ -18,7 +21,7 @@ export interface Header {
 export type Headers = Readonly<Record<string, HeaderValue | readonly HeaderValue[]>> | readonly Header[]
 
 export interface ProducerRecord<K, V> {
-  /** Default: by the key, else the sticky partition. */
+  /** Default: chosen by the hash of the key, or by the sticky partitioner if there is no key. */
   readonly partition?: number
   /** null or missing for a record without a key. An empty key is a valid key. */
   readonly key?: K | null
@@ -26,7 +29,7 @@ export interface ProducerRecord<K, V> {
   readonly value: V | null
   /** An object, with a list as the value for duplicates, or a list of `{ key, value }` if the order matters. */
   readonly headers?: Headers
-  /** ms. Default: now. */
+  /** In ms since the epoch. Default: now. */
   readonly timestamp?: number
 }
 
@@ -43,7 +46,7 @@ export type SendCallback = (error: Error | null, metadata: RecordMetadata | null
 
 export type SendOptions = Pick<CallOptions, 'signal'>
 
-// `send` has one signature instead of several, so that the compiler names a wrong field instead of "no overload
+// `send` has one signature instead of several, so that the compiler reports a wrong field instead of "no overload
 // matches".
 
 /** The part of a `topic()` that matters for sending. */
@@ -76,7 +79,7 @@ export interface PartitionerContext {
   readonly value: unknown
   readonly keyBytes: Buffer | null
   readonly valueBytes: Buffer | null
-  /** 0 … count - 1 */
+  /** Partitions are numbered from 0 to `partitionCount - 1`. */
   readonly partitionCount: number
   /** The partitions that have a leader now. */
   readonly availablePartitions: readonly number[]
@@ -88,7 +91,7 @@ export interface OutgoingRecord extends ProducerRecord<unknown, unknown> {
   readonly topic: string
 }
 
-/** Errors thrown here are logged and change nothing. */
+/** Errors thrown here are logged and ignored. */
 export interface ProducerInterceptor {
   /** Called before the record is serialized. Returns the record to send instead. */
   onSend?(record: OutgoingRecord): OutgoingRecord

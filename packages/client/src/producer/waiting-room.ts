@@ -103,7 +103,7 @@ export class WaitingRoom {
   }
 
   /**
-   * Accepts the records whose partitions exist, and returns true if there may have been some. The others go on waiting.
+   * Accepts the records whose partitions exist, and returns true if there may have been some. The others keep waiting.
    */
   release(topic: string, partitionCount: number): boolean {
     const waiting = this.#byTopic.get(topic)
@@ -142,7 +142,7 @@ export class WaitingRoom {
     return sends.length > 0
   }
 
-  /** The partition that the record needs that has waited longest for the topic. */
+  /** The partition requested by the topic's longest-waiting record. */
   firstPartition(topic: string): number {
     return this.#byTopic.get(topic)?.sends[0]?.record.partition ?? 0
   }

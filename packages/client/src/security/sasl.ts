@@ -44,7 +44,7 @@ export type SaslOptions =
     }
   | {
       readonly mechanism: 'oauthbearer' | 'OAUTHBEARER'
-      /** Called for a new connection and before a session ends; a JWT is kept for most of its life. */
+      /** Called for a new connection and before a session ends; a JWT is kept for most of its lifetime. */
       readonly token: () => string | OAuthToken | Promise<string | OAuthToken>
     }
   | {
@@ -243,7 +243,7 @@ function jaasEntries(settings: SaslSettings, mechanism: Mechanism): JaasEntry[] 
   throw invalidConfig(`The login module of sasl.jaas.config does not support ${mechanism}`)
 }
 
-/** The parser of a single module has the better message for a text that is neither. */
+/** The parser of a single module has the better message for a string that is neither. */
 function parseSectionOrNothing(text: string): JaasEntry[] {
   try {
     return parseJaasSection(text)

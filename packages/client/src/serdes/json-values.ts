@@ -1,11 +1,11 @@
-// Questions about values that are to be written as JSON.
+// Predicates for values that are serialized as JSON.
 
 export type Fields = Record<string, unknown>
 
 /** Deeper values may be circular, and count as neither plain nor equal. */
 const DEPTH_MAX = 500
 
-/** An object of no class. */
+/** True for a plain object. */
 export function isFields(value: unknown): value is Fields {
   if (typeof value !== 'object' || value === null) return false
   if (value.constructor === Object) return true
@@ -15,7 +15,7 @@ export function isFields(value: unknown): value is Fields {
   return prototype === null || Object.getPrototypeOf(prototype) === null
 }
 
-/** True when the value comes back from JSON unchanged. A field that is undefined counts as missing. */
+/** True when the value survives a JSON round trip unchanged. A field that is undefined counts as missing. */
 export function isPlainJson(value: unknown, depth = 0): boolean {
   if (typeof value !== 'object')
     return typeof value === 'string' || typeof value === 'boolean' || Number.isFinite(value)
@@ -37,7 +37,7 @@ export function isPlainJson(value: unknown, depth = 0): boolean {
   return true
 }
 
-/** Compares contents. The order of fields does not count, nor do undefined fields or the classes of programs. */
+/** Compares contents. The order of fields does not count, nor do undefined fields or user-defined classes. */
 export function isSameValue(a: unknown, b: unknown, depth = 0): boolean {
   if (a === b) return true
   if (typeof a !== 'object' || typeof b !== 'object' || a === null || b === null) return Object.is(a, b)
@@ -76,14 +76,14 @@ export function isLost(value: unknown, wanted: unknown, read: unknown): boolean 
     return Object.entries(value).some(([name, field]) => isLost(field, Object(wanted)[name], Object(read)[name]))
   }
 
-  // JSON writes every Map and Set as {}, so their texts would be equal.
+  // JSON writes every Map and Set as {}, so their serialized forms would be equal.
   if (/^(Map|Set)$/.test(builtInKind(value))) return isSameValue(value, wanted) && !isSameValue(value, read)
 
   const isKept = /Date|Uint8/.test(builtInKind(value)) && isSameValue(value, wanted)
   return isKept && JSON.stringify(value) !== JSON.stringify(read)
 }
 
-/** `Date`, `Map`, `Uint8Array` and so on; `Object` also for the classes of programs. */
+/** `Date`, `Map`, `Uint8Array` and so on; `Object` also for user-defined classes. */
 export function builtInKind(value: unknown): string {
   return Object.prototype.toString.call(value).slice('[object '.length, -1)
 }

@@ -26,9 +26,10 @@ const DETAILS = Symbol.for('odradek.json')
 let isWritingValue = false
 
 /**
- * Without a schema the type is not checked. With one, a value is sent only if the schema can read its JSON. A record's
- * value is sent with the schema's defaults and without the fields that the schema strips, unless `options` turn that
- * off. A key is sent as it is. Transformations apply when a value is received. The schema must be synchronous.
+ * A JSON serde. Without a schema, values are not validated. With one, a value is sent only if the schema can read its
+ * JSON. A record's value is sent with the schema's defaults and without the fields that the schema strips, unless
+ * `options` turn that off. A key is sent as it is. Transformations apply when a value is received. The schema must be
+ * synchronous.
  */
 export function json<T = unknown>(): Serde<T>
 export function json<S extends StandardSchema>(schema: S, options?: JsonOptions): Serde<SchemaOutput<S>, SchemaInput<S>>

@@ -30,7 +30,7 @@ export function readParsed(schema: StandardSchema, parsed: unknown): SchemaResul
     result = validate(schema, root.value)
     if (result.issues === undefined) return result
   }
-  // Fewer issues mean that the dates were wanted, and that the others are the real ones.
+  // Fewer issues mean that the schema expects the revived values, so the remaining issues are the ones to report.
   return result.issues.length < first.issues.length ? result : first
 }
 

@@ -91,7 +91,7 @@ export class SchemaWriter {
       return reshape({ input, output: from }, { strips: false, fill })
     }
 
-    // A field that a transformation computes is no input, so the schema accepts any value for it.
+    // A field that a transformation computes is not an input, so the schema accepts any value for it.
     const isComputed = ['text', [[{}]]].every((wrong) => {
       const read = readBack(this.#schema, withField(output, wrong))
       return read !== UNREADABLE && !isSameValue(withField(read), withField(output, wrong))

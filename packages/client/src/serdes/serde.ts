@@ -4,7 +4,7 @@ import { ErrorCode, type RecordHeader } from '@odradek/protocol'
 import { KafkaError } from '../errors.ts'
 import { aKind } from '../options.ts'
 
-/** Text is written as UTF-8, which saves a buffer. */
+/** Strings are written as UTF-8, which saves a buffer. */
 export type Serialized = Uint8Array | string
 
 export interface Serializer<T> {
@@ -20,7 +20,10 @@ export interface Deserializer<T> {
    * reason.
    */
   load?(bytes: Buffer, topic: string, part?: 'key' | 'value'): Promise<void> | undefined
-  /** The bytes for `deserialize` and `load`, if headers of the record belong to them, as a schema id may. */
+  /**
+   * Returns the bytes to pass to `deserialize` and `load`, for formats that keep data such as a schema id in record
+   * headers.
+   */
   withHeaders?(bytes: Buffer, headers: readonly RecordHeader[], part: 'key' | 'value'): Buffer
 }
 

@@ -1,8 +1,8 @@
 // KIP-714: the cluster requests certain metrics of this client at an interval; the client sends them, and once more
 // when it closes.
 //
-// The user never notices it: it uses existing connections, does nothing with brokers that do not offer the API, and
-// tries again after an interval when something fails.
+// It uses existing connections, does nothing with brokers that do not offer the API, and tries again after an interval
+// when something fails.
 import { type Uuid, ZERO_UUID } from '@odradek/base'
 import {
   ApiKey,

@@ -1,5 +1,5 @@
-// The ends of back-offs. Each ring makes its owner look at all partitions, so back-offs that end at about the same time
-// share one timer.
+// Timers for retry backoffs. Each expiry makes the owner scan all partitions, so backoffs that end at about the same
+// time share one timer.
 import type { TimerHandle, World } from '@odradek/world'
 
 const GRAIN_MS = 10
@@ -14,7 +14,7 @@ export class Alarms {
     this.#ring = ring
   }
 
-  /** Returns the end of the wait, monotonic ms. The alarm rings shortly after it. */
+  /** Returns the monotonic time at which the backoff ends, in ms. The timer fires shortly afterwards. */
   after(waitMs: number): number {
     const now = this.#world.clock.monotonicMs()
     const ringAtMs = Math.ceil((now + waitMs + 1) / GRAIN_MS) * GRAIN_MS

@@ -181,7 +181,7 @@ export class FetchedRecords {
       this.batchLastOffset = Number.POSITIVE_INFINITY
       const batch = nextBatch(this.#bytes, this.#position, this.#bytes.length)
       if (batch === undefined) {
-        // Brokers cut the response at its size limit.
+        // Brokers truncate the response at its size limit.
         this.#position = this.#bytes.length
         return false
       }

@@ -130,7 +130,7 @@ const SHORTEST_WAIT_MS = 2
 /** A broker's timers are not exact enough to tell whether it has waited for less than this. */
 const NOTICEABLE_WAIT_MS = 10
 const IDLE_RESPONSES = 5
-/** A failed disk causes fewer, until another replica leads. */
+/** A failed disk causes fewer errors than this before another replica becomes the leader. */
 const READ_FAILURES_TO_WARN = 10
 /** The first Fetch version that names topics by id. */
 const TOPIC_ID_VERSION = 13
@@ -439,7 +439,7 @@ export class Fetcher {
     const hints: LeaderHint[] = []
     const topicNames = node.session.topicNames()
     for (const { topic, topicId, partitions } of response.responses) {
-      // Brokers before 3.1 support topic ids, but answer with names.
+      // Brokers before 3.1 support topic ids, but respond with names.
       const name = topic === '' ? topicNames.get(topicId as Uuid) : topic
       if (name === undefined) continue
 
@@ -576,7 +576,7 @@ export class Fetcher {
     if (failure.code === 'PROTOCOL_VIOLATION' || failure.code === 'UNSUPPORTED_VERSION') this.#options.onError(failure)
   }
 
-  /** The time at which a back-off ends. An alarm fetches again then. */
+  /** Returns the time at which the backoff ends, and schedules a fetch for that time. */
   #backOff(failures: number): number {
     const { backoff, world } = this.#options.cluster
     return this.#alarms.after(backoffMs(backoff, failures, world))
@@ -587,7 +587,7 @@ function createNodeFetch(): NodeFetch {
   return { session: new FetchSession(), isBusy: false, failures: 0, idleResponses: 0, retryAtMs: 0 }
 }
 
-/** Moves the position behind what was read. Data without records, such as markers, counts as skipped. */
+/** Moves the position past what was read. Data without records, such as markers, counts as skipped. */
 function advancePosition({ state, nextOffset, lastEpoch }: FetchedRecords, recordCount: number): void {
   const { offset, epoch } = state.position
   if (recordCount > 0) state.skippedFrom = undefined

@@ -75,7 +75,7 @@ export class PartitionState {
   readonly unfinished = new UnfinishedOffsets()
   /** Notifies the stream that reads this partition of each `record.ack()`. */
   onAck: ((offset: number) => void) | undefined
-  /** The time since which a forced jump has been waiting. */
+  /** The time since which a forced offset reset has been pending. */
   #jumpDueMs: number | undefined
 
   constructor(topic: string, partition: number) {
@@ -125,7 +125,7 @@ export class PartitionState {
   }
 
   /**
-   * A jump of the position that the log forces waits for delivered and unfinished records, but only for a limited time,
+   * An offset reset that the log forces waits for delivered and unfinished records, but only for a limited time,
    * because finishing them may depend on further records.
    */
   waitsForWork(now: number): boolean {

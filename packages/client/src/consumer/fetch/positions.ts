@@ -53,8 +53,8 @@ export class Positions {
   }
 
   /**
-   * Waits briefly for the partitions whose start is still asked for while others have theirs; undefined without any. A
-   * commit without them would leave their start to the next consumer, which may begin at their end.
+   * Waits briefly for pending offset resets while other partitions already have a position. Returns undefined if there
+   * are none. A commit that omits those partitions would let the next consumer start at their end.
    */
   lateResets(timeoutMs = Infinity): Promise<unknown> | undefined {
     const { states, cluster } = this.#options
@@ -265,8 +265,8 @@ export class Positions {
         if (isLatest) this.#retryLater([state])
       } else {
         state.seek(found.offset, found.leaderEpoch ?? -1)
-        // The topic may be created again before the first fetch. An id that was outdated already leads to the start
-        // of the new topic too, which a seek to its end does not want.
+        // The topic may be recreated before the first fetch. A stale id also resets the position to the start of the
+        // new topic, which would be wrong after a seek to the end.
         if (!isSeekToEnd) state.topicId = topics.get(state.topic)?.topicId
       }
     }
@@ -322,7 +322,7 @@ export class Positions {
       response = await cluster.attempt(leader, OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse, body, bounds)
     } catch (error) {
       if (toKafkaError(error).errorCode === ErrorCode.UNSUPPORTED_VERSION) {
-        // Brokers before 2.3 tell the end of an epoch only to other brokers, so the positions stay unchecked, as in
+        // Brokers before 2.3 report the end of an epoch only to other brokers, so the positions stay unchecked, as in
         // Java's client.
         for (const state of states) {
           if (state.phase !== 'validating' || state.version !== versions.get(state)) continue

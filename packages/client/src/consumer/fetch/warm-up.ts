@@ -32,7 +32,7 @@ export function warmUp(
   return first === undefined ? undefined : settleAll(first, loads)
 }
 
-/** Loads for a retry what an earlier load has failed to get. Never rejects. */
+/** Before a retry, loads the schemas that previously failed to load. Never rejects. */
 export async function loadAgain(world: World, record: ConsumerRecord<unknown, unknown>): Promise<void> {
   const { key, value, topic } = readSource(record)
   const loads = [loadOne(key, record, 'key', topic), loadOne(value, record, 'value', topic)]
@@ -85,8 +85,8 @@ async function settleAll(first: Promise<void>, loads: Iterable<Promise<void>>): 
 }
 
 /**
- * Waits until the data is loaded, the time is over or the poll has to end. It never rejects, because the records were
- * already taken.
+ * Waits until the data is loaded, the timeout expires or the poll has to end. It never rejects, because the records
+ * were already taken.
  */
 export async function untilLoaded(
   loading: Promise<void>,

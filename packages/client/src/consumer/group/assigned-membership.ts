@@ -44,7 +44,7 @@ interface HeartbeatResponse {
 }
 
 const FIRST_INTERVAL_MS = 5000
-/** A living member hands partitions over within two heartbeats, each 5 s by default. */
+/** A live member hands partitions over within two heartbeats, each 5 s by default. */
 const SLOW_ASSIGNMENT_MS = 12_000
 
 export abstract class AssignedMembership<Target, TResponse extends HeartbeatResponse> implements Membership {
@@ -52,7 +52,7 @@ export abstract class AssignedMembership<Target, TResponse extends HeartbeatResp
   readonly kind = 'consumer'
   readonly watchedTopics: readonly string[] = []
   protected abstract readonly member: AssignedMember<Target, TResponse>
-  /** The words for this type of groups in the error about a cluster without it. */
+  /** The name of this group type, for the error that the cluster does not support it. */
   protected abstract readonly groupsName: string
   protected readonly memberId: string
   protected readonly coordinator: { readonly coordinator: string; readonly type: 'group' }
@@ -68,7 +68,7 @@ export abstract class AssignedMembership<Target, TResponse extends HeartbeatResp
    */
   readonly #standInResponses: (TResponse | undefined)[] = []
   #isBeating = false
-  /** When to warn that the first partitions have not come; Infinity after them, or after the warning. */
+  /** When to warn that the first partitions have not arrived; Infinity after them, or after the warning. */
   #warnAtMs: number | undefined
 
   constructor(options: AssignedMembershipOptions, groupInstanceId: string | null, response: MessageCodec<TResponse>) {

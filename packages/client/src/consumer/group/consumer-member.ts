@@ -27,7 +27,7 @@ export type HeartbeatVerdict =
   | { readonly kind: 'fenced' }
   | { readonly kind: 'fatal'; readonly error: KafkaError }
 
-/** A request that the member gave up may still reach the coordinator during this many heartbeats. */
+/** An abandoned request may still reach the coordinator during this many heartbeats. */
 export const DOUBTFUL_BEATS = 32
 
 export class ConsumerMember {
@@ -47,7 +47,10 @@ export class ConsumerMember {
    * heartbeat.
    */
   #isResponseLost = false
-  /** These heartbeats are full too, because a change may have gone into the response to such a late request. */
+  /**
+   * The number of further full heartbeats to send, because the response to an abandoned request may have contained a
+   * change.
+   */
   #doubtfulBeats = 0
   #lastAssignment: string | undefined
   #sentEpoch = 0
@@ -110,7 +113,7 @@ export class ConsumerMember {
     // A commit has shown that the member was fenced meanwhile: this response belongs to its earlier membership.
     if (this.#sentEpoch !== this.memberEpoch) return { kind: 'ok' }
 
-    // The response to a full heartbeat has the assignment, also when that has not changed.
+    // The response to a full heartbeat has the assignment, even if that has not changed.
     const mayRepeatAssignment = this.#isResponseLost || this.#doubtfulBeats > 0
     this.#isResponseLost = false
 

@@ -47,7 +47,7 @@ const unknownTopic: ReadonlySet<number> = new Set([
   ErrorCode.INCONSISTENT_TOPIC_ID
 ])
 
-/** How long a request may still arrive after its connection has ended, as a multiple of request.timeout.ms. */
+/** How long a request may still arrive after its connection has closed, as a multiple of request.timeout.ms. */
 const DOUBT_TIMES = 2
 
 const fenced: ReadonlySet<number> = new Set([
@@ -205,7 +205,7 @@ export class OffsetStore {
     signal: AbortSignal
   ): Promise<OffsetCommitResponse> {
     const { cluster, groupId } = this.#options
-    // A deleted topic keeps its id here, so that the broker refuses its offsets also if it has just been created again.
+    // A deleted topic keeps its id here, so that the broker refuses its offsets even if it has just been recreated.
     const ownIds = new Map(offsets.map(({ topic, topicId }) => [topic, topicId]))
     const ids = topicIds(offsets, (topic) => cluster.topicId(topic) ?? ownIds.get(topic))
     const topics = byTopic(offsets).map(([name, list]) => ({

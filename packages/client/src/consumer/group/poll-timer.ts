@@ -1,4 +1,4 @@
-// max.poll.interval.ms. A poll only notes its time, because a new timer for each would cost as much as many records.
+// max.poll.interval.ms. A poll only records its time, because a new timer for each would cost as much as many records.
 import type { TimerHandle, World } from '@odradek/world'
 
 export class PollTimer {

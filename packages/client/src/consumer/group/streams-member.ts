@@ -38,10 +38,13 @@ export class StreamsMember {
   #owned = nothing
   #isOwnedSent = true
   #isResponseLost = false
-  /** The member joins once more after these, because tasks may have gone into the response to a late request. */
+  /**
+   * The member rejoins after this many heartbeats, because the response to an abandoned request may have contained
+   * tasks.
+   */
   #doubtfulBeats = 0
   #lostEpoch = 0
-  /** Grows when the member is fenced: responses to earlier requests are about a membership that is over. */
+  /** Incremented when the member is fenced, so that responses for the previous membership are ignored. */
   #life = 0
   #sentLife = 0
   #sentOwned = nothing

@@ -1,6 +1,4 @@
-/**
- * A queue whose items refer to the next one, so it allocates nothing. An item is in one chain at most, and only once.
- */
+/** An intrusive linked queue, which allocates nothing. An item can be in only one queue, and only once. */
 export class Chain<T extends { next: T | undefined }> {
   first: T | undefined
   last: T | undefined

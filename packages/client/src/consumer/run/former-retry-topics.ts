@@ -1,7 +1,8 @@
-// Finds the retry topics in which a run with other options has left records of the group: one with more delays, with
-// other names, or with retry topics at all. The run then reads them too, until none waits there.
+// Finds retry topics that still hold records for this group from a run with different retry options. The current run
+// reads them too, until they are drained.
 //
-// The group's offsets name the candidates, and the next record of each shows whether it is a retry topic, and of what.
+// The candidates are the topics in which the group has committed offsets. The next record of each shows whether it is a
+// retry topic, and for which original topic.
 import { FetchRequest, FetchResponse } from '@odradek/protocol'
 import type { Cluster } from '../../network/cluster.ts'
 import { sleep } from '../../network/retry.ts'
@@ -26,7 +27,9 @@ const CHECK_INTERVAL_MS = 30_000
 /** The last version of Fetch that names topics. */
 const BY_NAME = 12
 
-/** Looks at once, and then regularly until `running` settles: the other run may come and go beside this one. */
+/**
+ * Checks immediately, then periodically until `running` settles, because the other run may be active at the same time.
+ */
 export async function withFormerRetryTopics(running: Promise<void>, watch: Watch): Promise<void> {
   const stop = new AbortController()
   void keepLooking(watch, stop.signal)
@@ -41,13 +44,13 @@ export async function withFormerRetryTopics(running: Promise<void>, watch: Watch
 async function keepLooking(watch: Watch, signal: AbortSignal): Promise<void> {
   const ordinary = new Set<string>()
   while (!signal.aborted) {
-    // A check that fails, as in an outage, is made up for by the next one.
+    // A failed check, for example during an outage, is retried at the next interval.
     if (watch.subscriber.isAutomatic) await look(watch, ordinary, signal).catch(() => {})
     await sleep(watch.cluster.world, CHECK_INTERVAL_MS, signal).catch(() => {})
   }
 }
 
-/** `ordinary` has the topics that have turned out to be no retry topics. */
+/** `ordinary` caches the topics that are known not to be retry topics. */
 async function look(watch: Watch, ordinary: Set<string>, signal: AbortSignal): Promise<void> {
   const { cluster, subscriber, retries } = watch
   const offsets = await watch.listGroupOffsets(signal)

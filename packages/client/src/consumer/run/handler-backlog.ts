@@ -1,7 +1,6 @@
 // How many records of each partition may wait for a handler. The partitions that have waiting records share one limit
-// equally, and a further one gets its share at once, so a partition that is stuck keeps no other from its handlers. The
-// earlier ones keep what they have, so n partitions exceed the limit by a factor of at most 1 + ln n, or have SHARE_MIN
-// each.
+// equally, and a new one gets its share immediately, so a stuck partition cannot starve the others. The earlier ones
+// keep what they have, so n partitions exceed the limit by a factor of at most 1 + ln n, or have SHARE_MIN each.
 import type { PartitionState } from '../fetch/partition-state.ts'
 
 /** A poll looks at all partitions, which would cost too much for single records. */
@@ -27,8 +26,8 @@ export class HandlerBacklog {
   }
 
   /**
-   * The room of each partition in one poll. A share is refilled when it is half empty, or quick handlers would cause a
-   * poll for every few records. `isUrgent`: a further record may have work for an idle handler.
+   * The free capacity of each partition in one poll. A share is refilled when it is half empty, or quick handlers would
+   * cause a poll for every few records. `isUrgent`: a further record may have work for an idle handler.
    */
   rooms(isUrgent: boolean): (state: PartitionState) => number {
     const added = new Set<PartitionState>()
@@ -42,7 +41,7 @@ export class HandlerBacklog {
     return state.waitingCount <= this.#share(0) / 2
   }
 
-  /** Records that wait beside an idle handler cannot be taken. */
+  /** If a handler is idle, the partitions that still have waiting records are blocked. */
   markBlocked(hasIdleHandler: boolean): void {
     for (const state of this.#waiting) state.isBlocked = hasIdleHandler
   }

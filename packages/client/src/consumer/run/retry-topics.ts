@@ -316,7 +316,7 @@ export class RetryTopicsRun {
     this.#checked.add(topic)
   }
 
-  /** Undefined if they cannot be read, as without the right DescribeConfigs. */
+  /** Undefined if the settings cannot be read, for example without the DescribeConfigs permission. */
   async #readSettings(name: string, signal?: AbortSignal): Promise<ReadonlyMap<string, ConfigEntry> | undefined> {
     const { values } = await describeConfigs(this.#cluster, [{ type: 'TOPIC', name }], { signal }).outcomes()
     return [...values.values()][0]?.entries

@@ -12,13 +12,13 @@ export interface RetryPolicy {
 
 export interface RetryTopicsOptions {
   /**
-   * The delay of the records in each retry topic, ms. A partition of a retry topic waits until its first record is due,
-   * while others continue. A group without offsets there reads it from the start.
+   * The delay of each retry topic, in ms. A retry partition waits until its next record is due, while other partitions
+   * continue. A group with no committed offset reads it from the beginning.
    */
   readonly delaysMs: readonly number[]
-  /** Name of the retry topic of `topic`; `attempt` is from 1. Default `${topic}.retry.${attempt}`. */
+  /** Name of the retry topic of `topic`; `attempt` starts at 1. Default `${topic}.retry.${attempt}`. */
   readonly topic?: (topic: string, attempt: number) => string
-  /** Creates missing topics with the partitions and replicas of `topic`. Default false. */
+  /** Creates missing topics with the partition count and replication factor of `topic`. Default false. */
   readonly create?: boolean
 }
 
@@ -26,7 +26,7 @@ export type RetryTopics = Required<RetryTopicsOptions>
 
 /** The next step for a record whose handler has failed. */
 export interface HandlerFailure {
-  /** The number of the failed attempt, from 1. */
+  /** The number of the failed attempt, starting at 1. */
   readonly attempt: number
   readonly next: 'retry' | 'retryTopic' | 'deadLetter'
   /** The retry or dead letter topic that now contains the record. */
@@ -37,21 +37,22 @@ export interface RunOptions {
   /** Ends the run without an error. */
   readonly signal?: AbortSignal
   /**
-   * `{ by: 'key' | 'partition', max }`. Default: by partition, 1 at a time. At the end of a run by key, records that
-   * precede finished ones are handled first, so that no finished record is delivered again.
+   * `{ by: 'key' | 'partition', max }`. Default: by partition, 1 at a time. When a run by key stops, it first handles
+   * the records that precede finished ones, so that no finished record is delivered again.
    */
   readonly concurrency?: { readonly by: 'key' | 'partition'; readonly max: number }
   /**
-   * Retries in place (`backoff`) keep the order; `retryTopics` do not block other records. A `PermanentError` skips
-   * them. A copy in a retry topic keeps key, value and headers, and gets the headers `retry.original.topic`,
-   * `.partition`, `.offset`, `.timestamp`, `retry.topic`, `retry.group.id`, `retry.attempt`, `retry.due.ms`,
-   * `retry.error.name` and `retry.error.message` (up to 1,000 characters).
+   * `backoff()` retries in place, which preserves order. `retryTopics()` retries without blocking other records. A
+   * `PermanentError` skips all retries. A copy in a retry topic keeps key, value and headers, and gets the headers
+   * `retry.original.topic`, `.partition`, `.offset`, `.timestamp`, `retry.topic`, `retry.group.id`, `retry.attempt`,
+   * `retry.due.ms`, `retry.error.name` and `retry.error.message` (up to 1,000 characters).
    */
   readonly retry?: RetryPolicy | RetryTopics
   /**
-   * The topic for records that fail finally. They get the time of the failure and the headers `dlq.original.topic`,
-   * `.partition`, `.offset`, `.timestamp`, `dlq.group.id`, `dlq.attempts`, `dlq.error.name` and `dlq.error.message`,
-   * which name the original also after retry topics.
+   * The dead letter topic, for records that have no retries left. A dead letter has the time of the failure as its
+   * timestamp, and the headers `dlq.original.topic`, `.partition`, `.offset`, `.timestamp`, `dlq.group.id`,
+   * `dlq.attempts`, `dlq.error.name` and `dlq.error.message`. The headers identify the original record even if it has
+   * passed through retry topics.
    */
   readonly deadLetter?: string | { readonly name: string }
   /**
@@ -60,13 +61,13 @@ export interface RunOptions {
    */
   readonly onFailure?: (error: unknown, record: ConsumerRecord<unknown, unknown>, failure: HandlerFailure) => void
   /**
-   * `onAssigned`, `onRevoked` and `onLost` are awaited. One that throws fails its poll once, and the rebalance
-   * continues; during `close` the error is only logged.
+   * `onAssigned`, `onRevoked` and `onLost` are awaited. If one throws, the current poll fails and the rebalance
+   * continues. During `close` the error is only logged.
    */
   readonly listener?: RebalanceListener
   /**
-   * The time limit for the end of the run, ms: running handlers, the last commit, leaving the group. When handlers take
-   * longer it rejects, and their records remain uncommitted. Default 9 000.
+   * The graceful shutdown timeout in ms, which covers running handlers, the final commit and leaving the group. If
+   * handlers take longer, `run` rejects and their records stay uncommitted. Default 9,000.
    */
   readonly endTimeoutMs?: number
 }

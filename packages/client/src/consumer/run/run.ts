@@ -1,6 +1,6 @@
 // Runs handlers concurrently and in order within a lane, which is a partition or a key. A record is finished when its
-// handler has succeeded or its dead letter is written; commits never skip an unfinished record. A record that fails
-// finally without a dead letter topic ends the run with its error, uncommitted.
+// handler has succeeded or its dead letter is written; commits never skip an unfinished record. A record that exhausts
+// its retries without a dead letter topic ends the run with its error, uncommitted.
 
 import { exactBackoffMs, warnOfNames, warnProcess } from '@odradek/world'
 import { closedError, timedOut } from '../../errors.ts'
@@ -27,12 +27,14 @@ export interface HandlerContext {
 
 export type Handler<K, V> = (record: ConsumerRecord<K, V>, context: HandlerContext) => unknown
 
-/** Doubled for each retry, up to the maximum. */
+/**
+ * A retry policy with exponential backoff: the delay starts at `initialMs` and doubles with each retry, up to `maxMs`.
+ */
 export function backoff(retries: number, options: { initialMs?: number; maxMs?: number } = {}): RetryPolicy {
   warnOfNames('backoff()', options, ['initialMs', 'maxMs'])
   if (typeof options !== 'object') warnProcess(`backoff() takes { initialMs, maxMs }, and ignores ${options}`)
 
-  // Values from a file or the environment: null is not set, and an empty text would count as 0.
+  // Values from a file or the environment: null is not set, and an empty string would count as 0.
   const initialMs = options.initialMs ?? 100
   const maxMs = options.maxMs ?? Math.max(10_000, initialMs)
   if (![initialMs, maxMs].every((ms) => Number.parseFloat(String(ms)) >= 0 && ms >= 0)) {

@@ -16,8 +16,8 @@ export interface StreamOptions {
   /** Ends the loop without an error. */
   readonly signal?: AbortSignal
   /**
-   * `manual`: only `record.ack()` finishes a record. Use it with `toReadable()` and `toReadableStream()` of the stream,
-   * which feed streams of Node and the web.
+   * With `manual`, only `record.ack()` marks a record as finished. `toReadable()` and `toReadableStream()` require it,
+   * because Node and web streams read ahead.
    */
   readonly ack?: 'auto' | 'manual'
   /** As for `run`. */
@@ -83,7 +83,10 @@ export class RecordStream<K = Buffer, V = Buffer>
     return { done: true, value: undefined }
   }
 
-  /** For pipelines of Node, which read ahead: use `ack: 'manual'` and `record.ack()` when a record is finished. */
+  /**
+   * Returns a Node `Readable`. Pipelines read ahead, so use `ack: 'manual'` and call `record.ack()` after processing
+   * each record.
+   */
   toReadable(): Readable {
     this.#requireManual()
     return Readable.from(this)

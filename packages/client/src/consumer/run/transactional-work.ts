@@ -19,7 +19,7 @@ export interface ConsumeTransaction<K, V> extends Pick<Transaction, 'send' | 'se
 export interface ConsumeTransactionOptions extends PollOptions {
   /**
    * The transactional id of the producer that is created for the consumer. A stable id immediately ends transactions
-   * that a crash left open. Default: a new one.
+   * that a crash left open. Default: a generated id.
    */
   readonly transactionalId?: string
   /** The number of retries after temporary errors. Default 10. */

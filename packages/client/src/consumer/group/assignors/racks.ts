@@ -50,7 +50,7 @@ export class Racks {
     return partitions.toSorted((a, b) => near(a) - near(b))
   }
 
-  /** The next nearby member after `first`, in a circle; -1 without one. */
+  /** The next nearby member after `first`, wrapping around; -1 without one. */
   nextNear(partition: TopicPartition, members: readonly string[], first: number): number {
     for (let step = 0; step < members.length; step++) {
       const at = (first + step) % members.length

@@ -38,7 +38,10 @@ export interface ConsumerAssignor {
   readonly protocols?: readonly RebalanceProtocol[]
   /** Sent with the subscription of this member. */
   userData?(topics: readonly string[]): Buffer | null
-  /** Asked at each join, for a session longer than `session.timeout.ms`. At most `max.poll.interval.ms` is granted. */
+  /**
+   * Called before each join to request a session timeout above `session.timeout.ms`. The result is capped at
+   * `max.poll.interval.ms`.
+   */
   sessionTimeoutMs?(): number
   assign(input: AssignorInput): ReadonlyMap<string, MemberAssignment> | Promise<ReadonlyMap<string, MemberAssignment>>
   onAssignment?(assignment: MemberAssignment, generationId: number): void
