@@ -31,7 +31,7 @@ import { idInHeaders, isOtherTopic, knownId, topicIdHeaders, type WithTopicId } 
 const POLL_MS = 200
 /** A partition without a leader delays the checkpoints of the others by this much. */
 const END_OFFSETS_MS = 5000
-/** The source counts as lost when a translation has not succeeded for this long. */
+/** The source counts as unavailable when a translation has not succeeded for this long. */
 const SOURCE_LOST_MS = 5000
 
 type Checkpoint = PlainCheckpoint & WithTopicId & GroupRef
@@ -74,8 +74,8 @@ export function mirrorCheckpoints(world: World, version: string): SourceConnecto
 }
 
 /**
- * Applies the last checkpoints while the source is lost. It runs beside the task, whose requests wait for their
- * timeouts then.
+ * Applies the last checkpoints while the source is unavailable. It runs concurrently with the task, which is then
+ * blocked on request timeouts.
  */
 async function syncWithoutSource(
   world: World,
@@ -134,7 +134,10 @@ export class Groups {
   #poller: Poller | undefined
   #reader: LogReader | undefined
   #groups: GroupRef[] | undefined
-  /** The last translation. Stored checkpoints stand in only before the first, because those of deleted groups stay. */
+  /**
+   * The last translation. Stored checkpoints are used only until the first one, because they still include deleted
+   * groups.
+   */
   #latest: readonly Checkpoint[] | undefined
 
   constructor(world: World, pair: Pair, log: SourceContext['log']) {
@@ -168,7 +171,7 @@ export class Groups {
     this.#poller = new Poller(this.#world, consumer, this.#log)
   }
 
-  /** A foreign record stays in a compacted topic, and would end the task at every start. */
+  /** A foreign record stays in a compacted topic, and would fail the task at every startup. */
   #parse(record: ConsumerRecord, use: (bytes: KeyAndValue, topicId: string | undefined) => void): void {
     const { topic, offset, rawKey, rawValue } = record
     try {
@@ -220,7 +223,8 @@ export class Groups {
 
   async #translate(groups: readonly GroupRef[]): Promise<Checkpoint[]> {
     const { values, errors } = await readGroupProgress(this.#source, groups, this.#isCopied)
-    // The ids are read after the offsets, so that an offset in a new topic never meets the id of the deleted one.
+    // The ids are read after the offsets, so that an offset in a new topic is never paired with the id of the deleted
+    // one.
     const topics = await this.#source.listTopics()
     const checkpoints: Checkpoint[] = []
     const unpaired: SourcePosition[] = []
@@ -261,7 +265,7 @@ export class Groups {
   }
 
   /**
-   * A group with no record before its offset belongs at the start of the copy, which needs no pair. This covers empty
+   * A group with no record before its offset belongs at the start of the copy, which needs no sync. This covers empty
    * partitions. The end of the copy would be wrong, because producers may already have moved there.
    */
   async #translateUnpaired(positions: readonly SourcePosition[]): Promise<Checkpoint[]> {
@@ -300,8 +304,8 @@ export class Groups {
   }
 
   /**
-   * The checkpoints to publish. Translations get coarser as pairs are dropped, so a checkpoint only goes back with its
-   * group or topic.
+   * The checkpoints to publish. Translations get coarser as offset syncs are dropped, so a checkpoint moves backwards
+   * only if its group or topic does.
    */
   changed(checkpoints: readonly Checkpoint[]): Checkpoint[] {
     return checkpoints.filter((checkpoint) => {

@@ -1,4 +1,4 @@
-// Notices copies that take no records. The producer waits without a word for a topic or partition that was deleted.
+// Detects stalled target topics. The producer waits silently for a topic or partition that was deleted.
 
 import { topicPartitionKey } from '@odradek/base'
 import type { ConnectObject, SourceRecord } from '@odradek/connect'

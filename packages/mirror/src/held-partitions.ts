@@ -1,6 +1,6 @@
-// A partition with a refused record waits, and is read again from there, while the others are copied. A broker refuses
-// a whole batch, and later batches may pass, so each try begins with one record and doubles: repeated tries add no
-// duplicates.
+// Pauses a partition whose record was rejected, and retries from that offset while other partitions are replicated. A
+// broker rejects a whole batch but may accept later ones, so retries start with one record and double the count.
+// Repeated attempts therefore add no duplicates.
 
 import { topicPartitionKey } from '@odradek/base'
 import type { Consumer, TopicPartition } from '@odradek/client'
@@ -16,11 +16,11 @@ const DELIVERY_MS = 30_000
 type Reader = Pick<Consumer, 'pause' | 'resume' | 'seek'>
 
 interface Hold extends TopicPartition {
-  /** The offset that the next try begins with. */
+  /** The offset that the next attempt begins with. */
   next: number
   /** The last refused offset. The hold ends after it. */
   last: number
-  /** The number of records of the next try. */
+  /** The number of records of the next attempt. */
   count: number
   /** Undefined while the partition is read. */
   dueMs: number | undefined
@@ -91,7 +91,8 @@ export class HeldPartitions {
   }
 
   /**
-   * The records of a poll that may be sent. Each try is a batch, because a refusal aborts the transaction of its batch.
+   * The records of a poll that may be sent. Each attempt is a batch, because a refusal aborts the transaction of its
+   * batch.
    */
   admit(records: SourceRecord[]): SourceRecord[][] {
     if (this.#holds.size === 0) return [records]

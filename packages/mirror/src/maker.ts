@@ -40,9 +40,9 @@ const LOGGER = 'org.apache.kafka.connect.mirror.MirrorMaker'
 export interface Route {
   readonly source: string
   readonly target: string
-  /** The settings of each connector of the route. */
+  /** The settings of each connector of the flow. */
   readonly settings: Settings
-  /** A disabled route only transfers heartbeats. */
+  /** A disabled flow only transfers heartbeats. */
   readonly isEnabled: boolean
 }
 
@@ -50,7 +50,7 @@ export function mirrorConnectors(world: World, version: string): Connector[] {
   return [mirrorSource(world, version), mirrorCheckpoints(world, version), mirrorHeartbeats(world, version)]
 }
 
-/** The routes for records and heartbeats. */
+/** The flows for records and heartbeats. */
 export function parseRoutes(properties: Settings): Route[] {
   const clusters = list(properties.clusters)
   if (clusters.length < 2) throw new ConfigError('clusters: list the clusters, separated by commas')
@@ -76,14 +76,14 @@ export function parseRoutes(properties: Settings): Route[] {
 }
 
 /**
- * Java's MirrorMaker runs without a flow whose setting is `false # comment`. Any other text may have been meant to
+ * Java's MirrorMaker runs without a flow whose setting is `false # comment`. Any other value may have been meant to
  * enable it.
  */
 function isOn(settings: Settings, name: string, byDefault: boolean): boolean {
   return !/^(false\b|$)/i.test(settings[name]?.trim() ?? '-') && flag(settings, name, byDefault)
 }
 
-/** Settings of a route override general ones. */
+/** Settings of a flow override general ones. */
 function flowSettings(properties: Settings, clusters: readonly string[], source: string, target: string): Settings {
   const general = Object.entries(properties).filter(
     ([name]) => !name.includes('->') && !clusters.some((cluster) => name.startsWith(`${cluster}.`))
@@ -152,14 +152,14 @@ export class MirrorMaker {
   }
 
   /**
-   * Resolves with the reason when a worker can no longer be part of its group, or a task of this process has failed for
-   * good.
+   * Resolves with the reason when a worker can no longer be part of its group, or a task of this process has failed
+   * permanently.
    */
   failure(): Promise<Error | undefined> {
     return Promise.race([this.#failed.promise, ...this.#workers.map(({ herder }) => herder.ended)])
   }
 
-  /** The state of each connector, by route. */
+  /** The state of each connector, by flow. */
   status(): { route: string; connector: string; state: string; error?: string }[] {
     return this.#workers.flatMap(({ route: { source, target }, herder }) =>
       herder.names.map((name) => {
@@ -250,7 +250,7 @@ export class MirrorMaker {
   }
 
   /**
-   * The process that leads a route writes its connectors when their settings have changed, and removes disabled ones.
+   * The process that leads a flow writes its connectors when their settings have changed, and removes disabled ones.
    */
   async #configure(herder: DistributedHerder, { source, target, settings, isEnabled }: Route): Promise<void> {
     const resolved = this.#resolve(settings)
@@ -285,7 +285,7 @@ export class MirrorMaker {
   }
 }
 
-/** A flow that has run with such settings goes on, with their warnings. */
+/** Only a new flow is rejected for such settings. One that has already run continues, with warnings. */
 async function refuseIfNew(kafka: Kafka, { source, target, settings }: Route, configTopic: string): Promise<void> {
   const refusals = findRefusals(settings)
   if (refusals.length === 0) return

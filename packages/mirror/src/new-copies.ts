@@ -51,7 +51,7 @@ export class NewCopies {
     return topics.map(([topic]) => topic).filter((topic) => !used.has(this.#pair.copyName(topic)))
   }
 
-  /** Returns the topics that met a temporary error. */
+  /** Returns the topics that had a retriable error. */
   async #addOverrides(topics: readonly string[]): Promise<string[]> {
     const copyName = (topic: string) => this.#pair.copyName(topic)
     const sources = await readTopicFacts(this.#source, topics)

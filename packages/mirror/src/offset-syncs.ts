@@ -1,5 +1,6 @@
-// Translates offsets of a topic to offsets of its copy. Only some pairs of offsets are stored, and an offset between
-// two pairs is translated by the earlier one, so a consumer that fails over may read records again but misses none.
+// Translates offsets of a topic to offsets of its copy. An offset sync pairs a source offset with its target offset.
+// Only some syncs are stored, and an offset between two is translated by the earlier one, so a consumer that fails over
+// may read records again but misses none.
 
 import { topicPartitionKey } from '@odradek/base'
 import type { OffsetSync } from './formats.ts'
@@ -7,7 +8,7 @@ import { isOtherTopic, type WithTopicId } from './topic-ids.ts'
 
 const SYNCS_MAX = 64
 
-/** Translates an offset with a pair at or before it. */
+/** Translates an offset with a offset sync at or before it. */
 export function translateWith(sync: OffsetSync, upstream: number): number {
   return sync.upstreamOffset === upstream ? sync.downstreamOffset : sync.downstreamOffset + 1
 }
@@ -19,7 +20,8 @@ export class OffsetSyncs {
   add(sync: OffsetSync & WithTopicId): void {
     const name = topicPartitionKey(sync)
     const known = this.#ofTopic(name, sync.topicId)
-    // Offsets go back when records are copied again, and when the copy or a topic without an id was created again.
+    // Offsets decrease when records are replicated again, or when the target topic or a source topic without an id is
+    // recreated.
     const kept = known.filter(
       (old) => old.upstreamOffset < sync.upstreamOffset && old.downstreamOffset < sync.downstreamOffset
     )
@@ -39,7 +41,7 @@ export class OffsetSyncs {
     return sync && translateWith(sync, upstream)
   }
 
-  /** The pairs of a deleted topic say nothing about the topic that has its name now. */
+  /** The offset syncs of a deleted topic do not apply to a new topic with the same name. */
   #ofTopic(name: string, topicId: string | undefined): readonly (OffsetSync & WithTopicId)[] {
     const syncs = this.#syncs.get(name) ?? []
     return isOtherTopic(syncs[0]?.topicId, topicId) ? [] : syncs
@@ -47,8 +49,8 @@ export class OffsetSyncs {
 }
 
 /**
- * The pair whose removal matters least, by the number of records around it and its age. The first two and the last
- * always stay.
+ * The offset sync whose removal matters least, by the number of records around it and its age. The first two and the
+ * last always stay.
  */
 function mostCrowded(syncs: readonly OffsetSync[]): number {
   const newest = syncs[0].upstreamOffset
@@ -64,7 +66,7 @@ function mostCrowded(syncs: readonly OffsetSync[]): number {
   return found
 }
 
-/** Decides for one partition which delivered records become a pair. */
+/** Decides for one partition which delivered records produce an offset sync. */
 export class SyncPlan {
   readonly topicId: string | undefined
   readonly #lagMax: number
@@ -87,7 +89,7 @@ export class SyncPlan {
     return isDue
   }
 
-  /** The last delivered record, if it is in no pair yet. */
+  /** The last delivered record, if it has no offset sync yet. */
   takePending(): { upstream: number; downstream: number } | undefined {
     if (this.#last === undefined || this.#last.upstream === this.#synced?.upstream) return undefined
     this.#synced = this.#last

@@ -1,4 +1,4 @@
-// The source and the target cluster of a route: their clients and names, and the selection of topics and groups.
+// The source and the target cluster of a flow: their clients and names, and the selection of topics and groups.
 
 import { topicPartitionKey } from '@odradek/base'
 import {
@@ -54,7 +54,7 @@ export class Pair {
   readonly policy: ReplicationPolicy
   readonly sourceKafka: Kafka
   readonly targetKafka: Kafka
-  /** The cluster and the topic of the pairs of offsets. */
+  /** The cluster and the topic of the offset syncs. */
   readonly syncs: { readonly kafka: Kafka; readonly topic: string }
 
   constructor(world: World, settings: Settings) {
@@ -93,7 +93,7 @@ export class Pair {
   consumer(kafka: Kafka, fixed: ConsumerOptions = {}): Consumer {
     return kafka.consumer({
       'auto.offset.reset': 'earliest',
-      // A deleted topic would return otherwise.
+      // A deleted topic would otherwise be recreated.
       'allow.auto.create.topics': false,
       ...this.#clientSettings(kafka, 'consumer'),
       ...fixed,
@@ -173,7 +173,7 @@ export class Pair {
       const { errors } = await admin
         .createTopics([{ name, numPartitions: partitions, replicationFactor, configs }])
         .outcomes()
-      // Another process or task may have been first, also when this broker does not list the topic yet.
+      // Another process or task may have been first, even if this broker does not list the topic yet.
       for (const error of errors.values()) {
         if (error.code !== 'TOPIC_ALREADY_EXISTS') throw error
       }
@@ -232,7 +232,7 @@ export function unmatchedPatterns(settings: Settings, name: 'topics' | 'groups',
     try {
       return pattern !== '.*' && !names.some(selection({ [name]: pattern }, name))
     } catch {
-      // A comma inside a group or a repetition leaves parts that are no patterns by themselves.
+      // A comma inside a group or a repetition leaves parts that are not valid patterns by themselves.
       return false
     }
   })

@@ -31,7 +31,7 @@ export class Poller {
       if (options.signal.aborted) return []
       if (!(error instanceof KafkaError)) throw error
       this.#warn(error.message)
-      // An error that comes at once, each time, would keep the process busy.
+      // Back off, because an error that recurs immediately would cause a busy loop.
       if (this.#hasFailed) await sleep(this.#world, BACKOFF_MS, options.signal)
       this.#hasFailed = true
       return []

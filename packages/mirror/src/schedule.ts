@@ -1,5 +1,5 @@
-// Repeated work of a connector, with the settings NAME.enabled and NAME.interval.seconds. A failure is logged and the
-// work is repeated soon, because a task must outlive an outage of either cluster.
+// Periodic work of a connector, with the settings NAME.enabled and NAME.interval.seconds. A failure is logged and the
+// work is retried soon, because a task must outlive an outage of either cluster.
 
 import { KafkaError } from '@odradek/client'
 import { type Settings, type SourceContext, sleep } from '@odradek/connect'
@@ -18,7 +18,7 @@ export function isScheduled(settings: Settings, work: Work): boolean {
   return Number.isFinite(readIntervalMs(settings, work))
 }
 
-/** Repeats the start of a task while a cluster is away, until the task is stopped. */
+/** Retries a task's startup while a cluster is unavailable, until the task is stopped. */
 export async function untilStarted(
   world: World,
   { signal, log }: Pick<SourceContext, 'signal' | 'log'>,
@@ -54,7 +54,7 @@ export class Schedule {
     this.#nextMs.delete(work)
   }
 
-  /** The searches for topics and groups run once even when they are disabled. */
+  /** Topic and group discovery run once even if they are disabled. */
   async runIfDue<T>(work: Work, run: () => Promise<T>): Promise<T | undefined> {
     if (this.#clock.monotonicMs() < (this.#nextMs.get(work) ?? 0)) return undefined
     let delayMs = readIntervalMs(this.#context.settings, work)

@@ -16,7 +16,7 @@ function signedNumber(byDefault: number): Setting<number> {
   return { ...number, parse: (text) => number.parse(text || '0') }
 }
 
-/** 0 means the usual number, as far as there are brokers; a negative one means the default of the brokers. */
+/** 0 selects MirrorMaker's default, capped at the number of brokers. A negative value selects the brokers' default. */
 const replicas = signedNumber(0)
 
 export const mirrorSettings = defineSettings(
@@ -58,7 +58,7 @@ export const mirrorSettings = defineSettings(
   invalidValue
 )
 
-/** These are read only when their topic is created, so a flow that runs is not refused for one. */
+/** These are read only when their topic is created, so an invalid value does not stop an existing flow. */
 export const topicSettings = defineSettings(
   {
     'replication.factor': replicas,
@@ -84,6 +84,6 @@ export const SELECTIONS = ['topics', 'topics.exclude', 'groups', 'groups.exclude
 
 type Before<Name, Suffix extends string> = Name extends `${infer Start}${Suffix}` ? Start : never
 
-/** Repeated work, which has the settings NAME.enabled and NAME.interval.seconds. */
+/** Periodic work, which has the settings NAME.enabled and NAME.interval.seconds. */
 export type Work = Before<(typeof mirrorSettings.names)[number], '.interval.seconds'>
 export type ReplicasSetting = Extract<(typeof topicSettings.names)[number], `${string}replication.factor`>

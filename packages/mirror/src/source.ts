@@ -1,5 +1,4 @@
-// MirrorSourceConnector: copies the records of topics into partitions with the same number, and publishes pairs of
-// offsets.
+// MirrorSourceConnector: copies the records of topics into partitions with the same number, and publishes offset syncs.
 
 import { topicPartitionKey } from '@odradek/base'
 import type { Consumer, ConsumerRecord, Producer, TopicPartition } from '@odradek/client'
@@ -26,7 +25,7 @@ import { TopicRefresher } from './topic-refresher.ts'
 const POLL_MS = 500
 /** The last offset of a quiet partition is published after this time, also while other partitions are busy. */
 const PENDING_SYNCS_MS = 2_000
-/** The timeout for records that are still on their way when a task stops. Dropped records never arrive. */
+/** The timeout for records that are still in flight when a task stops. Dropped records never arrive. */
 const LAST_DELIVERIES_MS = 1_000
 const CHECK_MS = 5_000
 const UNKNOWN_LOG = { start: 0, end: Number.POSITIVE_INFINITY }
@@ -58,7 +57,7 @@ export function mirrorSource(world: World, version: string): SourceConnector {
           )
       }
     },
-    // each task computes its partitions itself, so that new topics need no new task configs
+    // Each task computes its partitions itself, so that new topics need no new task configs.
     tasks: (settings, maxTasks) =>
       Array.from({ length: maxTasks }, (_, index) => ({
         ...settings,
@@ -99,9 +98,7 @@ class Copier {
   readonly #consumer: Consumer
   readonly #syncs: Producer | undefined
   readonly #held: HeldPartitions
-  /**
-   * Positions that the consumer has given up because their logs lack them, until the starts of those logs are known.
-   */
+  /** Positions that were reset because they were out of range. They are kept until the log start offsets are known. */
   readonly #resets = new Map<string, TopicPartition & { readonly offset: number }>()
   readonly #plans = new Map<string, SyncPlan>()
   #assigned = new Set<string>()
@@ -145,7 +142,7 @@ class Copier {
     await this.#refresher.start()
   }
 
-  /** Follows the last search for topics. Returns stored offsets that have gained the id of their topic. */
+  /** Applies the last topic refresh. Returns stored offsets that have gained the id of their topic. */
   async refresh(offsetOf: OffsetOf): Promise<SourceRecord[]> {
     const found = this.#refresher.takeFound()
     return found === undefined ? [] : await this.#assign(this.#ownPartitions(found), offsetOf)
@@ -303,8 +300,7 @@ class Copier {
   }
 
   /**
-   * A topic may be created again between the search for topics and a fetch, whose position is then one of the deleted
-   * topic.
+   * A topic may be recreated between a topic refresh and a fetch. The fetch position then belongs to the deleted topic.
    */
   #toCopies(records: Iterable<ConsumerRecord>): SourceRecord[] {
     const copies: SourceRecord[] = []

@@ -25,7 +25,7 @@ export interface FlowStatus {
   warnings?: string[]
 }
 
-/** `source` is the name in `clusters`, which names the workers' topics also when `source.cluster.alias` differs. */
+/** `source` is the name in `clusters`, which names the workers' topics even if `source.cluster.alias` differs. */
 export async function statusOfFlow(world: World, settings: Settings, source?: string): Promise<FlowStatus> {
   const pair = new Pair(world, { 'admin.timeout.ms': '15000', ...settings })
   const status: FlowStatus = { flow: `${pair.source}->${pair.target}`, topics: [], problems: [] }

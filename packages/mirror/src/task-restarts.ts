@@ -1,4 +1,4 @@
-// Decides when a failed task is started again, and when it has failed for good.
+// Decides when a failed task is started again, and when it has failed permanently.
 
 const DELAYS_MS = [1000, 4000, 10_000]
 /** A task that fails this long after its last start has a new problem. */

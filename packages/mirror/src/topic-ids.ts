@@ -1,7 +1,7 @@
 // A topic that is deleted and created again has the same name and new offsets, so every stored offset comes with the id
-// of its topic: as a further field of a source offset, and as a header of pairs and checkpoints. Java's MirrorMaker
-// ignores both. An id is unknown in the records of Java and of earlier versions, and in clusters before Kafka 2.8.
-// Unknown ids match every topic.
+// of its topic: as a further field of a source offset, and as a header of offset syncs and checkpoints. Java's
+// MirrorMaker ignores both. An id is unknown in the records of Java and of earlier versions, and in clusters before
+// Kafka 2.8. Unknown ids match every topic.
 
 import { isUuid, type Uuid, ZERO_UUID } from '@odradek/base'
 import type { ConsumerRecord } from '@odradek/client'
@@ -13,7 +13,7 @@ export interface WithTopicId {
   readonly topicId?: Uuid | undefined
 }
 
-/** Brokers without topic ids answer with zeros. */
+/** Brokers without topic ids return zeros. */
 export function knownId(value: unknown): Uuid | undefined {
   return typeof value === 'string' && isUuid(value) && value !== ZERO_UUID ? value : undefined
 }

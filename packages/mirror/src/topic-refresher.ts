@@ -1,5 +1,5 @@
-// Searches for topics, and creates and repairs their copies. It runs beside the copying of records, because the worker
-// stops asking for records while those for a deleted copy wait, and only this work ends that wait.
+// Discovers source topics, and creates and repairs their copies. It runs concurrently with replication: the worker
+// stops polling while records for a deleted copy are pending, and only recreating that copy unblocks it.
 
 import { type SourceContext, sleep } from '@odradek/connect'
 import type { World } from '@odradek/world'
@@ -27,7 +27,7 @@ export class TopicRefresher {
   readonly #schedule: Schedule
   readonly #stopping = new AbortController()
   readonly #unmatched = new Set<string>()
-  /** The topics whose records have waited, until a search has found or created their copies. */
+  /** The topics whose records have waited, until a refresh has found or created their copies. */
   readonly #stalled = new Set<string>()
   #copied: ReadonlyMap<string, number> | undefined
   #found: ReadonlyMap<string, number> | undefined
@@ -50,7 +50,7 @@ export class TopicRefresher {
     return this.#topics.ids
   }
 
-  /** Resolves after the first search. */
+  /** Resolves after the first refresh. */
   async start(): Promise<void> {
     await this.#search()
     this.#running = Promise.all([this.#run(), this.#reportUncopiedJobs()]).catch((error) => {
@@ -63,7 +63,7 @@ export class TopicRefresher {
     await this.#running
   }
 
-  /** The topics to copy with their number of partitions, once after each search. */
+  /** The topics to copy with their number of partitions, once after each refresh. */
   takeFound(): ReadonlyMap<string, number> | undefined {
     if (this.#failure !== undefined) throw this.#failure
     const found = this.#found
@@ -83,7 +83,7 @@ export class TopicRefresher {
     }
   }
 
-  /** Looks after each search, and warns once per topic. It has its own loop, so that a slow read delays no repair. */
+  /** Checks after each refresh, and warns once per topic. It has its own loop, so that a slow read delays no repair. */
   async #reportUncopiedJobs(): Promise<void> {
     const pair = this.#pair
     const { signal } = this.#stopping
@@ -136,7 +136,7 @@ export class TopicRefresher {
     })
   }
 
-  /** The opposite flow starts at the same time, and may create its topic of heartbeats just after the first search. */
+  /** The opposite flow starts at the same time, and may create its topic of heartbeats just after the first refresh. */
   #expectsHeartbeats(): boolean {
     const { settings } = this.#pair
     return (

@@ -1,5 +1,4 @@
-// Keeps the copies of topics equal to their originals, with the same number of partitions and the same settings and
-// readers.
+// Keeps the partition counts, settings and read ACLs of target topics in sync with their source topics.
 
 import type { Admin, KafkaError, NewTopic } from '@odradek/client'
 import type { SourceContext } from '@odradek/connect'
@@ -24,14 +23,11 @@ interface TopicConfigs {
 }
 
 export class Topics {
-  /** The ids of the topics in the source, as of the last search that found them. */
+  /** The ids of the topics in the source, as of the last refresh that found them. */
   readonly ids = new Map<string, string | undefined>()
-  /** The patterns in `topics` that matched nothing at the last search. */
+  /** The patterns in `topics` that matched nothing at the last refresh. */
   unmatched: readonly string[] = []
-  /**
-   * Some topic has met a temporary error, and the others went on without it. The caller resets this, and repeats the
-   * work soon.
-   */
+  /** A topic was skipped because of a retriable error. The caller resets this flag and retries soon. */
   isIncomplete = false
   readonly #pair: Pair
   #partitionCounts = new Map<string, number>()
@@ -238,7 +234,7 @@ export class Topics {
   }
 
   async syncConfigs(topics: Iterable<string>): Promise<void> {
-    // A topic may have been deleted since the last search.
+    // A topic may have been deleted since the last refresh.
     const existing = await this.#source.listTopics()
     const names = [...topics].filter((topic) => existing.has(topic))
     const changes = await this.#withoutUnsafeResets(await this.#readConfigs(names))

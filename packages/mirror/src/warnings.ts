@@ -45,8 +45,8 @@ export function listWarnings(routes: readonly Route[], properties: Settings = {}
 }
 
 /**
- * The settings of a flow whose neglect would copy other records than their author meant. A new flow is refused for
- * them.
+ * Finds settings that cannot be ignored without replicating different records than intended. They prevent a new flow
+ * from starting.
  */
 export function findRefusals(settings: Settings): string[] {
   return Object.entries(settings).flatMap(([fullName, value]) => {

@@ -25,9 +25,7 @@ export class Delays {
     return electionTimeoutMs + this.random(electionTimeoutMs)
   }
 
-  /**
-   * The process of the leader has ended: a short random delay, so that one voter becomes a candidate before the others.
-   */
+  /** The leader's process has exited: a short random delay, so that one voter becomes a candidate before the others. */
   afterLeaderGoneMs(): number {
     return this.random(RETRY_BASE_MS)
   }

@@ -33,7 +33,7 @@ export function successionMs(node: NodeKey, successors: readonly NodeKey[], back
 interface Ballot {
   vote: 'open' | 'asked' | 'granted' | 'refused'
   askAtMs: number
-  /** The voter's port has refused the last request. */
+  /** The voter refused the last connection. */
   isDown?: boolean
 }
 

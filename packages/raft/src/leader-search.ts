@@ -1,5 +1,5 @@
 // Selects the node that is asked for the leader when none is known or the known one does not respond: the known nodes
-// in turn.
+// in round-robin order.
 import { NO_NODE } from './quorum-state.ts'
 import type { Destination } from './raft-events.ts'
 import type { Voter, VoterEndpoint } from './voter-set.ts'

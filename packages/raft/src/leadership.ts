@@ -65,7 +65,7 @@ export class Leadership {
   }
 
   /**
-   * Followers get only synced records. They go on fetching from a leader whose disk hangs, and would never elect
+   * Followers get only synced records. They keep fetching from a leader whose disk hangs, and would never elect
    * another.
    */
   onLog(log: { readonly syncedOffset: number; readonly endOffset: number }, now: number): void {
@@ -185,7 +185,7 @@ export class Leadership {
     return before
   }
 
-  /** Removes and returns the fetches with new data, and those whose time is over. */
+  /** Removes and returns the fetches with new data, and those whose wait has expired. */
   takeDue(endOffset: number, highWatermark: number, now: number): WaitingFetch[] {
     const due = [...this.#waiting.values()].filter(
       (fetch) => fetch.fetchOffset < endOffset || fetch.highWatermark < highWatermark || fetch.untilMs <= now

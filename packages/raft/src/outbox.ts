@@ -16,7 +16,7 @@ export class Outbox {
     this.#effects.push(effect)
   }
 
-  /** Adds an effect that other nodes can see. */
+  /** Adds an effect that other nodes can observe. It is held back until the quorum state is on disk. */
   show(effect: RaftEffect): void {
     if (this.#isStatePersisted) this.#effects.push(effect)
     else this.#held.push(effect)

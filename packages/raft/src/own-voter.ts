@@ -3,7 +3,7 @@
 // quorum if controller.quorum.auto.join.enable is set, and first removes its entry with the id of an older disk;
 // otherwise it tells the operator how to do that.
 //
-// A leader announces its own address without anybody's check. A controller whose advertised address does not work
+// A leader announces its own address without verification. A controller whose advertised address does not work
 // therefore keeps the one that the quorum has for it, as long as that one works.
 import { withUnusableAddress } from '@odradek/base'
 import { ErrorCode } from '@odradek/protocol'
@@ -16,7 +16,7 @@ import { describeVoter, isVoter, type NodeKey, updateVoter, type Voter, type Vot
 const LOGGER = 'org.apache.kafka.raft.KafkaRaftClient'
 /** A leader also refuses an update while another change is not committed. */
 const REFUSALS_MAX = 3
-/** A node that still copies the log sees earlier voters for a while. */
+/** A node that is still replicating the log sees earlier voters for a while. */
 const OBSERVER_CHECKS = 3
 
 export interface OwnVoterOptions {
@@ -83,7 +83,7 @@ export class OwnVoter {
     if (withUnusableAddress(addresses).some((address) => known.endpoints.includes(address))) return
 
     this.#isProbing = true
-    // The recorded address goes first: its response shows that this node listens already.
+    // Try the recorded address first: a response shows that this node is already listening.
     const isRecordedReachable = await this.#reaches(known)
     this.#isReachable = await this.#reaches(this.#self)
     this.#isProbing = false

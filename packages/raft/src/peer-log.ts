@@ -1,5 +1,4 @@
-// The log lines about other members of the quorum that do not respond, or are not the voter that they should be. Each
-// is written once.
+// Logs quorum members that do not respond or have an unexpected identity. Each problem is logged once.
 import { errorText } from '@odradek/base'
 import type { World } from '@odradek/world'
 

@@ -1,5 +1,5 @@
 // Connections to the other members of the quorum, and the requests on them. Fetches and changes of the voters wait at
-// the leader, so votes and notices have a connection of their own.
+// the leader, so votes and epoch announcements use a separate connection.
 import { METADATA_TOPIC, METADATA_TOPIC_ID } from '@odradek/base'
 import {
   AddRaftVoterRequest,
@@ -102,8 +102,8 @@ export class Peers {
   }
 
   /**
-   * The leader's high watermark, from a fetch that does not wait and counts for no replica; -1 when the leader does not
-   * know it.
+   * The leader's high watermark, from a fetch that does not wait and is not attributed to a replica; -1 when the leader
+   * does not know it.
    */
   async highWatermark(leader: Destination, position: Omit<FetchOfLog, 'type'>, timeoutMs: number): Promise<number> {
     const reader = { line: this.#lineTo(leader, 'position'), replicaId: NO_NODE, maxWaitMs: 0, maxBytes: 1, timeoutMs }

@@ -1,5 +1,6 @@
-// Answers the requests of other nodes to this quorum member. Votes and notices become events of the core, which
-// determines the time of their responses; fetches and parts of snapshots are read from the disk while this node leads.
+// Handles the requests of other nodes to this quorum member. Votes and epoch announcements become events of the core,
+// which determines the time of their responses; fetches and parts of snapshots are read from the disk while this node
+// leads.
 import { METADATA_TOPIC } from '@odradek/base'
 import {
   type AddRaftVoterRequest,

@@ -419,7 +419,7 @@ export class RaftCore {
     this.#wakeAtMs = Infinity
   }
 
-  /** Goes on without a leader in `epoch`, which is new or has just lost its leader. */
+  /** Continues without a leader in `epoch`, which is new or has just lost its leader. */
   #unattach(epoch: number): boolean {
     const role = this.#role
     if (epoch > this.#state.epoch) this.#setState({ ...INITIAL_QUORUM_STATE, epoch })
@@ -728,7 +728,7 @@ export class RaftCore {
       this.#asksOthers = !this.#asksOthers
       if (!isRefused || role.name !== 'follower' || sent.to.nodeId !== role.leader.id) return
 
-      // The leader's port refuses connections, so its process has ended: start the pre-vote early. That checks whether
+      // The leader's port refuses connections, so its process has exited: start the pre-vote early. That checks whether
       // the others have lost the leader too, and the random delay lets one of them become a candidate first.
       role.hasFetched = false
       role.leaderUntilMs = Math.min(role.leaderUntilMs, this.#now + this.#delays.afterLeaderGoneMs())

@@ -213,7 +213,7 @@ export interface RaftCoreOptions {
   /** The epoch of the last record of log or snapshot. */
   readonly lastEpoch: number
   readonly timeouts?: QuorumTimeouts
-  /** A random whole number in [0, bound). Default: 0. */
+  /** A random integer in [0, bound). Default: 0. */
   readonly randomBelow?: (bound: number) => number
   /** The nodes to ask for the leader when none is known. Default: the voters. */
   readonly bootstrapServers?: readonly VoterEndpoint[]

@@ -1,7 +1,7 @@
 // Drives the state machine of one quorum member: performs its effects on disk and network, returns their outcomes, and
 // tells the owner about the leader and committed records. Everything runs on the event loop in the order of the
-// effects, even when an effect leads to another step. A failed disk ends the member, because a voter that cannot write
-// can promise nothing, and so does a failed assertion; the owner then stops the node.
+// effects, even when an effect leads to another step. A failed disk stops the member, because a voter must be able to
+// persist its votes and records. So does a failed assertion. The owner then stops the node.
 import { assert, OdradekError } from '@odradek/base'
 import {
   ErrorCode,
@@ -261,7 +261,7 @@ export class RaftNode {
     return this.#core.votedId
   }
 
-  /** The number of nodes that copy the log of this leader without a vote; undefined on other nodes. */
+  /** The number of observers that fetch from this leader; undefined on other nodes. */
   get observerCount(): number | undefined {
     return this.#core.leadership?.observers(this.membership.voters, this.#world.clock.monotonicMs()).length
   }
@@ -338,7 +338,7 @@ export class RaftNode {
     return baseOffset
   }
 
-  /** Asks the leader how far the log is committed now; -1 when it does not tell. */
+  /** Requests the leader's current high watermark; -1 if the leader does not report it. */
   async leaderHighWatermark(timeoutMs: number): Promise<number> {
     const { leader, logEndOffset: fetchOffset, lastEpoch: lastFetchedEpoch, highWatermark } = this.#core
     if (this.isLeader) return highWatermark
@@ -376,7 +376,10 @@ export class RaftNode {
     this.#endWhenQuiet()
   }
 
-  /** For after `resign`: a write of quorum-state that outlasts the lock of the directory could replace a later vote. */
+  /**
+   * Await this after `resign`: a quorum-state write that finishes after the directory is unlocked could overwrite a
+   * later vote.
+   */
   whenPersisted(): Promise<void> {
     return this.#persisting
   }
@@ -603,7 +606,7 @@ export class RaftNode {
     }
   }
 
-  /** A damaged snapshot under its final name would stop this node, and each later start. */
+  /** A damaged snapshot under its final name would stop this node and fail every later startup. */
   async #checkSnapshot(bytes: Buffer, leaderId: number): Promise<void> {
     try {
       decodeSnapshot(bytes, 'of the leader')
@@ -684,7 +687,7 @@ export class RaftNode {
     this.#peers?.close()
   }
 
-  // ---- the end
+  // ---- shutdown
 
   #throwFailure(): void {
     if (this.#failure !== undefined) throw this.#failure.error

@@ -1,4 +1,4 @@
-// Converts the requests of other nodes to events of the core, and the responses of the core to responses.
+// Converts the requests of other nodes to events of the core, and the core's results to protocol responses.
 import { METADATA_TOPIC, METADATA_TOPIC_ID, ZERO_UUID } from '@odradek/base'
 import {
   ApiKey,

@@ -18,7 +18,7 @@ export interface SnapshotId {
   readonly epoch: number
 }
 
-/** Contains the voters from the formatting, and no metadata. */
+/** Contains the voters written when the storage was formatted, and no metadata. */
 export const BOOTSTRAP_SNAPSHOT_ID: SnapshotId = { offset: 0, epoch: 0 }
 
 const SUFFIX = '.checkpoint'

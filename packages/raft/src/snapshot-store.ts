@@ -111,7 +111,7 @@ export class SnapshotWriter {
     await this.#file.close()
   }
 
-  /** Never rejects. The next start removes a `.part` file that a failing disk has kept. */
+  /** Never rejects. The next startup removes a `.part` file that a failing disk has kept. */
   async abandon(): Promise<void> {
     await this.#file.close().catch(() => undefined)
     await this.#discard().catch(() => undefined)

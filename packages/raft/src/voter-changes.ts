@@ -27,7 +27,7 @@ export interface VoterChangesOptions {
   readonly clusterId: string | undefined
   readonly listenerName: string
   readonly requestTimeoutMs: number
-  /** Asks another node which values of kraft.version it can vote in. Rejects when it does not respond. */
+  /** Asks another node which values of kraft.version it supports. Rejects when it does not respond. */
   readonly askVersions: (to: Destination) => Promise<KRaftVersions>
   readonly ask: (to: Destination, request: QuorumRequest) => Promise<Pick<QuorumResponse, 'errorCode'>>
   readonly registeredHost: (id: number, listenerName: string) => string | undefined
@@ -233,7 +233,7 @@ export class VoterChanges {
     const endpoints = listeners.map(({ name, host, port }) => ({ name, host, port }))
     const voter = { id, directoryId, endpoints, minSupportedVersion, maxSupportedVersion }
     let errorCode = this.#updateRefusal(request, voter)
-    // Other changes may go on during the check, so that an operator can remove a voter with a wrong address.
+    // Other changes may proceed during the check, so that an operator can remove a voter with a wrong address.
     if (errorCode === ErrorCode.NONE && this.#hasNewAddress(voter))
       errorCode = (await this.#isReachable(voter)) ? this.#updateRefusal(request, voter) : ErrorCode.REQUEST_TIMED_OUT
     if (errorCode !== ErrorCode.NONE) return errorCode
@@ -257,8 +257,8 @@ export class VoterChanges {
   }
 
   /**
-   * A notice of the epoch names its voter, so another controller at the address refuses it, as the leader does for
-   * `localhost`.
+   * BeginQuorumEpoch identifies its recipient, so a different controller at the address rejects it. For `localhost`,
+   * that is the leader itself.
    */
   #probe({ id, directoryId, endpoints }: AddressedNode): Promise<string | undefined> {
     const { ask, core } = this.#options

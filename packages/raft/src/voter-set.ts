@@ -18,7 +18,7 @@ export interface Voter {
   readonly maxSupportedVersion: number
 }
 
-/** The values of kraft.version that this node can vote in. */
+/** The values of kraft.version that this node supports. */
 export const SUPPORTED_KRAFT_VERSIONS = { minSupportedVersion: 0, maxSupportedVersion: 1 } as const
 
 /** kraft.version and the voters, with the offset from which they apply. */
@@ -67,7 +67,7 @@ export function describeVoter(
   }
 }
 
-/** The voters with the current details of `voter`; undefined when nothing changes, or when it is no voter. */
+/** The voters with the current details of `voter`; undefined when nothing changes, or when it is not a voter. */
 export function updateVoter(voters: readonly Voter[], voter: Voter): readonly Voter[] | undefined {
   const known = voters.find((other) => isVoter([other], voter))
   if (known === undefined || describes(known, voter)) return undefined
@@ -107,7 +107,7 @@ export function majority(voters: readonly Voter[]): number {
   return Math.floor(voters.length / 2) + 1
 }
 
-/** Refuses a start that could never find a leader. */
+/** Fails startup if this node could never find a leader. */
 export function requireReachableQuorum(
   voters: readonly Voter[],
   node: NodeKey,
@@ -170,7 +170,10 @@ export function endpointsIn(voters: readonly Voter[], id: number): readonly Vote
   return voters.find((voter) => voter.id === id)?.endpoints ?? []
 }
 
-/** A leader that announces `localhost` would lead its followers to themselves, so the voters' address comes first. */
+/**
+ * A leader that announces `localhost` would make its followers connect to themselves, so the address in the voter set
+ * takes precedence.
+ */
 export function usableEndpoints(
   voters: readonly Voter[],
   id: number,

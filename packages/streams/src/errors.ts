@@ -1,7 +1,7 @@
 // The errors of this package for invalid topologies and failing user functions. Codes are in docs/reference/errors.md.
 import { errorText, OdradekError } from '@odradek/base'
 
-/** The topology contradicts itself: TopologyException of the Java library. */
+/** The topology is invalid. In Apache Kafka: TopologyException. */
 export function topologyInvalid(message: string): OdradekError {
   return new OdradekError('TOPOLOGY_INVALID', message)
 }

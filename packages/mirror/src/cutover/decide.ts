@@ -113,7 +113,7 @@ function wasPurged(
   return isUnlimited && readers.length > 0 && readers.every(({ sourceOffset }) => sourceOffset > last.offset)
 }
 
-/** A crash can lose a partition's last offset pair. A drained group then belongs at the end of the finished copy. */
+/** A crash can lose a partition's last offset sync. A drained group then belongs at the end of the finished copy. */
 function planReset(offsets: readonly OffsetEvidence[], { topics, settings }: Evidence): Reset | undefined {
   const topic = topics.find((each) => each.topic === offsets[0].topic)
   if (topic?.copy === undefined || topic.partitions.some((each) => each.hasPendingRecords || each.hasOpenTransaction))

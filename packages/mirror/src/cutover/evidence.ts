@@ -34,7 +34,7 @@ export interface OffsetEvidence extends TopicPartition {
   /** The group has no unread record in the source. */
   readonly hasCaughtUp: boolean
   readonly targetOffset: number | undefined
-  /** Where MirrorMaker's next sync puts the group, if a pair translates its offset. */
+  /** Where MirrorMaker's next sync puts the group, if a offset sync translates its offset. */
   readonly translatedOffset: number | undefined
   /** The highest offset that is known to skip no unread record. */
   readonly safeOffset: number

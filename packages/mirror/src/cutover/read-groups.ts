@@ -103,8 +103,8 @@ async function readOffset(
   const byCheckpoint = checkpoint !== undefined && checkpoint.upstreamOffset <= offset ? checkpoint.downstreamOffset : 0
   const safeOffset = Math.max(copy.start, sync === undefined ? byCheckpoint : translateWith(sync, offset))
 
-  // The translation is exact if the group has processed no record after the pair. A share group may also have finished
-  // records after its start offset, unless the leader reports that it has not.
+  // The translation is exact if the group has processed no record after the offset sync. A share group may also have
+  // finished records after its start offset, unless the leader reports that it has not.
   const repeated = await source.committed.first({ ...log, end: offset }, (sync?.upstreamOffset ?? -1) + 1)
   const isProven = sync === undefined || sync.upstreamOffset + 1 >= log.start
   return {

@@ -77,7 +77,7 @@ async function isCopyIncomplete({ pair, source, target, history, nowMs }: Contex
   const { last, firstCopiedOffset } = history.get(passed)
   if (copy.start === copy.highWatermark || oldest.offset < firstCopiedOffset) return true
   if (last !== undefined && last.downstreamOffset >= copy.highWatermark) {
-    // The pair may be newer than the copy's offsets.
+    // The offset sync may be newer than the copy's offsets.
     const [{ end }] = await target.uncommitted.ranges([copy])
     if (last.downstreamOffset >= end) return true
   }

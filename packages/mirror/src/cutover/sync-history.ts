@@ -1,6 +1,6 @@
-// What the offset-syncs and checkpoints topics prove about a flow. A running task keeps only 64 pairs for a partition,
-// so it may have synced a group with a pair that it has dropped since. This reader keeps the closest pair for each
-// offset that it is asked about, which bounds its memory by the number of committed offsets.
+// What the offset-syncs and checkpoints topics prove about a flow. A running task keeps only 64 offset syncs for a
+// partition, so it may have translated a group's offset with one that it has dropped since. This reader keeps the
+// closest sync for each offset that it is asked about, which bounds its memory by the number of committed offsets.
 
 import { topicPartitionKey } from '@odradek/base'
 import type { TopicPartition } from '@odradek/client'
@@ -14,14 +14,14 @@ interface PartitionHistory {
   last?: OffsetSync
   /** The current copy has no record from below this source offset. */
   firstCopiedOffset: number
-  /** By committed offset, the newest pair at or before it. */
+  /** By committed offset, the newest offset sync at or before it. */
   readonly closest: Map<number, OffsetSync | undefined>
-  /** The last checkpoint of each group. It outlives pairs that compaction removes. */
+  /** The last checkpoint of each group. It outlives offset syncs that compaction removes. */
   readonly checkpoints: Map<string, Checkpoint>
 }
 
 export class SyncHistory {
-  /** The pairs that a task would keep. */
+  /** The offset syncs that a task would keep. */
   readonly syncs = new OffsetSyncs()
   readonly #partitions = new Map<string, PartitionHistory>()
 

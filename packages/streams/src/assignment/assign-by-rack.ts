@@ -1,6 +1,6 @@
 // Exchanges tasks between members so that they read partitions in their own rack (KIP-925). Each member keeps its
-// number of tasks. An assignment has the lowest cost when no ring of members gains by passing one task each to the next
-// member.
+// number of tasks. An assignment has the lowest cost when no cycle of members can lower it by passing one task each to
+// the next member.
 import type { TaskId } from '../processor/task-id.ts'
 import type { AssignableMember } from './assignable-member.ts'
 
@@ -20,7 +20,7 @@ interface Move {
   readonly to: number
 }
 
-/** Only `tasks` are exchanged. Each ring lowers the cost by a whole number, so the loop ends. */
+/** Only `tasks` are exchanged. Each cycle lowers the integer cost, so the loop ends. */
 export function exchangeByRack(
   members: readonly AssignableMember[],
   assigned: ReadonlyMap<string, TaskId[]>,

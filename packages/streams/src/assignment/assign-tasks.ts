@@ -19,7 +19,7 @@ export interface ApplicationState {
 /** Returns the tasks of each member, by its id. Every task must be in one list. */
 export type TaskAssignor = (application: ApplicationState) => ReadonlyMap<string, readonly TaskId[]>
 
-/** Steps for a `taskAssignor`. */
+/** Building blocks for a custom `taskAssignor`. */
 export const TaskAssignmentUtils = {
   /** Each member keeps its tasks. Tasks without an owner are in no list. */
   identityAssignment: ({ members }: ApplicationState): Map<string, TaskId[]> =>
@@ -96,8 +96,8 @@ export interface WarmUpOptions {
 }
 
 /**
- * A task that would have to restore its stores for long runs where they are most complete instead (KIP-441). Changes
- * `active`, and returns the members that these tasks were meant for.
+ * Assigns a task that would need a long restoration to the most caught-up member instead (KIP-441). Changes `active`,
+ * and returns the members that these tasks were meant for.
  */
 export function delayMoves(
   members: readonly AssignableMember[],

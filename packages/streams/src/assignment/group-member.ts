@@ -64,9 +64,12 @@ export interface GroupMember {
 
 /** The time for the rebalance that tells the other instances to stop, ms. */
 const ENDING_MS = 10_000
-/** A rebalance that was under way has not told the others, so the member asks for another one after this time. */
+/**
+ * A rebalance that was already in progress does not carry the shutdown request, so the member triggers another after
+ * this time.
+ */
 const ASKING_MS = 1_000
-/** All members wait while the leader asks for the ends of the changelogs. */
+/** All members wait while the leader fetches the changelog end offsets. */
 const ENDS_MS = 5_000
 
 export function groupMember(host: MemberHost, events: MemberEvents): GroupMember {
@@ -148,7 +151,7 @@ const MISSING_SOURCE_TOPICS = 1
 const INCORRECTLY_PARTITIONED_TOPICS = 2
 const SHUTDOWN_APPLICATION = 4
 const MISSING_CLIENT_TAGS = 6
-/** Heartbeat intervals in which topics that were created a moment ago become known to the coordinator. */
+/** The number of heartbeat intervals to wait for the coordinator to learn of newly created topics. */
 const PATIENCE_INTERVALS = 2
 
 /** Coordinators reject a changed topology with INVALID_REQUEST, because they do not support topology updates yet. */

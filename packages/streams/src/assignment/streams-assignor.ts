@@ -265,7 +265,7 @@ type ByMember = ReadonlyMap<string, readonly TaskId[]>
 interface Placement {
   readonly active: ByMember
   readonly standby: ByMember
-  /** The time of the rebalance that looks for finished warm-ups; Infinity without one. */
+  /** The time of the next probing rebalance; Infinity if none is needed. */
   readonly probeMs: number
 }
 

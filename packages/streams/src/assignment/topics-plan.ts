@@ -110,8 +110,8 @@ export function planTopics(topology: TopologyBuilder, options: PlanOptions): Top
 }
 
 /**
- * For each topic that one subtopology writes and another reads, the topics that its records come from. Those in a
- * circle with it, as in a join by foreign key, are left out, because they would wait for each other.
+ * For each topic that one subtopology writes and another reads, the topics that its records come from. Those in a cycle
+ * with it, as in a foreign-key join, are left out, because they would wait for each other.
  */
 export function upstreamTopics(
   topology: TopologyBuilder,

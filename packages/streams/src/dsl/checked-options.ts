@@ -1,5 +1,5 @@
-// The names of the options of each method that builds a topology. An unknown one, which plain JavaScript can pass,
-// causes a warning.
+// The option names of each method that builds a topology. An unknown one, which plain JavaScript can pass, causes a
+// warning.
 import { isFields, type NamesOf } from '@odradek/client/world'
 import { warnOfNames } from '@odradek/world'
 import { TopologyTestDriver } from '../testing/topology-test-driver.ts'

@@ -1,6 +1,6 @@
-// The logical graph of the DSL, and its names. Every operator takes a number, also one with a given name, so that all
-// names, and with them the topics, equal those of the Java library for the same program. The graph is optimised
-// (optimisation.ts) and then written as a physical topology, in the order in which nodes were added.
+// The logical graph of the DSL, and its names. Every operator consumes a number, even if it is named explicitly, so
+// that all names, and with them the topics, equal those of the Java library for the same program. The graph is
+// optimised (optimisation.ts) and then written as a physical topology, in the order in which nodes were added.
 import type { StreamPartitioner } from '../processor/types.ts'
 import type { SerdeSource } from '../serdes/serde-source.ts'
 import type { OffsetReset } from '../topology/topology-builder.ts'
@@ -42,7 +42,7 @@ export interface NodeTraits {
   graceMs?: number
   /** Whether its table is versioned; undefined when that follows from its parents. */
   isVersioned?: boolean
-  /** The grace of a join with a table, for which the table's stores must keep their versions. */
+  /** The grace period of a stream-table join, for which the table's stores must keep their versions. */
   neededHistoryMs?: number
   isSuppression?: boolean
   /** Called for each parent with a versioned table. */

@@ -32,9 +32,9 @@ import {
 
 export type EmitStrategy = 'onWindowUpdate' | 'onWindowClose'
 export const EmitStrategy = {
-  /** Forwards a result with every record. */
+  /** Emits a result each time a window is updated. */
   onWindowUpdate: (): EmitStrategy => 'onWindowUpdate',
-  /** Forwards a result once, when its window accepts no more records. */
+  /** Emits only the final result, when the window closes. */
   onWindowClose: (): EmitStrategy => 'onWindowClose'
 }
 

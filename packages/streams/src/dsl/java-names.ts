@@ -1,6 +1,6 @@
 // The objects that Java's DSL takes, for code that is ported line by line:
 // `Consumed.with(string(), json<Order>()).withName('orders')`. Each is one of the option objects of options.ts, and
-// methods give changed copies.
+// methods return modified copies.
 import type { Serde } from '@odradek/client'
 import type { StreamPartitioner, TimestampExtractor } from '../processor/types.ts'
 import {
@@ -25,7 +25,7 @@ import type {
   TableJoinedOptions
 } from './options.ts'
 
-/** Java's null leaves the choice to the stream or the application. */
+/** As in Java, null selects the serde of the stream or the application. */
 type Given<T> = Serde<T> | null
 
 abstract class Options {

@@ -1,5 +1,5 @@
-// A stream of independent records. Functions get the key and the value; both may be null for records without them. They
-// may be async, and results are then those of synchronous functions.
+// A stream of independent records. Functions get the key and the value; both may be null for records without them.
+// Functions may be async, which does not change the results or their order.
 
 import { inspect } from 'node:util'
 import type { Serde } from '@odradek/client'
@@ -105,7 +105,7 @@ export class KStream<K, V> {
     return this.#rekeyed('KSTREAM-FLATMAP-', name, flatMapStream(mapper))
   }
 
-  /** Keys stay as they are, so that later groups and joins need no repartition topic. */
+  /** Transforms each value. Keys are unchanged, so later aggregations and joins need no repartitioning. */
   mapValues<VOut>(mapper: StreamFunction<K, V, VOut>, { name }: NamedOptions = {}): KStream<K, VOut> {
     return this.#next('KSTREAM-MAPVALUES-', name, mapValuesStream(mapper), { changesValue: true }, { value: undefined })
   }
@@ -133,7 +133,7 @@ export class KStream<K, V> {
     this.#next('KSTREAM-FOREACH-', name, forEachRecord(action, false))
   }
 
-  /** A line for each record: `[label]: key, value`. */
+  /** Prints a line for each record: `[label]: key, value`. */
   print({ name, label = this[part].name, mapper, write = console.log }: PrintOptions<K, V> = {}): void {
     const format = mapper ?? ((key: K, value: V) => `${inspect(key)}, ${inspect(value)}`)
     this.#next(
@@ -171,7 +171,7 @@ export class KStream<K, V> {
 
   // ---- topics
 
-  /** Writes all records to a topic, which has to exist. Typed topics have their serdes with them. */
+  /** Writes all records to a topic, which has to exist. Typed topics supply their own serdes. */
   to(topic: string | WritableTopic<K, V> | TopicNameExtractor<K, V>, options: ProducedOptions<K, V> = {}): void {
     const own = this[part]
     const typed = typeof topic === 'object' ? topic : undefined
@@ -210,7 +210,7 @@ export class KStream<K, V> {
 
   // ---- tables and groups
 
-  /** The last value of each key. */
+  /** Converts the stream to a table of the latest value of each key. */
   toTable(...options: readonly (NamedOptions & MaterializedOptions<K, V>)[]): KTable<K, V> {
     const own = this[part]
     const given = merged(options)
@@ -244,8 +244,8 @@ export class KStream<K, V> {
   // ---- joins
 
   /**
-   * With a stream: joins records of one key whose times are close enough. With a table: uses its value at the time of
-   * the record. With a global table: uses the value of the key that `keyOf` returns.
+   * An inner join. With a stream: joins records with the same key within the join window. With a table: uses its value
+   * at the time of the record. With a global table: uses the value of the key that `keyOf` returns.
    */
   join<VOther, VOut, Then = never>(
     other: KStream<K, VOther>,
@@ -268,7 +268,7 @@ export class KStream<K, V> {
     return this.#join(args, { left: false, right: false })
   }
 
-  /** Like join; a record without a partner is joined with null. */
+  /** Like `join`, but an unmatched record of this stream is joined with null. */
   leftJoin<VOther, VOut, Then = never>(
     other: KStream<K, VOther>,
     joiner: Joiner<V, VOther | null, Sync<VOut, Then>, K>,
@@ -290,7 +290,7 @@ export class KStream<K, V> {
     return this.#join(args, { left: true, right: false })
   }
 
-  /** Like join; records of both sides without a partner are joined with null. */
+  /** Like `join`, but unmatched records of both streams are joined with null. */
   outerJoin<VOther, VOut, Then = never>(
     other: KStream<K, VOther>,
     joiner: Joiner<V | null, VOther | null, Sync<VOut, Then>, K>,
@@ -302,7 +302,7 @@ export class KStream<K, V> {
 
   // ---- the Processor API
 
-  /** A custom processor. Strings among the options are names of stores. */
+  /** Adds a custom processor. String arguments are the names of the state stores to connect to it. */
   process<KOut, VOut>(
     supplier: ProcessorSupplier<K, V, KOut, VOut>,
     ...options: readonly (ProcessOptions | string)[]

@@ -55,9 +55,8 @@ export type TableOptions<K, V> = NamedOptions & MaterializedOptions<K, V>
 
 export interface ToStreamOptions extends NamedOptions {
   /**
-   * The changes for deleted keys and merged sessions, whose value is `null`. `keep` forwards them and adds `null` to
-   * the type of the values; `drop` leaves them out. Without the option they are forwarded, and the type does not show
-   * it.
+   * How to handle the `null` values of deleted keys and merged sessions. `keep` forwards them and adds `null` to the
+   * value type, and `drop` discards them. By default they are forwarded, but the type does not include `null`.
    */
   readonly tombstones?: 'keep' | 'drop'
 }
@@ -65,7 +64,10 @@ export interface ToStreamOptions extends NamedOptions {
 type KeepsTombstones = ToStreamOptions & { readonly tombstones: 'keep' }
 type DropsTombstones = NamedOptions & { readonly tombstones?: 'drop' }
 
-/** `unknown` for options that wait for windows on keys that have none. Generic keys and options match nothing. */
+/**
+ * `unknown` if the options have `untilWindowCloses` but the keys are not windowed. Generic keys and options never
+ * match.
+ */
 type WaitsInVain<K, Options> = 'untilWindowCloses' extends keyof Options
   ? [Extract<K, Windowed>] extends [never]
     ? Windowed extends K
@@ -74,7 +76,7 @@ type WaitsInVain<K, Options> = 'untilWindowCloses' extends keyof Options
     : never
   : never
 
-/** A table that exists completely in every instance of the application: streams can join it by any key. */
+/** A table that is fully replicated to every instance of the application, so streams can join it by any key. */
 export class GlobalKTable<K, V> {
   readonly [part]: GlobalPart<K, V>
 
@@ -82,7 +84,7 @@ export class GlobalKTable<K, V> {
     this[part] = own
   }
 
-  /** The name of its store for queries. */
+  /** The store name for interactive queries. */
   get queryableStoreName(): string {
     return this[part].store
   }
@@ -95,7 +97,7 @@ export class KTable<K, V> {
     this[part] = own
   }
 
-  /** The name of its store for queries; undefined without one. */
+  /** The store name for interactive queries; undefined if the table is not queryable. */
   get queryableStoreName(): string | undefined {
     return this[part].store
   }
@@ -125,7 +127,7 @@ export class KTable<K, V> {
     return this.#mapped<VOut>('KTABLE-MAPVALUES-', mapper, merged(options), false)
   }
 
-  /** Like mapValues, with an object for each task that may use stores. Also called for deleted keys. */
+  /** Like mapValues, with a transformer for each task that may use state stores. Also called for deleted keys. */
   transformValues<VOut>(
     supplier: () => ValueTransformerWithKey<K, V, VOut>,
     ...options: readonly (TableOptions<K, VOut> & { readonly stores?: readonly string[] })[]
@@ -207,8 +209,8 @@ export class KTable<K, V> {
   }
 
   /**
-   * Joins the values of keys that both tables have. With `foreignKeyOf`: joins each value with that of the key in the
-   * other table to which it refers.
+   * An inner join by key. With `foreignKeyOf` it is a foreign-key join: each value is joined with the row of the other
+   * table that it refers to.
    */
   join<VOther, VOut, Then = never>(
     other: KTable<K, VOther>,
@@ -241,7 +243,7 @@ export class KTable<K, V> {
     return this.#join(other, rest, { left: true, right: false })
   }
 
-  /** A value for each key that either table has. */
+  /** A full outer join: produces a value for each key that is in either table. */
   outerJoin<VOther, VOut, Then = never>(
     other: KTable<K, VOther>,
     joiner: Joiner<V | null, VOther | null, Sync<VOut, Then>, K>,

@@ -39,40 +39,41 @@ export interface RepartitionedOptions<K, V> extends ProducedOptions<K, V> {
 export interface GroupedOptions<K, V> extends NamedOptions, SerdeOptions<K, V> {}
 
 export interface StoreOptions {
-  /** The name of the store for queries. Default: a generated one. */
+  /** The store name for interactive queries. Default: a generated name. */
   readonly store?: string
-  /** `memory` keeps the store in memory in spite of `state.dir`. Default: `persistent`. */
+  /** `memory` keeps the store in memory even if `state.dir` is set. Default: `persistent`. */
   readonly storeType?: 'persistent' | 'memory'
   /**
-   * false disables the changelog, and the store's content is lost with its task. An object has settings of the
-   * changelog's topic.
+   * `false` disables the changelog, so the store cannot be restored when its task moves. An object sets the changelog
+   * topic's configuration.
    */
   readonly logging?: boolean | Readonly<Record<string, string>>
   /**
-   * Changes wait for the next commit, or until `statestore.cache.max.bytes` is used up, and only the last one for each
-   * key is forwarded. Default true for tables that are not versioned and for windows that emit on every update.
+   * Caches changes until the next commit, or until `statestore.cache.max.bytes` is reached, and forwards only the
+   * latest change of each key. Default true for tables that are not versioned and for windows that emit on every
+   * update.
    */
   readonly caching?: boolean
 }
 
 export interface MaterializedOptions<K, V> extends StoreOptions, SerdeOptions<K, V> {
-  /** How long windows and sessions are kept, ms; other tables ignore it. Default: as long as they can change. */
+  /** The retention of windows and sessions, in ms. Other tables ignore it. Default: until they close. */
   readonly retentionMs?: number
-  /** Creates a store that keeps older versions of its values for this time, ms. */
+  /** Creates a versioned store with this history retention, in ms. */
   readonly historyMs?: number
-  /** Keeps only this number of keys, those that were used last, in memory. */
+  /** Creates an in-memory LRU store with at most this many keys. */
   readonly entriesMax?: number
   /**
-   * Opens a store of one's own for each task, which keeps the bytes in place of the built-in storage. It gets
-   * `{ name, taskId }`, and returns a `BytesStore` for any kind of store. With `onWindowClose` that also gets an index
-   * under keys that begin with the byte 255; with `entriesMax` all its keys are read at the start.
+   * Opens a custom store for each task, which replaces the built-in storage. It receives `{ name, taskId }` and returns
+   * a `BytesStore`, for any kind of store. With `onWindowClose`, the store also holds an index under keys that begin
+   * with byte 255. With `entriesMax`, all its keys are read at startup.
    */
   readonly storeSupplier?: OpenBytesStore
 }
 
 export interface StreamJoinedOptions<K, V, VOther> extends NamedOptions, StoreOptions, SerdeOptions<K, V> {
   readonly otherValue?: Serde<VOther>
-  /** Opens a store of one's own for each store of the join that `thisStore` and `otherStore` do not describe. */
+  /** Opens a custom store for each store of the join that `thisStore` and `otherStore` do not describe. */
   readonly storeSupplier?: OpenBytesStore
   /** The name and type of the store of each side, in place of `store` and `storeType`. */
   readonly thisStore?: Pick<StoreSupplier, 'name' | 'storeType'> | BytesStoreSupplier
@@ -82,8 +83,8 @@ export interface StreamJoinedOptions<K, V, VOther> extends NamedOptions, StoreOp
 export interface JoinedOptions<K, V, VOther> extends NamedOptions, SerdeOptions<K, V> {
   readonly otherValue?: Serde<VOther>
   /**
-   * Records of the stream wait this long, so that older changes of the table come before them. The table needs
-   * `historyMs`.
+   * The grace period: stream records are buffered this long, so that out-of-order table updates are applied first. The
+   * table needs `historyMs`.
    */
   readonly graceMs?: number
 }
@@ -94,13 +95,13 @@ export interface TableJoinedOptions<K, KOther> extends NamedOptions {
 }
 
 export interface SuppressedOptions extends NamedOptions {
-  /** Delays changes until their window can change no more, and forwards only the last one. */
+  /** Buffers changes until their window closes, and emits only the final result. */
   readonly untilWindowCloses?: boolean
-  /** Delays changes for this time, in which newer ones replace them, ms. */
+  /** Buffers each key's changes for this many ms, and emits only the latest one. */
   readonly untilTimeLimitMs?: number
   readonly maxRecords?: number
   readonly maxBytes?: number
-  /** The reaction to a full buffer. Default: `emit`, and `shutDown` with untilWindowCloses. */
+  /** What to do when the buffer is full. Default: `emit`, and `shutDown` with untilWindowCloses. */
   readonly whenFull?: 'emit' | 'shutDown'
   readonly logging?: boolean | Readonly<Record<string, string>>
 }

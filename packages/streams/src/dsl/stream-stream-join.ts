@@ -1,5 +1,5 @@
-// The nodes of a stream-stream join in the graph: two that store records, two that look up partners, and one that
-// merges the results.
+// The nodes of a stream-stream join in the graph: two that store records, two that look up matches, and one that merges
+// the results.
 
 import { passThrough } from '../processor/stream-functions.ts'
 import { type Joiner, keepForJoin, StreamJoin, selfJoin } from '../processor/stream-join.ts'

@@ -68,7 +68,7 @@ export class StreamsBuilder {
     return new KStream({ graph, node, name, key, value, sources: new Set([name]), needsRepartition: false })
   }
 
-  /** The last value of each key of a topic. */
+  /** Reads a topic as a table of the latest value of each key. */
   table<K = Buffer, V = Buffer>(
     from: string | ReadableTopic<K, V>,
     ...options: readonly (ConsumedOptions<K, V> & MaterializedOptions<K, V>)[]
@@ -109,7 +109,7 @@ export class StreamsBuilder {
     })
   }
 
-  /** A table of which every instance has a complete copy. */
+  /** Reads a topic as a global table, which is fully replicated to every instance. */
   globalTable<K = Buffer, V = Buffer>(
     from: string | ReadableTopic<K, V>,
     ...options: readonly (ConsumedOptions<K, V> & MaterializedOptions<K, V>)[]

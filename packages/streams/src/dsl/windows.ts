@@ -27,7 +27,7 @@ export class Windowed<K = unknown> {
 }
 
 export interface GraceOptions {
-  /** How long after its end a window accepts late records. Default 0. */
+  /** The grace period: how long after its end a window accepts late records. Default 0. */
   readonly graceMs?: number
 }
 
@@ -147,13 +147,11 @@ export class SessionWindows {
 }
 
 export interface JoinWindowsOptions extends GraceOptions {
-  /** The largest time by which a record of the other side may be earlier. Default: `timeDifferenceMs`. */
+  /** How much earlier a matching record of the other stream may be, in ms. Default: `timeDifferenceMs`. */
   readonly beforeMs?: number
-  /** The largest time by which a record of the other side may be later. Default: `timeDifferenceMs`. */
+  /** How much later a matching record of the other stream may be, in ms. Default: `timeDifferenceMs`. */
   readonly afterMs?: number
-  /**
-   * Left and outer joins forward a record without a partner at once, and again when a partner arrives. Default false.
-   */
+  /** Makes left and outer joins emit an unmatched record immediately, and again when a match arrives. Default false. */
   readonly isEager?: boolean
 }
 

@@ -1,5 +1,5 @@
 // The iterators of a store that are neither finished nor closed with `return()`, which `for … of` calls when it ends
-// early. They are counted and not kept, so an abandoned one is still garbage.
+// early. They are counted and not kept, so an abandoned one can still be garbage collected.
 import type { ClientMetric, Sensor } from '@odradek/client/world'
 import { type MetricScope, spread } from '../processor/own-metrics.ts'
 import { type Methods, queryMethods } from '../state/plain-values.ts'
@@ -11,7 +11,7 @@ interface Begun {
   count: number
 }
 
-/** Beyond this number of times, further iterators count as begun at the latest one. */
+/** Beyond this many distinct start times, new iterators are counted under the latest one. */
 const TIMES_MAX = 1000
 
 export class OpenIterators {

@@ -8,10 +8,10 @@ import type { Gate } from './gates.ts'
 import { laneForKey, NO_KEY, type PendingStep, PendingSteps } from './pending-steps.ts'
 import type { Origin } from './record.ts'
 
-/** The time of the thread that runs a task. */
+/** The time slicing of the thread that runs a task. */
 export interface Pace {
   monotonicMs(): number
-  /** Heartbeats, sockets and other tasks need a turn. */
+  /** True when the task must yield to heartbeats, sockets and other tasks. */
   isSliceOver(): boolean
 }
 
@@ -44,7 +44,10 @@ export interface Call<T> {
   readonly onError?: (error: unknown) => void
 }
 
-/** Records may wait for as many calls as have ended in this time, so that a commit takes about as long. */
+/**
+ * The backlog is limited to the number of calls that completed in this time, so that draining it for a commit takes
+ * about as long.
+ */
 const BACKLOG_MS = 1000
 const BACKLOG_RECORDS_MIN = 10
 /** One pass looks at this many waiting steps beside those of the calls. */
@@ -54,8 +57,8 @@ export class Agenda {
   /** True while the task runs nodes; false when an async processor continues after an `await`. */
   isRunning = false
   /**
-   * The number of processors of the user on the stack. Their `forward` returns after its record, so time pauses no loop
-   * below them.
+   * The number of user processors on the stack. Their `forward` is synchronous, so loops below them are not paused when
+   * the time slice ends.
    */
   processorDepth = 0
   /** The number of the current input record or punctuation. */
@@ -109,13 +112,16 @@ export class Agenda {
     this.#add(gate, key, 'waiting', run)
   }
 
-  /** Runs at once, or when its turn has come. */
+  /** Runs immediately, or as soon as no earlier step blocks it. */
   enter(gate: Gate, run: () => void): void {
     if (this.mustWait(gate, NO_KEY)) this.defer(gate, NO_KEY, run)
     else run()
   }
 
-  /** Runs the pieces of a long loop. It pauses when the time is over, or when its earlier pieces are still pending. */
+  /**
+   * Runs the iterations of a long loop. It pauses when the time slice ends, or when its earlier iterations are still
+   * pending.
+   */
   runLoop(gate: Gate, key: unknown, pieces: Iterator<unknown>): void {
     while (pieces.next().done !== true) {
       const isOver = this.processorDepth === 0 && this.#options.pace?.isSliceOver() === true
@@ -134,7 +140,7 @@ export class Agenda {
   /** Keeps the position of a call until it has settled. */
   await<T>(thenable: PromiseLike<T>, { gate, key, isExclusive, onResult, onError }: Call<T>): Step {
     const step = this.#add(gate, key, 'calling', () => {}, isExclusive)
-    // The promise of a wrapper around a function or an operator is no call of its own.
+    // The promise of a wrapper around a function or an operator does not count as a separate call.
     const weight = gate.role === (isExclusive ? 'processor' : 'function') ? 1 : 0
     this.#callCount += weight
     const settle = (run: () => void, isRejected: boolean): void => {
@@ -183,7 +189,7 @@ export class Agenda {
     }
   }
 
-  /** Runs the steps whose turn has come. Returns true when there were some. */
+  /** Runs the steps that are no longer blocked. Returns true if there were any. */
   runDueSteps(): boolean {
     if (!this.#isReady) return false
     this.#isReady = false
@@ -210,7 +216,7 @@ export class Agenda {
     return rejected.length > 0
   }
 
-  /** One pass over the list: runs each step that no earlier one blocks, until the slice of time is over. */
+  /** One pass over the list: runs each step that no earlier one blocks, until the time slice ends. */
   #runUnblocked(): boolean {
     let hasRun = false
     this.#earlier.clear()
@@ -256,7 +262,7 @@ export class Agenda {
   }
 
   #isBlocked(gate: Gate, lane: unknown): boolean {
-    // Only its result tells whether a call is async, so every call needs room.
+    // Only its result shows whether a call is async, so every call is subject to the concurrency limit.
     if (gate.role !== 'operator' && this.#callCount >= this.#options.callsMax) return true
     return this.#earlier.blocks(gate, lane)
   }

@@ -218,8 +218,8 @@ export function responseJoin(
     let sample: { readonly found: ValueAndTimestamp<unknown>; readonly hash: Buffer | null } | undefined
     const hashValue = (found: ValueAndTimestamp<unknown> | undefined): Buffer | null =>
       found === undefined ? null : murmur3(toBytes(values, found.value, `${topic}-vh`))
-    // No response matches a value whose bytes change by themselves, as with encryption. Its foreign key stands in for
-    // it.
+    // A value that is serialized non-deterministically, as with encryption, never matches a response. Its foreign key
+    // is hashed instead.
     const hashKey = (to: unknown): Buffer => murmur3(Buffer.concat([KEY_MARK, toBytes(keys, to, `${topic}-fk`)]))
     const isUnstable = (key: unknown, found: ValueAndTimestamp<unknown>): boolean => {
       sample ??= { found, hash: hashValue(found) }
@@ -261,7 +261,7 @@ export function responseJoin(
           if (to === null || !isSameHash(keyHash, value.hash)) {
             if (found !== undefined && isUnstable(key, found)) return askAgain(record, found, to, keyHash)
             // An outdated response may be the only one that deletes the row, because later subscriptions of an inner
-            // join get none without a partner. It cannot simply be applied: a newer one from another partition may have
+            // join get none without a match. It cannot simply be applied: a newer one from another partition may have
             // overtaken it.
             if (!isLeft && value.foreignValue === null) askAgain(record, found, to, hash)
             return context.dropped('the value that it answers has changed since', 'superseded')

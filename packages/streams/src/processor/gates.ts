@@ -17,7 +17,7 @@ export interface Gate {
 export interface Reach {
   /** The gates that wait while work is pending at this one. A function of a stream does not block itself. */
   readonly blocks: ReadonlySet<Gate>
-  /** The work may call a function or a processor of the user. */
+  /** The work may call a user function or processor. */
   readonly callsUser: boolean
 }
 

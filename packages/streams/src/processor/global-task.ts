@@ -73,7 +73,7 @@ export class GlobalTask {
     this.#task?.punctuateWallClock()
   }
 
-  /** Processes records until one has to wait, or until the time is over. */
+  /** Processes records until one has to wait, or until the time slice ends. */
   work(): void {
     const task = this.#task
     if (task === undefined) return

@@ -1,5 +1,5 @@
 // The stream time of a task whose partitions are idle. It follows the wall clock from the record with the highest
-// timestamp on, and stays `idleMs` behind, which is the margin for records that are on their way.
+// timestamp on, and stays `idleMs` behind, which is the margin for records that are in transit.
 
 export class IdleTime {
   readonly #idleMs: number

@@ -1,9 +1,9 @@
-// Loops over the results of a function, with one piece for each item, so that the agenda can pause them.
+// Loops over the results of a function, with one step for each item, so that the agenda can pause them.
 
 const MORE: IteratorResult<undefined> = { done: false, value: undefined }
 const DONE: IteratorResult<undefined> = { done: true, value: undefined }
 
-/** Allocates nothing for an item, and ends with its last one, which saves a look at the clock. */
+/** Allocates nothing for an item, and ends with its last one, which saves a clock read. */
 export class ArrayLoop<T> implements Iterator<undefined> {
   readonly #items: readonly T[]
   readonly #action: (item: T) => void

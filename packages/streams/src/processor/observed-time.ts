@@ -1,5 +1,5 @@
 // The largest timestamp that a window aggregation has seen, kept with the committed offsets. Java forgets it at a
-// restart or a rebalance: a late record then opens a closed window anew, and a second, wrong final result follows the
+// restart or a rebalance: a late record then reopens a closed window, and a second, wrong final result follows the
 // right one.
 import { crc32c } from '@odradek/base'
 import type { TaskContext } from './types.ts'

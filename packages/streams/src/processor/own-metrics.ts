@@ -6,8 +6,9 @@ import { topologyInvalid } from '../errors.ts'
 export type RecordingLevel = 'INFO' | 'DEBUG' | 'TRACE'
 
 /**
- * `rate` is the sum of the values for each second, `countRate` their number; `total` and `count` are since the start,
- * `value` is the last one. The others are of the recent windows (`metrics.num.samples`, `metrics.sample.window.ms`).
+ * `rate` is the sum of the values per second, and `countRate` is their count per second. `total` and `count` are
+ * cumulative, and `value` is the latest value. The other statistics cover the recent sample windows
+ * (`metrics.num.samples`, `metrics.sample.window.ms`).
  */
 export type Statistic = 'avg' | 'max' | 'min' | 'rate' | 'countRate' | 'total' | 'count' | 'value'
 
@@ -29,14 +30,14 @@ export interface ExtensibleSensor extends StreamsSensor {
   shouldRecord(): boolean
 }
 
-/** `tags` are names and values in turn. The default level is `INFO`. */
+/** `tags` are alternating names and values. The default level is `INFO`. */
 type SensorArguments = [scope: string, entity: string, operation: string, level?: RecordingLevel, ...tags: string[]]
 
 /** The same arguments return the same sensor, which stays until it is removed or its thread ends. */
 export interface StreamsMetrics {
   /**
-   * A sensor without metrics, which `add` gives it. Its values are also recorded by its `parents`. The tasks of a
-   * thread share its sensors, at most 10,000.
+   * Creates a sensor. Call its `add` method to attach metrics. Its values are also recorded by its `parents`. The tasks
+   * of a thread share its sensors, at most 10,000.
    */
   addSensor(name: string, level?: RecordingLevel, ...parents: StreamsSensor[]): ExtensibleSensor
   /**

@@ -62,7 +62,7 @@ export interface Change<V> {
   readonly oldValue: V | null
   /** False when a versioned table accepted a record that is older than its newest one. */
   readonly isLatest: boolean
-  /** The old value could not be computed, so a filter must not take it for missing. */
+  /** The old value could not be computed, so a filter must not treat it as missing. */
   readonly isOldUnknown?: boolean
 }
 

@@ -14,8 +14,8 @@ type Forwarder<K, V, T> = (context: TaskContext, record: StreamRecord<K, V>, res
 let calling: TaskContext | undefined
 
 /**
- * The signal of the running function of a stream, before its first `await`. It is aborted when the result is no longer
- * wanted: the task has failed, was lost, or was closed without waiting.
+ * Returns the AbortSignal of the running stream function. Call it before the function's first `await`. The signal
+ * aborts when the task fails, is lost, or is closed without waiting.
  */
 export function currentSignal(): AbortSignal {
   if (calling !== undefined) return calling.signal
@@ -66,7 +66,7 @@ function forwardSettled<K, V, T>(
   context.await(result, record.key, (settled) => forward(context, record, settled))
 }
 
-/** A processor that calls no function of the user, and keeps the key. */
+/** A processor that calls no user function, and keeps the key. */
 function relay(process: (context: ProcessorContext, record: StreamRecord) => void): NodeSupplier {
   return {
     traits: { role: 'operator', isPerKey: true },

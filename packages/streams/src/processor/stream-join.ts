@@ -1,5 +1,5 @@
-// Joins of two streams: each side stores its records as long as partners may arrive, and looks for partners in the
-// store of the other side.
+// Stream-stream joins: each side stores its records as long as matches may arrive, and looks for matches in the other
+// side's store.
 import type { JoinWindows } from '../dsl/windows.ts'
 import { requireSettled } from '../errors.ts'
 import type { JoinSide, OuterJoinStore } from '../state/outer-join-store.ts'
@@ -12,7 +12,7 @@ import type { Processor, ProcessorContext, TaskContext, TimedProcessor } from '.
 export type Joiner<VLeft, VRight, VOut, K = unknown> = (left: VLeft, right: VRight, key: K) => VOut
 type AnyJoiner = Joiner<unknown, unknown, unknown>
 
-/** Stores each record after the search for its partners. */
+/** Stores each record after the search for its matching records. */
 export function keepForJoin(store: StoreBuilder<WindowStore<unknown, unknown>>): {
   get(): Processor
   stores(): StoreBuilder[]
@@ -38,7 +38,7 @@ export function keepForJoin(store: StoreBuilder<WindowStore<unknown, unknown>>):
   }
 }
 
-/** A search for unmatched records ends after this many that are too young for either side. */
+/** A search for unmatched records ends after this many whose windows are still open on both sides. */
 const OPEN_RECORDS_MAX = 100
 
 /** The common state of both sides of an outer join: the stream time, and the next check for unmatched records. */
@@ -51,7 +51,7 @@ class SharedTime {
 export interface StreamJoinOptions {
   readonly windows: JoinWindows
   readonly joiner: AnyJoiner
-  /** Whether records of each side are forwarded without a partner. */
+  /** Whether records of each side are forwarded without a match. */
   readonly outer: Readonly<Record<JoinSide, boolean>>
   readonly stores: Readonly<Record<JoinSide, StoreBuilder<WindowStore<unknown, unknown>>>>
   readonly unmatched: StoreBuilder<OuterJoinStore<unknown, unknown, unknown>> | undefined
@@ -146,7 +146,7 @@ class JoinProcessor implements TimedProcessor {
     if (this.#isEmitDue()) this.#context.runLoop(this.#emitUnmatched(undefined))
   }
 
-  /** Yields between two partners, so that a single one costs no look at the clock. */
+  /** Yields only between matches, so that a single match needs no clock read. */
   *#joinPartners(record: StreamRecord): Generator<void> {
     const { key, value, timestamp } = record
     const time = this.#time
@@ -162,7 +162,7 @@ class JoinProcessor implements TimedProcessor {
       this.#context.forward(record.withValue(joined).withTimestamp(Math.max(timestamp, otherTime)))
     }
     if (hasPartner || !isOuter) return
-    // A partner may still arrive while the window is open.
+    // A matching record may still arrive while the window is open.
     if (this.#unmatched === undefined || to < time.streamTime)
       this.#context.forward(record.withValue(this.#join(value, null, key)))
     else {

@@ -13,7 +13,7 @@ export interface StreamTableJoinOptions {
   readonly joiner: Joiner<unknown, unknown, unknown>
   /** Default: the key of the record. */
   readonly keyOf?: (key: unknown, value: unknown) => unknown
-  /** Records without a partner are forwarded too. */
+  /** Records without a match are forwarded too. */
   readonly isLeft: boolean
   /** Delays records for some time, so that the table can catch up. */
   readonly buffer?: StoreBuilder<TimeOrderedBuffer<unknown, unknown>>

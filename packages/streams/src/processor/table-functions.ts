@@ -128,7 +128,7 @@ export class TableMap<K, V, VOut> implements TableOperator<K, VOut> {
         return isOldUnknown ? undefined : map(key, oldValue)
       } catch (error) {
         if (this.#needsOld) throw error
-        // The parent keeps a value that was skipped here, which is no fault of the record that replaces it.
+        // The parent keeps a value that was skipped here, which is not the fault of the record that replaces it.
         return undefined
       }
     }

@@ -73,7 +73,7 @@ export class TableJoin implements TableOperator {
       init: (given) => {
         context = taskContext(given)
         // Caches are flushed together, so two cached sides may see each other's changes early, as in Java. Their old
-        // values would then be rows that never were.
+        // values would then be rows that never existed.
         const isEarly = !this.#sendsOld && this.#ownView.storeNames.every((name) => context.isCached(name))
         reader = this.#otherView.open(context, isEarly ? 'current' : 'flushed')
         if (isEarly && !this.#side.isOptional && !this.#side.isOtherOptional)

@@ -35,7 +35,7 @@ export interface TaskOptions {
   readonly serdes: DefaultSerdes
   readonly timestampExtractor?: TimestampExtractor
   readonly emitIntervalMs: number
-  /** The largest number of async calls under way. */
+  /** The maximum number of async calls in flight. */
   readonly callsMax: number
   /** Stream time follows the wall clock after this time without records. Default -1: never. */
   readonly idleAdvanceMs?: number
@@ -49,7 +49,7 @@ export interface TaskOptions {
   readonly observer?: TaskObserver
   /** The running processors of all tasks that have an `init`. */
   readonly started?: WeakSet<Processor>
-  /** Default: time pauses no work. */
+  /** Default: no time slicing. */
   readonly pace?: Pace
   readonly now: () => number
   readonly send: (record: OutgoingRecord) => void

@@ -115,7 +115,7 @@ export class TaskStores {
     return this.hasCachedChanges
   }
 
-  /** The caches of the thread are full, and this task has a part in that. */
+  /** The caches of the thread are full, and this task has cached changes. */
   get isCacheFull(): boolean {
     return this.#budget !== undefined && this.#budget.usedBytes > this.#budget.maxBytes && this.hasCachedChanges
   }

@@ -28,7 +28,9 @@ import type { Cancellable, PunctuationType, RunningNode, TimestampExtractor } fr
 
 /** Id of the task that fills global stores. */
 export const GLOBAL: TaskId = '-1_-1'
-/** The key in `metadata` for the stream time that the wall clock has reached while idle. It is no valid store name. */
+/**
+ * The key in `metadata` for the stream time that the wall clock has reached while idle. It is not a valid store name.
+ */
 const IDLE_TIME = '#idle'
 
 export class StreamTask implements NodeHost {
@@ -120,7 +122,7 @@ export class StreamTask implements NodeHost {
     return loadSchemas(this.queues.findSource(topic), topic, records)
   }
 
-  /** Records have been begun and are not finished, so nothing may be committed. */
+  /** Records are in progress, so nothing may be committed. */
   get isBusy(): boolean {
     return !this.agenda.isEmpty
   }
@@ -215,7 +217,7 @@ export class StreamTask implements NodeHost {
     return this.#stores.caches()
   }
 
-  /** Aborts the calls under way. Nothing runs and nothing is sent after it. */
+  /** Aborts the calls in flight. Nothing runs and nothing is sent after it. */
   cancel(reason: unknown = new OdradekError('TASK_CLOSED', `Task ${this.id} was closed`)): void {
     this.#isCancelled = true
     this.agenda.cancel(reason)

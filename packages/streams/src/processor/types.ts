@@ -12,7 +12,8 @@ export type StreamFunction<K, V, T> = (key: K, value: V) => T | PromiseLike<T>
 
 /**
  * The result of a function that cannot be async. `Then` is inferred from the result's member `then`. A condition on `T`
- * itself would stay undecided in generic code, and refuse it. The text is for the message of the compiler.
+ * itself would be deferred in generic code, which would then fail to compile. The string appears in the compiler's
+ * error.
  */
 export type Sync<T, Then> = T &
   (0 extends 1 & Then
@@ -22,8 +23,8 @@ export type Sync<T, Then> = T &
       : { readonly then: Then } & 'this function cannot be async')
 
 /**
- * Created for each task, and called with one record at a time. Its methods and punctuators may be async, and wait for
- * each other.
+ * Created for each task, and called with one record at a time. Its methods and punctuators may be async, and never run
+ * concurrently.
  */
 export interface Processor<KIn = unknown, VIn = unknown, KOut = unknown, VOut = unknown> {
   init?(context: ProcessorContext<KOut, VOut>): void
@@ -40,7 +41,7 @@ export interface FixedKeyProcessor<K = unknown, VIn = unknown, VOut = unknown> {
 /** Wraps each processor of a topology before it starts. The returned processor runs in its place. */
 export type ProcessorWrapper = (processor: Processor, name: string) => Processor
 
-/** A function that makes a processor; as an object it may bring the stores that the processor needs. */
+/** A function that creates a processor, or an object that can also declare the stores that the processor needs. */
 export type Supplier<P> = (() => P) | { get(): P; stores?(): readonly StoreBuilder[] }
 export type ProcessorSupplier<KIn = unknown, VIn = unknown, KOut = unknown, VOut = unknown> = Supplier<
   Processor<KIn, VIn, KOut, VOut>
@@ -67,14 +68,14 @@ export type AppConfigs = Readonly<Record<string, unknown>>
 interface ProcessingContext {
   readonly applicationId: string
   readonly taskId: TaskId
-  /** Aborted when the task fails or is closed. Only a context that a test has written itself may lack it. */
+  /** Aborted when the task fails or is closed. It is optional only so that mock contexts can omit it. */
   readonly signal?: AbortSignal
-  /** Only for stores that are connected to the processor, and for global ones. */
+  /** Returns a state store that is connected to this processor, or a global store. */
   getStateStore<S = StateStore>(name: string): S
   /**
-   * Calls `callback` with the time whenever `intervalMs` have passed, by the records (STREAM_TIME, which stops without
-   * them) or by the clock. With `startMs` the calls are at that time and at multiples of the interval after it
-   * (KIP-1146).
+   * Schedules a punctuation: calls `callback` with the current time every `intervalMs` of stream time (STREAM_TIME,
+   * which advances with records) or wall-clock time. With `startMs`, the calls are aligned to that time plus multiples
+   * of the interval (KIP-1146).
    */
   schedule(
     intervalMs: number,
@@ -87,16 +88,16 @@ interface ProcessingContext {
   /** The highest timestamp that this task has seen; -1 before the first record. */
   currentStreamTimeMs(): number
   currentSystemTimeMs(): number
-  /** The origin of the current record; undefined in a punctuation. */
+  /** The topic, partition and offset of the current record; undefined in a punctuation. */
   recordMetadata(): RecordMetadata | undefined
   /** The settings of Kafka Streams under their names in Java, and the entries of the option `appConfigs`. */
   appConfigs(): AppConfigs
-  /** The entries whose name begins with the prefix, without it. */
+  /** The entries of `appConfigs()` whose names begin with the prefix, with the prefix removed. */
   appConfigsWithPrefix(prefix: string): AppConfigs
   metrics(): StreamsMetrics
-  /** The folder of the task; undefined without `state.dir`. */
+  /** The task's state directory; undefined without `state.dir`. */
   stateDir(): string | undefined
-  /** The options `key` and `value` of the application. */
+  /** The application's default key serde, from its `key` option. */
   keySerde(): Serde<unknown> | undefined
   valueSerde(): Serde<unknown> | undefined
 }
@@ -127,7 +128,10 @@ export interface ExtractedRecord<K = unknown, V = unknown> extends RecordContext
   readonly value: V
 }
 
-/** 0 … count - 1, or several; undefined uses the default partitioner; an empty list drops the record. */
+/**
+ * Returns one partition or an array of partitions, from 0 to count - 1. undefined selects the default partitioner, and
+ * an empty array drops the record.
+ */
 export type StreamPartitioner<K = unknown, V = unknown> = (
   topic: string,
   key: K,
@@ -166,7 +170,7 @@ export interface TaskContext<KOut = unknown, VOut = unknown> extends ProcessorCo
    * its buffer. `bytes` are for its dead letter.
    */
   asRecord(record: RecordContext, bytes: RecordBytes, action: () => void): void
-  /** Passes a record to a sink of the task that is no child, because Java's topology lacks that edge. */
+  /** Passes a record to a sink of the task that is not a child, because Java's topology lacks that edge. */
   sendTo(sink: string, record: StreamRecord): void
   /** Whether a store of the task delays its changes. */
   isCached(store: string): boolean

@@ -120,7 +120,7 @@ abstract class WindowProcessor<K, V, VOut> implements TimedProcessor {
 
   protected update(record: StreamRecord<K, V>, window: Window, found: ValueAndTimestamp<VOut> | undefined): void {
     let old = found
-    // Another stream of a cogroup may have expired the window, which must not start anew.
+    // Another stream of a cogroup may have expired the window, which must not be reopened.
     if (this.options.isCogrouped && this.store.isExpired(window.start)) {
       if (this.store.isRemoved(window.start)) {
         this.context.dropped(`its window from ${window.start} to ${window.end} is closed`, 'late')

@@ -47,7 +47,7 @@ interface Instance {
 }
 
 const NOWHERE: Position = new Map()
-/** How long a task that one thread has given up may be on its way to another thread of this instance. */
+/** How long a task may take to move between two threads of this instance. */
 const HANDOVER_MS = 10_000
 
 export class LocalState {
@@ -56,7 +56,7 @@ export class LocalState {
   readonly #global: GlobalTask
   readonly #threads: Iterable<StreamThread>
   readonly #instance: Instance
-  /** The partitions that have been active here, by store. A time says since when one is gone. */
+  /** The partitions that have been active here, by store. The value is the time at which the partition left. */
   readonly #seen = new Map<string, Map<number, number | undefined>>()
   #hasRun = false
   #hasHadStandbys = false
@@ -70,7 +70,10 @@ export class LocalState {
     this.#instance = instance
   }
 
-  /** Notes where the tasks are. `mayHandOver` is true if one that is gone may come to another thread, unannounced. */
+  /**
+   * Records the current location of tasks. `mayHandOver` is true if a removed task may move to another local thread
+   * without notice.
+   */
   onChange({ isRunning, mayHandOver }: { readonly isRunning: boolean; readonly mayHandOver: boolean }): void {
     const nowMs = this.#instance.world.clock.monotonicMs()
     this.#hasRun ||= isRunning
@@ -96,7 +99,7 @@ export class LocalState {
       (partition === undefined || part.partition === partition)
     const stores = (): StateStore[] => {
       const found = this.#parts(name).filter(isWanted)
-      // The other partitions would answer that the keys of this one do not exist.
+      // The other partitions would report that the keys of this one do not exist.
       if (!staleStores && found.some(({ isRestoring }) => isRestoring))
         throw storeUnavailable(
           `${name} is being restored: wait until the application is RUNNING, or read it with staleStores`
@@ -109,7 +112,7 @@ export class LocalState {
     return localStore(name, { parts: stores, viewOf, requireWhole }) as S
   }
 
-  /** False while a partition of the store is on its way to this instance, so that its keys would seem not to exist. */
+  /** False while a partition of the store is moving to this instance, so that its keys would seem not to exist. */
   #isWhole(name: string): boolean {
     if (this.#topology.globalStores.has(name)) return this.#instance.isGlobalLoaded()
 
@@ -256,7 +259,7 @@ function failed(
 
 class Results<R> implements StateQueryResult<R> {
   readonly partitionResults: ReadonlyMap<number, QueryResult<R>>
-  /** Set when a missing result proves nothing. */
+  /** Set when a missing result does not prove that the key is absent. */
   readonly #onUnprovenMiss: (() => void) | undefined
 
   constructor(results: ReadonlyMap<number, QueryResult<R>>, onUnprovenMiss: (() => void) | undefined) {

@@ -1,5 +1,5 @@
-// Interactive queries of version 2 (KIP-796): a query goes to all local parts of a store. Each part answers separately,
-// with the input offsets that it has processed.
+// Interactive queries v2 (KIP-796): a query goes to all local partitions of a store. Each partition responds
+// separately, with the input offsets that it has processed.
 
 import { LONG_MAX } from '@odradek/base'
 import type { Windowed } from '../dsl/windows.ts'
@@ -162,7 +162,7 @@ function queryRange<K, V>(
   return isDescending ? store.reverseRange(lower, upper) : store.range(lower, upper)
 }
 
-/** The windows of a key that start within a time. */
+/** The windows of a key that start within a time range. */
 export class WindowKeyQuery<K, V> implements StoreQuery<IterableIterator<[start: number, value: V]>> {
   readonly #key: K
   readonly #from: number
@@ -184,7 +184,7 @@ export class WindowKeyQuery<K, V> implements StoreQuery<IterableIterator<[start:
   }
 }
 
-/** The sessions of a key, or the windows of all keys that start within a time. */
+/** The sessions of a key, or the windows of all keys that start within a time range. */
 export class WindowRangeQuery<K, V> implements StoreQuery<Entries<Windowed<K>, V>> {
   readonly #key: K | undefined
   readonly #from: number
@@ -242,7 +242,7 @@ export class VersionedKeyQuery<K, V> implements StoreQuery<VersionedRecord<V> | 
   }
 }
 
-/** The versions of a key that were valid within a time, the latest first. */
+/** The versions of a key that were valid within a time range, the latest first. */
 export class MultiVersionedKeyQuery<K, V> implements StoreQuery<IterableIterator<VersionedRecord<V>>> {
   readonly #key: K
   readonly #range: { readonly from: number; readonly to: number; readonly isAscending: boolean }
@@ -287,9 +287,9 @@ export interface StoreQueryRequest<R> {
   readonly query: StoreQuery<R>
   /** Default: all local partitions. */
   readonly partitions?: Iterable<number>
-  /** Standbys do not respond. Default false. */
+  /** Standby partitions fail with NOT_ACTIVE. Default false. */
   readonly requireActive?: boolean
-  /** Parts that have not processed these records do not respond. */
+  /** Partitions that have not reached this position fail with NOT_UP_TO_BOUND. */
   readonly position?: Position
   /** Each store that is asked adds `executionInfo` to its response. Default false. */
   readonly executionInfoEnabled?: boolean
@@ -341,8 +341,8 @@ export type QueryResult<R> = { readonly executionInfo?: readonly string[] } & (
 export interface StateQueryResult<R> {
   readonly partitionResults: ReadonlyMap<number, QueryResult<R>>
   /**
-   * The only answer with a result. Undefined: no part has one, as for a key that does not exist. Throws when several
-   * have.
+   * The result of the only partition that has one, or undefined if none has, as for a missing key. Throws if several
+   * partitions have a result.
    */
   readonly onlyPartitionResult: R | undefined
   /** For later queries that must include at least the same records. */

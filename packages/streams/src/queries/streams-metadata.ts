@@ -46,7 +46,10 @@ export class StreamsMetadata {
     }
   }
 
-  /** The partitions of a store whose keys are asked of this instance: its own, and those without a host just now. */
+  /**
+   * The partitions of a store for which queries are routed to this instance: its own, and those without a host just
+   * now.
+   */
   expectedAt(ownHost: string, store: string): readonly number[] {
     if (ownHost === '') return []
 

@@ -34,7 +34,7 @@ interface GlobalStoresOptions extends GlobalOptions {
   readonly admin: Admin
   readonly folder: StateFolder
   readonly consumer: ConsumerOptions
-  /** Called at the start, when the name of the instance is known. */
+  /** Called at startup, when the name of the instance is known. */
   readonly createThreadMetrics: () => ThreadMetrics
   readonly onError: (error: unknown) => void
 }
@@ -126,7 +126,7 @@ export class GlobalStores {
     if (!(await this.#finishRecords())) return
     this.#isWritable = true
 
-    // The start ends when the stores have the records that existed at its beginning.
+    // Startup completes when the stores have reached the end offsets that were read when it began.
     await this.#load(consumer, topicPartitions, ends, listener)
     this.#write()
     this.#loop = this.#run(consumer)

@@ -43,7 +43,7 @@ import { UpgradeCheck } from '../upgrade/startup.ts'
 import { InternalTopics } from './internal-topics.ts'
 import { type ReadOptions, readOptions, type StreamsOptions } from './options.ts'
 
-/** How long the start waits for source topics that may just have been created. */
+/** How long startup waits for source topics that may just have been created. */
 const NEW_TOPIC_MS = 2000
 
 /** As in Java: RUNNING when every task runs, REBALANCING while some are being assigned or restored. */
@@ -63,7 +63,7 @@ export interface StreamsCloseOptions {
    */
   readonly leaveGroup?: boolean
   /**
-   * After this time unfinished functions and commits are given up, and the next owner processes their records again.
+   * After this time unfinished functions and commits are abandoned, and the next owner processes their records again.
    * Default: no limit.
    */
   readonly timeoutMs?: number
@@ -190,8 +190,9 @@ export class KafkaStreams implements AsyncDisposable {
   }
 
   /**
-   * Resolves when all tasks of this instance are running. Rejects with the error that prevents it. A source topic may
-   * be missing for 2 s. One that is deleted later stops the application, unless it only matches a pattern.
+   * Starts the application, and resolves when all tasks of this instance are running. Rejects if startup fails. It
+   * waits up to 2 s for a missing source topic. Deleting a source topic later stops the application, unless the topic
+   * is only matched by a pattern.
    */
   async start(): Promise<void> {
     if (this.#state !== 'CREATED')
@@ -288,9 +289,9 @@ export class KafkaStreams implements AsyncDisposable {
   }
 
   /**
-   * Reads a store of this instance: it has the keys of the partitions that are assigned here. A store that is being
-   * restored throws STORE_UNAVAILABLE, unless `{ staleStores: true }`, which also reads standbys. So does a key that is
-   * not found while a partition is on its way here. Java's `store`.
+   * Returns a read-only view of a store's local partitions, for interactive queries. Reads throw STORE_UNAVAILABLE
+   * while the store is being restored, or if a key is not found while a partition is moving to this instance.
+   * `{ staleStores: true }` also reads restoring stores and standbys. Java's `store`.
    */
   keyValueStore<K, V>(name: string, options?: ReadStoreOptions): ReadOnlyKeyValueStore<K, V> {
     return this.#local.read(name, options)
@@ -304,7 +305,10 @@ export class KafkaStreams implements AsyncDisposable {
     return this.#local.read(name, options, withoutHeaders)
   }
 
-  /** Likewise for windows: `fetch(key, start)` returns one, and `fetch(key, from, to)` pairs of start and value. */
+  /**
+   * Like `keyValueStore`, for window stores. `fetch(key, start)` returns one window's value, and `fetch(key, from, to)`
+   * returns pairs of start time and value.
+   */
   windowStore<K, V>(name: string, options?: ReadStoreOptions): ReadOnlyWindowStore<K, V> {
     return this.#local.read(name, options)
   }
@@ -317,7 +321,10 @@ export class KafkaStreams implements AsyncDisposable {
     return this.#local.read(name, options)
   }
 
-  /** Reads a store that the function of this name has created, which keeps headers with its values. */
+  /**
+   * Like `keyValueStore`, for a store that was created with `keyValueStoreWithHeaders()` and keeps headers with its
+   * values.
+   */
   keyValueStoreWithHeaders<K, V>(
     name: string,
     options?: ReadStoreOptions
@@ -340,10 +347,10 @@ export class KafkaStreams implements AsyncDisposable {
   }
 
   /**
-   * Queries each local partition of a store, also standbys (KIP-796). A request has `skipCache()`,
-   * `enableExecutionInfo()` and `requireActiveTask()`. `onlyPartitionResult` throws STORE_UNAVAILABLE while a missing
-   * key may be on its way here. During the first start, while no task of the store runs here, and on an instance with
-   * standbys, it only warns unless the request has `requireActiveTask()`.
+   * Queries each local partition of a store, including standbys (KIP-796). A request has `skipCache()`,
+   * `enableExecutionInfo()` and `requireActiveTask()`. `onlyPartitionResult` throws STORE_UNAVAILABLE if a missing key
+   * may belong to a partition that is moving to this instance. During initial startup, while no task of the store runs
+   * here, and on an instance with standbys, it only warns unless the request has `requireActiveTask()`.
    */
   query<R>(request: StoreQueryRequest<R>): StateQueryResult<R> {
     return this.#local.query(request)
@@ -364,8 +371,8 @@ export class KafkaStreams implements AsyncDisposable {
 
   /**
    * Finds the instance that has a key, by the `applicationServer` of each. Returns undefined when there is no such
-   * store. A function in place of the serializer chooses the partition, for topics that are written with a partitioner.
-   * Java's `queryMetadataForKey`.
+   * store. For a topic that is written with a custom partitioner, pass a function that returns the partition instead of
+   * the serializer. Java's `queryMetadataForKey`.
    */
   metadataForKey<K>(
     store: string,
@@ -376,7 +383,8 @@ export class KafkaStreams implements AsyncDisposable {
   }
 
   /**
-   * The `applicationServer` of all instances, or of those with a part of the store. Java's `streamsMetadataForStore`.
+   * The `applicationServer` of all instances, or of those with a partition of the store. Java's
+   * `streamsMetadataForStore`.
    */
   hosts(store?: string): string[] {
     return this.#metadata.hosts(store)
@@ -384,8 +392,8 @@ export class KafkaStreams implements AsyncDisposable {
 
   /**
    * Java's metrics of threads, tasks, sources, sinks and topics, as an iterable with `get(name, tags)`. Stores have
-   * `num-open-iterators`, `oldest-iterator-open-since-ms` and, in memory, `num-keys`; global ones under the `task-id`
-   * `-1_-1`. An unfinished iterator counts as open, but holds no resources. Those of RocksDB do not exist.
+   * `num-open-iterators`, `oldest-iterator-open-since-ms` and, in memory, `num-keys`. Global stores use the `task-id`
+   * `-1_-1`. An unfinished iterator counts as open, but holds no resources. There are no RocksDB metrics.
    */
   metrics(): MetricsSnapshot {
     const threads = [...this.#threads]
@@ -426,7 +434,7 @@ export class KafkaStreams implements AsyncDisposable {
     return client.clientId || client['client.id'] || `${settings['application.id']}-${this.#processId}`
   }
 
-  /** Deletes the local data of this application. Call it before the start or after the end. */
+  /** Deletes the local state of this application. Call it before `start()` or after `close()`. */
   async cleanUp(): Promise<void> {
     if (this.#state !== 'CREATED' && this.#state !== 'NOT_RUNNING' && this.#state !== 'ERROR')
       throw new KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, {
@@ -437,8 +445,9 @@ export class KafkaStreams implements AsyncDisposable {
   }
 
   /**
-   * Commits finished work, releases the tasks and closes the connections. Can be called twice. It leaves the group,
-   * unless the member is static. After `timeoutMs` it gives up the rest, and the tasks move when its session ends.
+   * Commits finished work, releases the tasks and closes the connections. Safe to call more than once. It leaves the
+   * group, unless the member is static. After `timeoutMs` it abandons uncommitted work, and the tasks move when its
+   * session expires.
    */
   close(options: StreamsCloseOptions = {}): Promise<void> {
     warnOfNames('close()', options, ['leaveGroup', 'timeoutMs'], this.#world.logger)

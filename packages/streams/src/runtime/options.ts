@@ -35,14 +35,14 @@ const prefixes = [
 type Prefix = (typeof prefixes)[number]
 
 /**
- * The reaction to a record that cannot be read, processed or written: stop the application, skip the record, or write
+ * What to do with a record that cannot be read, processed or written: stop the application, skip the record, or write
  * it to the dead letter topic.
  */
 export type FailureDecision = 'fail' | 'continue' | 'deadLetter'
 
 /**
- * The reaction to the end of a thread: start another one in its place, stop this instance, or stop all instances of the
- * application. A replacement thread gets the failed record again.
+ * What to do when a thread fails: replace it, stop this instance, or stop all instances of the application. A
+ * replacement thread gets the failed record again.
  */
 export type ThreadFailureDecision = 'replaceThread' | 'shutdownClient' | 'shutdownApplication'
 
@@ -72,11 +72,11 @@ export interface StreamsOptions extends Settings, KafkaOptions {
   readonly [prefixed: `${Prefix}.${string}`]: unknown
   /** Properties of this instance for `rack.aware.assignment.tags`: `{ zone: 'a' }`. */
   readonly clientTags?: Readonly<Record<string, string>>
-  /** Settings of one's own, which processors read with `context.appConfigs()`. */
+  /** Custom settings, which processors read with `context.appConfigs()`. */
   readonly appConfigs?: AppConfigs
   /** Observes how standbys follow their changelogs. Java's `setStandbyUpdateListener`. */
   readonly standbyUpdateListener?: StandbyUpdateListener
-  /** With `value`, the serdes of sources, sinks and stores that name none. */
+  /** `key` and `value` are the default serdes of sources, sinks and stores. */
   readonly key?: Serde<unknown>
   readonly value?: Serde<unknown>
   /**
@@ -87,7 +87,7 @@ export interface StreamsOptions extends Settings, KafkaOptions {
   readonly timestampExtractor?: TimestampExtractor
   /**
    * Returns `fail`, `continue` or `deadLetter` for a record that cannot be read, processed or written. Default: `fail`,
-   * and `deadLetter` where that topic is named.
+   * or `deadLetter` if a dead letter topic is configured.
    */
   readonly onRecordFailure?: (error: OdradekError, record: FailedRecord) => FailureDecision
   /** Wraps each processor, for example for logging, metrics or fault injection. */
@@ -100,8 +100,8 @@ export interface StreamsOptions extends Settings, KafkaOptions {
    */
   readonly taskAssignor?: TaskAssignor
   /**
-   * The stores of the DSL that choose none: `BuiltInDslStoreSuppliers.IN_MEMORY`, `.ROCKS_DB`, or `{ get }` for your
-   * own. It overrides `default.dsl.store`.
+   * The default store implementation of the DSL: `BuiltInDslStoreSuppliers.IN_MEMORY`, `.ROCKS_DB`, or `{ get }` for a
+   * custom store. It overrides `default.dsl.store`.
    */
   readonly dslStoreSuppliers?: DslStoreSuppliers
   /** The name of one of Java's two built-in classes. */
@@ -114,9 +114,9 @@ export interface StreamsOptions extends Settings, KafkaOptions {
   /** Reports the progress of restorations. Java's `setGlobalStateRestoreListener`. */
   readonly stateRestoreListener?: StateRestoreListener
   /**
-   * Options of the consumers: those of threads, of changelogs and of global tables. With `groupInstanceId` an instance
-   * keeps its tasks over a restart; each thread adds its number to the id. `interceptorClasses` here and in `producer`
-   * take the place of Java's `KafkaClientSupplier`.
+   * Options of the main, restore and global consumers. With `groupInstanceId` an instance keeps its tasks across a
+   * restart; each thread adds its number to the id. `interceptorClasses` here and in `producer` take the place of
+   * Java's `KafkaClientSupplier`.
    */
   readonly consumer?: Omit<ConsumerOptions, 'groupId' | 'group.id'>
   /** Options of the producers. */

@@ -9,7 +9,7 @@ import { CACHE_BYTES_MAX } from '../state/change-cache.ts'
 export type ProcessingGuarantee = 'at_least_once' | 'exactly_once_v2'
 
 export interface StreamsSettings {
-  /** The name of the group, and the prefix of its topics. */
+  /** The application's group id, and the prefix of its internal topics. */
   'application.id': string
   /** The address `host:port` for queries to this instance; other instances receive it. */
   'application.server': string
@@ -32,25 +32,28 @@ export interface StreamsSettings {
    */
   'max.task.idle.ms': number
   /**
-   * The largest number of async calls that a task has under way, also behind `flatMap`, caches, `suppress`, closing
-   * windows and punctuators. Default 100.
+   * The maximum number of concurrent async calls per task, including calls downstream of `flatMap`, caches, `suppress`,
+   * closing windows and punctuators. Default 100.
    */
   'max.in.flight.calls.per.task': number
   /**
-   * When a task has had no record and no lag for this time, its stream time follows the wall clock, this far behind.
-   * That closes windows, ends `suppress`, outer joins and the grace of joins, and fires STREAM_TIME punctuators.
-   * Default -1: only records advance it.
+   * After a task has had no records and no lag for this long, its stream time advances with the wall clock, delayed by
+   * the same amount. This closes windows, releases records held by `suppress`, outer joins and join grace periods, and
+   * fires STREAM_TIME punctuators. Default -1: only records advance stream time.
    */
   'stream.time.idle.advance.ms': number
   /** Default 1000. */
   'buffered.records.per.partition': number
-  /** Copies of the state of each task on other instances, which can take over at once. Default 0. */
+  /** The number of standby replicas of each task's state, kept on other instances for fast failover. Default 0. */
   'num.standby.replicas': number
-  /** Folder for stores on disk, by application and task; needs the package `lmdb`. Default: stores are in memory. */
+  /**
+   * The directory for persistent stores, with a subdirectory per application and task. Requires the `lmdb` package.
+   * Default: stores are in memory.
+   */
   'state.dir': string
   /**
-   * Memory for changes that wait for the next commit, all threads together: only the last one for each key is
-   * forwarded. Default 10 485 760; 0: every change is forwarded at once.
+   * The total size of the record caches of all threads, in bytes. A cache holds changes until the next commit, and
+   * forwards only the latest one for each key. Default 10,485,760. 0 disables caching.
    */
   'statestore.cache.max.bytes': number
   /** Default 100. */
@@ -59,19 +62,25 @@ export interface StreamsSettings {
   'windowstore.changelog.additional.retention.ms': number
   /** Default 30 000. */
   'repartition.purge.interval.ms': number
-  /** Reset policy of sources that name none. Default `earliest`. */
+  /** The offset reset policy of sources that do not set their own. Default `earliest`. */
   'auto.offset.reset': 'earliest' | 'latest' | 'none' | `by_duration:${string}`
   /**
-   * The topic for failed records; the application then continues. Behind `suppress` or the grace of a join, a dead
-   * letter has the buffered key and value. Records of changelogs are never skipped, nor are those that fail for
-   * unreachable brokers or missing rights.
+   * The dead letter topic. Failed records are written to it, and processing continues. Downstream of `suppress` or a
+   * join's grace period, a dead letter has the buffered key and value. Changelog records are never skipped, nor are
+   * records that fail because of unreachable brokers or missing permissions.
    */
   'errors.dead.letter.queue.topic.name': string
-  /** A task moves to an instance when its stores there lack at most this many records. Default 10 000. */
+  /**
+   * The maximum changelog lag, in records, at which an instance counts as caught up and can take over a task. Default
+   * 10,000.
+   */
   'acceptable.recovery.lag': number
-  /** The number of tasks whose stores are copied at the same time before the tasks move. Default 2. */
+  /**
+   * The maximum number of warm-up replicas, which restore a task's state on another instance before the task moves.
+   * Default 2.
+   */
   'max.warmup.replicas': number
-  /** The time between rebalances that look for finished copies. Default 600 000. */
+  /** The interval of the rebalances that check whether warm-up replicas have caught up. Default 600,000. */
   'probing.rebalance.interval.ms': number
   /**
    * `min_traffic` assigns tasks to instances whose `client.rack` has replicas of their input partitions;
@@ -87,20 +96,20 @@ export interface StreamsSettings {
   'rack.aware.assignment.non_overlap_cost': number
   /** Stores on disk are deleted this long after their task has moved away. Default 600 000. */
   'state.cleanup.delay.ms': number
-  /** Stores on disk that were not changed for this time are deleted at the start. Default -1: never. */
+  /** Stores on disk that were not changed for this time are deleted at startup. Default -1: never. */
   'state.cleanup.dir.max.age.ms': number
-  /** A thread fails when it has repeated its work for this time without a commit. Default 300 000. */
+  /** A thread fails after retrying for this long without a successful commit. Default 300,000. */
   'task.timeout.ms': number
   /**
    * `HEADERS`: the stores of tables, windows and sessions have headers with their values (KIP-1285). Default `DEFAULT`.
    * As in Java 4.3, operators do not copy the headers of their input into them: they keep those of their changelogs.
    */
   'dsl.store.format': 'DEFAULT' | 'HEADERS'
-  /** `in_memory`: stores of the DSL without a `storeType` stay in memory in spite of `state.dir`. */
+  /** `in_memory`: stores of the DSL without a `storeType` stay in memory even if `state.dir` is set. */
   'default.dsl.store': 'rocksDB' | 'in_memory'
   /** Refuses a topology whose stores or internal topics have generated names. Default false. */
   'ensure.explicit.internal.resource.naming': boolean
-  /** `onRecordFailure` also decides on failures in the processors of global stores. Default false. */
+  /** `onRecordFailure` also handles failures in the processors of global stores. Default false. */
   'processing.exception.handler.global.enabled': boolean
   /**
    * `DEBUG` adds the rates and latencies of stores, `iterator-duration-avg` and `-max`, and for caches
@@ -158,7 +167,7 @@ export const streamsSettings = defineSettings<StreamsSettings>(
 
 export const { defaults } = streamsSettings
 
-/** Also takes the text of a properties file. Throws INVALID_CONFIG. */
+/** Also accepts strings, as read from a properties file. Throws INVALID_CONFIG. */
 export function parseSetting<N extends SettingName>(name: N, given: unknown): StreamsSettings[N] {
   return streamsSettings.get({ [name]: given }, name)
 }

@@ -1,5 +1,5 @@
-// A program's own serde in stores and internal topics. One that transforms, as from euros to cents, would do so again
-// with each trip through a store. Such a value is written in the exact form of stored-json.ts, or refused.
+// Guards a custom serde in stores and internal topics. One that transforms, as from euros to cents, would do so again
+// with each round trip through a store. Such a value is written in the exact form of stored-json.ts, or refused.
 import type { Serde } from '@odradek/client'
 import { isSameValue } from '@odradek/client/world'
 import { isExactForm, readExact, writeExact } from './stored-json.ts'

@@ -35,7 +35,7 @@ function fixed<T>(serde: Serde<T>, size: number): () => Serde<T> {
   return () => serde
 }
 
-/** The first byte of a list. One of fixed sizes goes on with the indexes of its nulls. */
+/** The first byte of a list. A list of fixed-size entries continues with the indexes of its nulls. */
 const FIXED_SIZES = 0
 const OWN_SIZES = 1
 

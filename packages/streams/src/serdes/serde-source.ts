@@ -50,7 +50,9 @@ type Adapt = <T>(inner: Serde<T>) => Serde<T>
 
 const wrappers = new WeakMap<object, (adapt: Adapt) => Serde<unknown>>()
 
-/** Makes a serde around another. It is made again for each place, so that inner JSON gets its form for that place. */
+/**
+ * Creates a serde that wraps another. It is recreated for each use, so that an inner JSON serde is adapted to that use.
+ */
 export function wrapping<T, S extends Serde<unknown>>(inner: Serde<T>, wrap: (inner: Serde<T>) => S): S {
   const serde = wrap(inner)
   wrappers.set(serde, (adaptInner) => {
@@ -66,7 +68,7 @@ interface Place {
   readonly isDerived: boolean
 }
 
-/** The form of a serde for its place. Streams' own data must come back unchanged (stored-json.ts). */
+/** Adapts a serde to where it is used. Internal data must survive a round trip unchanged (stored-json.ts). */
 function adapt(serde: Serde<unknown>, place: Place): Serde<unknown> {
   const { kind, isUserTopic, isDerived } = place
   if (serde === asJson) return kind === 'key' || isUserTopic ? asJson : asStoredJson
@@ -145,6 +147,8 @@ export interface DefaultSerdes {
   readonly value?: Serde<unknown>
   /** Internal: the serdes are for a topic of the program, not for a store or an internal topic. */
   readonly isUserTopic?: boolean
-  /** Internal: is told each serde that a sink or a store takes, also inside the serde of a window or a change. */
+  /**
+   * Internal: called with each serde that a sink or a store uses, including inside the serde of a window or a change.
+   */
   readonly onResolved?: (serde: Serde<unknown>, kind: 'key' | 'value') => void
 }

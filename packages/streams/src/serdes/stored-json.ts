@@ -1,8 +1,8 @@
-// JSON in stores and internal topics, where a value must come back as it went in.
+// JSON in stores and internal topics, where a value must survive a round trip unchanged.
 //
-// A value is written as ordinary JSON if its serde reads all of it back. Otherwise, as with `Infinity` or a
-// schema that transforms, it is written as `{"$odradek.exact":…}`, which is read without the schema. In that form each
-// list begins with the name of its type: `{"min":["Number","Infinity"],"seen":["Set",1,2]}`.
+// A value is written as ordinary JSON if its serde reads all of it back. Otherwise, as with `Infinity` or a schema that
+// transforms, it is written as `{"$odradek.exact":…}`, which is read without the schema. In that form each list begins
+// with the name of its type: `{"min":["Number","Infinity"],"seen":["Set",1,2]}`.
 import { json, type Serde, type Serialized, type StandardSchema } from '@odradek/client'
 import { builtInKind, contents, isFields, isPlainJson, isSameValue, readBack, UNREADABLE } from '@odradek/client/world'
 
@@ -73,7 +73,7 @@ export function storedKeys({ serialize }: Serde<unknown>, schema: StandardSchema
   }
 }
 
-/** Takes numbers and texts from `written`, where the schema has transformed them again, and the rest from `read`. */
+/** Takes numbers and strings from `written`, where the schema has transformed them again, and the rest from `read`. */
 function withTypes(written: unknown, read: unknown): unknown {
   if (Array.isArray(written) && Array.isArray(read)) return written.map((each, at) => withTypes(each, read[at]))
   if (isFields(written) && isFields(read)) return mapFields(read, (field, name) => withTypes(written[name], field))

@@ -21,7 +21,7 @@ export class WrittenSerdes {
     this.#defaults = { key, value }
   }
 
-  /** The defaults for a sink or a store, which note the serdes that it takes. */
+  /** The defaults for a sink or a store, which record the serdes that it uses. */
   defaultsFor(destination: Destination): DefaultSerdes {
     const onResolved = (serde: Serde<unknown> & Partial<RegistrySerde>, kind: 'key' | 'value'): void => {
       if (serde.prepareWriting !== undefined)

@@ -1,7 +1,7 @@
-// Keys inside of stores are bytes as text, with one character for each byte: JavaScript compares and hashes such text
-// faster than buffers, and its order equals that of the bytes.
+// Stores keep keys as Latin-1 strings, with one character per byte. JavaScript compares and hashes strings faster than
+// buffers, and they sort in byte order.
 
-/** Short text is made here, which is faster than a native call. */
+/** Short strings are converted in JavaScript, which is faster than a native call. */
 export function toLatin1(bytes: Buffer): string {
   const { length } = bytes
   if (length > 16) return bytes.toString('latin1')
@@ -12,7 +12,7 @@ export function toLatin1(bytes: Buffer): string {
 
 const shortCodes = Array.from({ length: 17 }, (_, length) => Array.from({ length }, () => 0))
 
-/** Short text is copied here, which is faster than a native call. */
+/** Short strings are converted in JavaScript, which is faster than a native call. */
 export function fromLatin1(text: string): Buffer {
   if (text.length > 32) return Buffer.from(text, 'latin1')
   const bytes = Buffer.allocUnsafe(text.length)

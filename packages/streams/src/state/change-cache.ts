@@ -25,7 +25,7 @@ export interface HeldChange {
 }
 
 /**
- * An entry is updated in place and has its values as text: new objects would outlive the young generation with every
+ * An entry is updated in place and has its values as strings: new objects would outlive the young generation with every
  * record.
  */
 export interface Held extends Mutable<RecordContext> {

@@ -17,8 +17,8 @@ export interface NewStoreOptions<K, V> {
   /** Default: `persistent`. */
   readonly storeType?: 'persistent' | 'memory'
   /**
-   * false disables the changelog, and the store's content is lost with its task. An object has settings of the
-   * changelog's topic.
+   * `false` disables the changelog, so the store cannot be restored when its task moves. An object sets the changelog
+   * topic's configuration.
    */
   readonly logging?: boolean | Readonly<Record<string, string>>
   /**
@@ -26,11 +26,11 @@ export interface NewStoreOptions<K, V> {
    */
   readonly caching?: boolean
   /**
-   * For key-value stores: keeps only this number of keys, those that were used last, in memory or in the store of
-   * `storeSupplier`.
+   * For key-value stores: keeps at most this many keys, in memory or in the custom store, and evicts the least recently
+   * used.
    */
   readonly entriesMax?: number
-  /** Opens a store of one's own, which keeps the bytes in place of the built-in storage. */
+  /** Opens a custom store, which replaces the built-in storage. */
   readonly storeSupplier?: OpenBytesStore
 }
 

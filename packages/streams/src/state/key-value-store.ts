@@ -37,7 +37,7 @@ export abstract class KeyValueBase<K, Raw, V> extends CachedStore<K, Raw, K, V> 
     this.#entriesMax = options.entriesMax
   }
 
-  /** null deletes the key. Returns the key that had to make room. */
+  /** null deletes the key. Returns the evicted key, if any. */
   protected write(key: string, stored: Buffer | null): string | undefined {
     if (stored === null) this.#map.delete(key)
     else this.#map.set(key, stored)
@@ -62,7 +62,7 @@ export abstract class KeyValueBase<K, Raw, V> extends CachedStore<K, Raw, K, V> 
   protected open(context: StoreContext): void {
     this.#map = context.open()
     if (this.#entriesMax === undefined) return
-    // A store of the user may have entries from an earlier start, whose order of use is unknown.
+    // A custom store may have entries from an earlier run, whose order of use is unknown.
     for (const [key] of this.#map.entries()) {
       if (this.#used.size < this.#entriesMax) this.#used.add(key)
       else this.#map.delete(key)

@@ -1,4 +1,4 @@
-// Records of joins without a partner so far, by time, side and key; several with the same key and time form a list.
+// The unmatched records of a join, by time, side and key; several with the same key and time form a list.
 
 import { DecodeError } from '@odradek/base'
 import type { Serde } from '@odradek/client'
@@ -60,7 +60,7 @@ export class OuterJoinStore<K, VLeft, VRight> implements StateStore {
     this.#context.log(bytes, list, this.#context.record().timestamp)
   }
 
-  /** Removes records that were joined, or forwarded without a partner. */
+  /** Removes records that were joined, or forwarded without a match. */
   delete(key: K, timestamp: number, side: JoinSide): void {
     const bytes = this.#keyBytes(key, timestamp, side)
     if (this.#map.get(toLatin1(bytes)) === undefined) return

@@ -1,6 +1,6 @@
-// Stores of the user under the stores of this package, which add serdes, cache and changelog. Such a store gets changes
-// only after Kafka has committed them, and then a checkpoint: it is never ahead of its changelog, and needs no
-// transactions of its own.
+// Adapts custom stores, to which this package adds serdes, caching and a changelog. A custom store gets changes only
+// after Kafka has committed them, and then a checkpoint: it is never ahead of its changelog, and needs no transactions
+// of its own.
 
 import { ignoreRejection, isThenable, storeUnavailable, topologyInvalid } from '../errors.ts'
 import type { TaskId } from '../processor/task-id.ts'

@@ -17,8 +17,8 @@ export interface SortedBytes {
   set(key: string, value: Buffer): void
   delete(key: string): void
   /**
-   * Like `set`, without a text for the key. With `timestamp` the value begins with it. Returns false when `set` has to
-   * do it.
+   * Like `set`, without creating a string for the key. With `timestamp` the value begins with it. Returns false when
+   * `set` has to do it.
    */
   restore?(key: Buffer, value: Buffer, timestamp: number | undefined): boolean
   /** Writes are allowed during the iteration. */
@@ -36,7 +36,7 @@ const STEP_KEYS = 64
 const UNSORTED_KEYS_MAX = 16_384
 /** The size of the slabs from which small buffers are taken. */
 const SHARED_BYTES_MAX = 65_536
-/** Shorter values are kept as text: a buffer needs about 100 bytes more, and keeps its whole slab in memory. */
+/** Shorter values are kept as strings: a buffer needs about 100 bytes more, and keeps its whole slab in memory. */
 const TEXT_BYTES_MAX = 4096
 
 /**

@@ -48,14 +48,12 @@ export interface StoreContext {
   log(key: Buffer, value: Buffer | null, timestamp: number | null, headers?: readonly RecordHeader[]): void
 }
 
-/**
- * A map of the user that keeps the bytes of a store, sorted by the bytes of the keys. It gets only committed changes.
- */
+/** A custom storage backend: a map sorted by key bytes. It receives only committed changes. */
 export interface BytesStore {
   get(key: Buffer): Uint8Array | null | undefined
   /**
-   * Gets only changes that Kafka has committed: with a commit, at most every 10 s unless they need much memory, and at
-   * the end.
+   * Receives only changes that Kafka has committed. They are written with a commit, at most every 10 s unless they use
+   * too much memory, and when the task closes.
    */
   put(key: Buffer, value: Buffer): void
   delete(key: Buffer): void
@@ -68,11 +66,11 @@ export interface BytesStore {
   /** Deletes all entries, before the store is restored from the beginning. */
   clear(): void
   approximateNumEntries(): number
-  /** Makes the changes so far durable, and then, or with them, the checkpoint. */
+  /** Makes all changes durable. The checkpoint must be stored after the changes, or atomically with them. */
   commit?(checkpoint: string): void
   /**
-   * The text of the last `commit`, from which the restoration continues. Without one, a store with a changelog is
-   * cleared.
+   * Returns the string passed to the last `commit`, from which the restoration continues. Without one, a store with a
+   * changelog is cleared.
    */
   checkpoint?(): string | null | undefined
   close?(): void | Promise<void>
@@ -95,15 +93,15 @@ export interface StoreBuilderInit<S> extends ChangelogRetention {
   readonly name: string
   readonly build: () => S
   /**
-   * false disables the changelog, and the store's content is lost with its task; an object has settings of the
-   * changelog's topic.
+   * `false` disables the changelog, so the store cannot be restored when its task moves. An object sets the changelog
+   * topic's configuration.
    */
   readonly logging?: boolean | Readonly<Record<string, string>>
   /** Default: `persistent`. */
   readonly storeType?: 'persistent' | 'memory'
   /** Whether changes wait for the next commit. Default false. */
   readonly caching?: boolean
-  /** Keeps the bytes in place of the built-in storage. */
+  /** Opens a custom store, which replaces the built-in storage. */
   readonly storeSupplier?: OpenBytesStore
 }
 
@@ -169,7 +167,7 @@ export class StoreBuilder<S extends StateStore = StateStore> {
 
   /** The builder for an application with these settings. A topology is built before they are known. */
   under(settings: DslStores | undefined): StoreBuilder {
-    // A store of the user keeps its format, because it may have entries from an earlier start.
+    // A custom store keeps its format, because it may have entries from an earlier run.
     if (!this.#isOfDsl || settings === undefined || this.storeSupplier !== undefined) return this
     const storeSupplier = this.#isTypeGiven || this.#isBuiltIn ? undefined : settings.storeSupplier
     const { name, format, build } = (settings.hasHeaders && storeSupplier === undefined && this.#withHeaders) || this

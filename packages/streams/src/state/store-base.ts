@@ -51,8 +51,8 @@ export abstract class StoreBase<K, V> implements StateStore {
   }
 
   /**
-   * Operators read a key and then write it, so the text of the last key is kept, unless the key is an object, which may
-   * have changed.
+   * Operators read a key and then write it, so the last serialized key is cached, unless the key is an object, which
+   * may have changed.
    */
   protected keyText(key: K): string {
     if (typeof key !== 'string' && typeof key !== 'number') return toLatin1(this.keyBytes(key))

@@ -25,7 +25,7 @@ export interface StoreSupplier {
   readonly entriesMax?: number
 }
 
-/** The supplier of a store of one's own. */
+/** The supplier of a custom store. */
 export interface BytesStoreSupplier extends Partial<Omit<StoreSupplier, 'entriesMax'>> {
   readonly name: string
   readonly get: OpenBytesStore
@@ -35,7 +35,7 @@ export function customStore(supplier: object | undefined): OpenBytesStore | unde
   return (supplier as Partial<BytesStoreSupplier> | undefined)?.get?.bind(supplier)
 }
 
-/** Chooses the kind of the stores that the DSL creates: a built-in one, or one of the user. */
+/** Chooses the kind of the stores that the DSL creates: a built-in one, or a custom one. */
 export type DslStoreSuppliers = Pick<StoreSupplier, 'storeType'> | Pick<BytesStoreSupplier, 'get'>
 
 export const BuiltInDslStoreSuppliers = {

@@ -3,7 +3,7 @@ import { CheckpointDetails } from './checkpoint.ts'
 import { MemoryBytes, type SortedBytes } from './sorted-bytes.ts'
 import type { StoreBuilder } from './state-store.ts'
 
-/** The position of each store in its changelog; for a global store a text with the positions in all partitions. */
+/** The position of each store in its changelog; for a global store a string with the positions in all partitions. */
 export type Checkpoints = ReadonlyMap<string, number | string>
 
 export interface TaskStorage {

@@ -25,7 +25,7 @@ const STEP_ENTRIES = 32
 const LATEST = longText(Number.MAX_SAFE_INTEGER)
 
 interface Pass {
-  /** The begin of the history. It is fixed, or a deletion could be removed while the version before it stays. */
+  /** The start of the history. It is fixed, or a deletion could be removed while the version before it stays. */
   readonly begin: number
   next: string
   kept: number
@@ -38,7 +38,7 @@ export class VersionedKeyValueStore<K, V> extends StoreBase<K, V> {
   #pass: Pass | undefined
   /** The number of entries after the last pass. */
   #keptCount = 0
-  /** The writes since the begin of the last pass, and the entries that it has kept although they will expire. */
+  /** The writes since the start of the last pass, and the entries that it has kept although they will expire. */
   #expiringCount = 0
   /**
    * The next pass begins when this time has left the history. A store on disk may have expired versions at its start.

@@ -1,4 +1,4 @@
-// The ends of a topology under test: records go in at one topic, and are read from another.
+// The input and output topics of a topology under test.
 
 import { OdradekError } from '@odradek/base'
 import type { Deserializer, Serializer } from '@odradek/client'
@@ -23,9 +23,9 @@ export interface TestRecord<K, V> {
 export interface InputSettings<K, V> {
   readonly key: Serializer<K>
   readonly value: Serializer<V>
-  /** The time of the first record without its own. Default: the time of the driver. */
+  /** The timestamp of the first record that has no explicit one. Default: the driver's current time. */
   readonly startTimestamp: number
-  /** The time between two such records, ms. */
+  /** The increment between generated timestamps, in ms. */
   readonly autoAdvanceMs: number
 }
 
@@ -42,7 +42,7 @@ export class TestInputTopic<K, V> {
     this.#pipe = pipe
   }
 
-  /** For records without their own timestamp. */
+  /** Advances the time used for records without an explicit timestamp. */
   advanceTime(ms: number): void {
     this.#timestamp += ms
   }
@@ -111,7 +111,7 @@ export class TestOutputTopic<K, V> {
     return this.queueSize === 0
   }
 
-  /** Throws TOPIC_EMPTY where nothing is left. */
+  /** Reads the next record. Throws TOPIC_EMPTY if there is none. */
   readRecord(): TestRecord<K | null, V | null> {
     const record = this.#records().shift()
     if (record === undefined)

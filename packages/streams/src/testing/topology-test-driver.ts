@@ -54,7 +54,7 @@ export interface TopologyTestDriverOptions
   readonly applicationId?: string
   readonly timestampExtractor?: TimestampExtractor
   readonly processorWrapper?: ProcessorWrapper
-  /** The clock at the start, ms. Default 0. */
+  /** The initial wall-clock time, in ms. Default 0. */
   readonly startMs?: number
   /** The interval of the search for unmatched records of joins. Default: with every record. */
   readonly emitIntervalMs?: number
@@ -172,8 +172,8 @@ export class TopologyTestDriver {
   }
 
   /**
-   * Its `pipeInput(key, value, { timestamp, headers })` writes a record. The default timestamp is the driver's clock,
-   * which starts at `startMs` (0).
+   * Creates a test input topic, whose `pipeInput(key, value, { timestamp, headers })` writes a record. The default
+   * timestamp is the driver's clock, which starts at `startMs` (0).
    */
   createInputTopic<K = Uint8Array | string, V = Uint8Array | string>(
     topic: string | WritableTopic<K, V>,
@@ -192,8 +192,8 @@ export class TopologyTestDriver {
   }
 
   /**
-   * It has `readValue()`, `readKeyValue()`, `readRecord()`, `readValuesToList()`, `readKeyValuesToList()` and
-   * `readRecordsToList()`.
+   * Creates a test output topic, with `readValue()`, `readKeyValue()`, `readRecord()`, `readValuesToList()`,
+   * `readKeyValuesToList()` and `readRecordsToList()`.
    */
   createOutputTopic<K = Buffer, V = Buffer>(
     topic: string | ReadableTopic<K, V>,
@@ -208,7 +208,7 @@ export class TopologyTestDriver {
     )
   }
 
-  /** Calls each punctuation once whose wall clock time is reached. */
+  /** Advances the wall clock, and calls each wall-clock punctuator that is due once. */
   advanceWallClockTime(ms: number): void {
     this.#now += ms
     const punctuate = (): void => {
@@ -241,7 +241,7 @@ export class TopologyTestDriver {
     return this.#metrics.metrics()
   }
 
-  /** The names include internal topics. */
+  /** The names of the topics that the topology has written to, including internal topics. */
   producedTopicNames(): Set<string> {
     return new Set(this.#outputs.keys())
   }
@@ -254,7 +254,7 @@ export class TopologyTestDriver {
     return new Map([...(this.#task?.stores() ?? []), ...this.#global.stores()])
   }
 
-  /** For tables it returns values without their timestamps. */
+  /** Returns a key-value store. A table's values are returned without their timestamps. */
   getKeyValueStore<K, V>(
     name: string
   ): ReadOnlyKeyValueStore<K, V> & Partial<Pick<KeyValueStore<K, V>, 'put' | 'delete'>> {

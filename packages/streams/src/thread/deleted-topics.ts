@@ -1,4 +1,4 @@
-// Ends a commit whose topics were deleted. Clients repeat such a commit until its timeout, because a broker gives the
+// Aborts a commit whose topics were deleted. Clients retry such a commit until its timeout, because a broker gives the
 // same response for a topic that it has yet to learn of.
 import type { Admin } from '@odradek/client'
 import type { World } from '@odradek/world'

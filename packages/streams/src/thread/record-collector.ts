@@ -87,11 +87,11 @@ export class RecordCollector {
     const deadLetters = settings['errors.dead.letter.queue.topic.name']
     if (!this.#isTransactional && handlesFailures(options))
       this.#decide = (error, { topic, key, value, timestamp, headers }) => {
-        // Unreachable brokers and missing rights are no fault of the record, and would skip all records.
+        // Unreachable brokers and missing permissions affect every record, so skipping would drop all of them.
         if (isRecoverable(error) || (error instanceof KafkaError && /AUTHORIZATION|AUTHENTICATION/.test(error.code)))
           throw error
         const failure = processingFailed(`A record for ${topic} could not be written: ${error.message}`, error)
-        // A store would have another content after a restart if its changelog lacked a record.
+        // A store would have different contents after a restart if its changelog lacked a record.
         const isChangelog = topic.startsWith(`${settings['application.id']}-`) && topic.endsWith('-changelog')
         if (topic === deadLetters || isChangelog) throw failure
         const record = { topic, partition: -1, offset: -1, timestamp: timestamp ?? -1, key, value, headers }

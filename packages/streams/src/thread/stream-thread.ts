@@ -1,6 +1,6 @@
 // One loop of an application: polls, passes records to the tasks, processes and commits. The assignment only changes
-// inside poll, so that no record is processed meanwhile. A commit waits for the records that have been begun, and polls
-// while these make progress.
+// inside poll, so that no record is processed meanwhile. A commit waits for the records in progress, and polls while
+// these make progress.
 
 import type { Uuid } from '@odradek/base'
 import { type CallOptions, type Consumer, KafkaError, partitionKey, type TopicPartition } from '@odradek/client'
@@ -24,7 +24,7 @@ import { UpstreamWatch } from './upstream-watch.ts'
 
 export interface ThreadHost extends MemberHost {
   readonly clientId: string
-  /** The longest time for which a thread of the instance has kept the event loop, which they share. */
+  /** The longest time for which a thread of the instance has blocked the event loop, which they share. */
   longestBlockMs(): number
   /** A thread of the instance is committing a transaction. */
   isInTransaction(): boolean
@@ -85,7 +85,8 @@ export class StreamThread {
   /** True when all instances of the application have to stop with this thread. */
   endsApplication = false
   /**
-   * The heartbeat thread has not saved a session, or the world has none. The session then grows with the longest call.
+   * The heartbeat thread failed to keep a session alive, or does not exist. The session timeout then grows with the
+   * longest call.
    */
   #hasLostSession = false
   /** The time of the first loss of work since the last commit. */

@@ -1,5 +1,4 @@
-// Gives the running tasks of a thread their turns, within slices of time: new records, pending work, punctuations and
-// expiry.
+// Schedules a thread's running tasks round-robin, in time slices: new records, pending work, punctuations and expiry.
 import type { Consumer, TopicPartition } from '@odradek/client'
 import type { ThreadMetrics } from '../metrics/thread-metrics.ts'
 import type { StreamsSettings } from '../runtime/settings.ts'
@@ -63,7 +62,7 @@ export class TaskExecutor {
       if (slices.isSliceOver()) break
       if (unproductive < running.length) continue
 
-      // No task can go on. Unless one waits for a call, the slice is done.
+      // No task can proceed. Unless one waits for a call, the slice is done.
       if (!running.some(({ task }) => task.isBusy)) break
 
       // The results so far are sent before the wait.

@@ -6,7 +6,7 @@ import type { Pace } from '../processor/agenda.ts'
 export const SLICE_MS = 10
 
 export class TimeSlices implements Pace {
-  /** The longest time for which the user's functions have kept the event loop, and with it the heartbeats. */
+  /** The longest time for which the user's functions have blocked the event loop, and with it the heartbeats. */
   longestBlockMs = 0
   readonly #world: World
   #endMs = 0
@@ -28,7 +28,7 @@ export class TimeSlices implements Pace {
     return this.monotonicMs() >= this.#endMs
   }
 
-  /** Runs synchronous work that calls functions of the user. */
+  /** Runs synchronous work that calls user functions. */
   measure<T>(work: () => T): T {
     const beginMs = this.monotonicMs()
     const result = work()

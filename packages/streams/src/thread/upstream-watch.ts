@@ -1,6 +1,6 @@
-// A topic between two subtopologies is also empty while the earlier one is held up, here or in another instance. This
-// watch notes the ends of the earlier one's inputs, and waits until the group has committed them. All that they had at
-// that time has then been passed on, so the idle clock of later tasks may run up to it.
+// A topic between two subtopologies is also empty while the upstream one is stalled, here or on another instance. This
+// class records the end offsets of the upstream inputs, and waits until the group has committed them. Everything that
+// existed at that time has then been forwarded, so downstream tasks may advance their idle time up to it.
 import { type CallOptions, partitionKey, type TopicPartition } from '@odradek/client'
 import { upstreamTopics } from '../assignment/topics-plan.ts'
 import type { TasksEvents, TasksHost } from './thread-tasks.ts'
@@ -33,7 +33,7 @@ export class UpstreamWatch {
   }
 
   /**
-   * The age of the proof that nothing is on its way to the topic: Infinity without one, 0 when no subtopology writes to
+   * The age of the proof that nothing is in transit to the topic: Infinity without one, 0 when no subtopology writes to
    * it.
    */
   caughtUpAgoMs(topic: string, fetchedAgoMs: number): number {

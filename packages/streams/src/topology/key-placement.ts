@@ -1,6 +1,6 @@
 // The partition of a key follows from its bytes. An internal topic without a key serde has JSON, and `"a"` is in
-// another partition than `a`. Its records are therefore placed by the serde of the topics that it is joined with, or
-// the partners would be in different tasks.
+// another partition than `a`. Its records are therefore partitioned with the serde of the topics that it is joined
+// with, or matching records would be in different tasks.
 
 import { murmur2, toPositive } from '@odradek/base'
 import type { Serializer } from '@odradek/client'
@@ -11,7 +11,7 @@ import { isWindowedSerde } from '../serdes/windowed.ts'
 import type { TopologyBuilder } from './topology-builder.ts'
 
 /**
- * The serde that places the keys of `topic`, which has no prefix. undefined when the program has chosen the topic's
+ * The serde that partitions the keys of `topic`, which has no prefix. undefined when the program has chosen the topic's
  * serde.
  */
 export function placingSerde(

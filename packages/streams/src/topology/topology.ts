@@ -116,7 +116,7 @@ export class Topology {
     return this
   }
 
-  /** Prints the text of Java: `console.log(topology.describe())`. */
+  /** Describes the topology. It prints in the same format as in Java: `console.log(topology.describe())`. */
   describe(): TopologyDescription {
     return describe(this.builder)
   }

@@ -421,7 +421,7 @@ function keyOfFormat(store: string): Buffer {
   return store === '' ? LAYOUT_KEY : Buffer.from(store)
 }
 
-/** The offsets go with the file, so its stores are restored from the beginning. */
+/** The offsets are deleted with the file, so its stores are restored from the beginning. */
 async function dropIfTruncated(world: World, folder: string, unlogged: readonly string[]): Promise<void> {
   const file = `${folder}/${STORES_FILE}`
   if (!(await isTruncated(world.disk, file))) return
