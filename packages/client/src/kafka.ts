@@ -197,7 +197,7 @@ export class Kafka implements AsyncDisposable {
     const options = clusterOptions(this.#world, settings, { ...this.#security, ...identity, kafka: this })
     if (this.#socketFactory && options.security?.tls)
       throw invalidConfig(
-        'socketFactory makes the whole connection: use tls.connect there, in place of the settings for TLS'
+        'socketFactory cannot be combined with TLS settings: remove them, and call tls.connect in the factory'
       )
 
     // A client with its own bootstrap addresses may connect to another cluster, so it does not share the generation.
@@ -219,7 +219,7 @@ export class Kafka implements AsyncDisposable {
   ): Promise<number> {
     requireNames('transaction()', options, transactionOptions)
     if (consumer.commitsAutomatically)
-      throw invalidConfig('The transaction commits the offsets: give the consumer enable.auto.commit=false')
+      throw invalidConfig('The transaction commits the offsets: set enable.auto.commit=false on the consumer')
     let work = this.#works.get(consumer) as unknown as TransactionalWork<K, V> | undefined
     if (work === undefined) {
       const made = new TransactionalWork(consumer, this.#world, (transactionalId) =>

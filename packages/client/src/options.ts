@@ -97,7 +97,7 @@ function refuseUnbuilt(name: string, value: unknown): void {
   const classes = (Array.isArray(value) ? value : []).filter((each) => each !== JMX_REPORTER)
   if (name === 'config.providers' && classes.length > 0)
     throw invalidConfig(
-      'config.providers: a client does not look up settings: pass the values themselves, from the environment or a file'
+      'config.providers: clients do not support config providers: pass the values themselves, from the environment or a file'
     )
   if (name === 'metric.reporters' && classes.length > 0)
     throw invalidConfig(`metric.reporters: ${classes.join(', ')} is a Java class: read metrics() of the client`)

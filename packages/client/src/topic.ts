@@ -41,7 +41,7 @@ export const raw: Serializer<Raw> & Deserializer<Buffer> = {
   serialize(value) {
     if (typeof value === 'string' || value instanceof Uint8Array) return value
     throw invalidConfig(
-      `A key or value is ${aKind(value)}: give text or bytes, or name a serde with topic() or value.serializer`
+      `A key or value is ${aKind(value)}: pass a string or bytes, or set a serde with topic() or value.serializer`
     )
   },
   deserialize: (bytes) => bytes

@@ -178,7 +178,7 @@ export class Groups {
       if (rawKey !== null && rawValue !== null) use({ key: rawKey, value: rawValue }, idInHeaders(record))
     } catch (error) {
       if (!(error instanceof RangeError)) throw error
-      this.#log(`offset ${offset} of ${topic} is not a record of MirrorMaker, and is skipped`, 'WARN')
+      this.#log(`offset ${offset} of ${topic} is not a MirrorMaker record, and is skipped`, 'WARN')
     }
   }
 

@@ -43,6 +43,6 @@ export class Poller {
     if (nowMs < (this.#warnedMs.get(message) ?? Number.NEGATIVE_INFINITY) + WARNING_INTERVAL_MS) return
     if (this.#warnedMs.size >= WARNINGS_MAX) this.#warnedMs.clear()
     this.#warnedMs.set(message, nowMs)
-    this.#log(`some records cannot be read now, and are tried again: ${message}`, 'WARN')
+    this.#log(`some records cannot be read now, and will be retried: ${message}`, 'WARN')
   }
 }

@@ -29,7 +29,7 @@ export async function untilStarted(
       return await start()
     } catch (error) {
       if (!(error instanceof KafkaError && error.retriable)) throw error
-      log(`the start failed, and will be repeated: ${error.message}`, 'WARN')
+      log(`the start failed, and will be retried: ${error.message}`, 'WARN')
       await sleep(world, RETRY_MS, signal)
     }
   }
@@ -63,7 +63,7 @@ export class Schedule {
     } catch (error) {
       if (!(error instanceof KafkaError)) throw error
       if (error.retriable || work.startsWith('refresh.')) delayMs = Math.min(delayMs, RETRY_MS)
-      this.#context.log(`${work} failed, and will be repeated: ${error.message}`, 'WARN')
+      this.#context.log(`${work} failed, and will be retried: ${error.message}`, 'WARN')
       return undefined
     } finally {
       this.#nextMs.set(work, this.#clock.monotonicMs() + delayMs)

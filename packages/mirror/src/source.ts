@@ -48,7 +48,7 @@ export function mirrorSource(world: World, version: string): SourceConnector {
           typeof partition.topic !== 'string' ||
           !Number.isInteger(partition.partition)
         )
-          throw new Error('A source partition needs the texts "cluster" and "topic", and the number "partition"')
+          throw new Error('A source partition needs the strings "cluster" and "topic", and the number "partition"')
         if (!Number.isInteger(offset.offset) || Number(offset.offset) < 0)
           throw new Error('A source offset needs the number "offset", which is not negative')
         if ((offset.topicId ?? null) !== null && knownId(offset.topicId) === undefined)

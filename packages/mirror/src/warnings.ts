@@ -68,7 +68,7 @@ function examineFlow({ source, target, settings }: Route): string[] {
   return [
     ...old.map((name) => `${name}.blacklist has no effect since Kafka 4: call it ${name}.exclude`),
     ...(isSynced ? needed : []).map(
-      (name) => `${source}->${target}: no offsets of groups are copied, because ${name} is false`
+      (name) => `${source}->${target}: group offsets are not copied, because ${name} is false`
     )
   ]
 }

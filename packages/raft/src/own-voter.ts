@@ -128,7 +128,7 @@ export class OwnVoter {
       'ERROR',
       LOGGER,
       `This controller is only an observer: the quorum knows controller ${node.id} with directory ${before.directoryId}, and this disk has ${node.directoryId}. ` +
-        `The quorum has one working voter less. If the old disk is lost, run ${remove}, and then ${add}`
+        `The quorum has one fewer working voter. If the old disk is lost, run ${remove}, and then ${add}`
     )
   }
 

@@ -174,7 +174,7 @@ export class Peers {
     const reply = response.topics[0]?.partitions[0]
     const errorCode = response.errorCode || reply?.errorCode
     if (errorCode !== ErrorCode.NONE || reply === undefined)
-      throw new Error(`the leader refuses to give its snapshot (error ${errorCode})`)
+      throw new Error(`the leader rejected the snapshot fetch (error ${errorCode})`)
     return { size: reply.size, position: reply.position, bytes: reply.unalignedRecords }
   }
 

@@ -43,7 +43,7 @@ export function decodeQuorumState(bytes: Buffer, path: string): QuorumState {
   const fail = (what: string, cause?: unknown): OdradekError =>
     new OdradekError(
       'QUORUM_STATE_INVALID',
-      `${path} ${what}. Restore the file from a backup: without it this voter could vote twice in one epoch. Delete the file instead if this node is the only voter, if it is no voter, or while the other voters have a leader.`,
+      `${path} ${what}. Restore the file from a backup: without it this voter could vote twice in one epoch. Delete the file instead if this node is the only voter, if it is not a voter, or while the other voters have a leader.`,
       { cause }
     )
   let data: Record<string, unknown>
@@ -57,7 +57,7 @@ export function decodeQuorumState(bytes: Buffer, path: string): QuorumState {
   if (version !== 0 && version !== 1) throw fail(`has data_version ${JSON.stringify(version)}; only 0 and 1 are known`)
   const int = (name: string): number => {
     const value = data[name]
-    if (!Number.isInteger(value)) throw fail(`has no whole number as ${name}`)
+    if (!Number.isInteger(value)) throw fail(`has a missing or non-integer ${name}`)
     return value as number
   }
   const votedDirectoryId = version === 1 ? data['votedDirectoryId'] : ZERO_UUID

@@ -40,7 +40,7 @@ import {
 
 const QUORUM_STATE_FILE = 'quorum-state'
 const LOGGER = 'org.apache.kafka.raft.KafkaRaftClient'
-const DISK_HANGS = 'This node resigns as leader of the metadata quorum, because the disk of its log completes no sync'
+const DISK_HANGS = 'This node resigns as leader of the metadata quorum, because syncing its log to disk has timed out'
 /** A leaving node waits this long for the others to receive its resignation. */
 const FAREWELL_MS = 300
 const DAMAGED_SNAPSHOT_RETRY_MS = 1000

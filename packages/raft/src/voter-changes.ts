@@ -84,7 +84,7 @@ export class VoterChanges {
     if (known !== undefined)
       return refused(
         'DUPLICATE_VOTER',
-        `Controller ${id} votes already, with directory ${known.directoryId}: remove that one first.`
+        `Controller ${id} is already a voter, with directory ${known.directoryId}: remove that one first.`
       )
 
     // Ask the new voter itself. The leadership may have changed during that request.
@@ -104,7 +104,7 @@ export class VoterChanges {
     if (isAnotherNode)
       return refused(
         'REQUEST_TIMED_OUT',
-        `The leader finds another node at ${this.#address(voter)}: name the machine of controller ${id} in its advertised.listeners.`
+        `The leader finds another node at ${this.#address(voter)}: set the host name of controller ${id} in its advertised.listeners.`
       )
 
     const offset = this.#options.append({ kraftVersion, voters: [...voters, voter] })
@@ -181,7 +181,7 @@ export class VoterChanges {
     if (core.membership.membership.kraftVersion === 0)
       return refused(
         'UNSUPPORTED_VERSION',
-        'The voters are those of controller.quorum.voters as long as kraft.version is 0.'
+        'The voters cannot be changed while kraft.version is 0, because controller.quorum.voters defines them.'
       )
     return undefined
   }

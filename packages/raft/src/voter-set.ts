@@ -118,7 +118,7 @@ export function requireReachableQuorum(
     throw new OdradekError(
       'QUORUM_UNSUPPORTED',
       'The metadata quorum has no voters that this node knows of. ' +
-        'Format the storage with --standalone, or name controllers in controller.quorum.bootstrap.servers or controller.quorum.voters.'
+        'Format the storage with --standalone, or list the controllers in controller.quorum.bootstrap.servers or controller.quorum.voters.'
     )
   }
 

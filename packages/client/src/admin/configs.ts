@@ -253,5 +253,5 @@ export async function findDelayObstacle(
   const value = described.get(configResourceKey(resource))?.entries.get(DELAY_SETTING)?.value
   if (value?.toLowerCase() === 'true') return undefined
 
-  return `${topic} delivers records at once, in spite of their deliverAt: that needs ${DELAY_SETTING}=true on the topic, and brokers of Odradek, not Apache Kafka`
+  return `${topic} delivers records at once, ignoring their deliverAt. Delayed delivery needs ${DELAY_SETTING}=true on the topic, and Odradek brokers, not Apache Kafka`
 }

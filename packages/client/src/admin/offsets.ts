@@ -60,7 +60,7 @@ const specs = {
 function encodeOffsetSpec(spec: OffsetSpec): { timestamp: number; minVersion: number } {
   if (typeof spec !== 'string') {
     if (!Number.isSafeInteger(spec.timestamp))
-      throw invalidConfig(`An offset by time is { timestamp } in ms, not ${String(spec.timestamp)}`)
+      throw invalidConfig(`An offset lookup by time needs { timestamp } in ms, not ${String(spec.timestamp)}`)
     return { timestamp: spec.timestamp, minVersion: 1 }
   }
   if (Object.hasOwn(specs, spec)) return specs[spec]

@@ -74,7 +74,7 @@ class IamExchange implements SaslExchange {
 
   step(challenge: Buffer | undefined): Buffer | undefined {
     if (challenge === undefined) return this.#payload
-    if (!isAcceptance(challenge)) throw authenticationFailed('The response of the broker is not that of AWS_MSK_IAM')
+    if (!isAcceptance(challenge)) throw authenticationFailed('The broker did not send a valid AWS_MSK_IAM response')
     this.isComplete = true
     return undefined
   }
@@ -185,5 +185,5 @@ async function configuredRegion(world: World): Promise<string | undefined> {
 }
 
 function noRegion(host: string): never {
-  throw new OdradekError('SASL_LOGIN_FAILED', `The name ${host} does not contain a region of AWS: set AWS_REGION`)
+  throw new OdradekError('SASL_LOGIN_FAILED', `The name ${host} does not contain an AWS region: set AWS_REGION`)
 }

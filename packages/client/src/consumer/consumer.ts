@@ -271,7 +271,8 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
   ): RecordStream<SK, SV> {
     const isOptions =
       to?.constructor === Object && Object.keys(to).every((name) => ['signal', 'ack', 'listener'].includes(name))
-    if (isOptions) throw invalidConfig('stream() takes its topics first: without any, call stream(undefined, options)')
+    if (isOptions)
+      throw invalidConfig('stream() takes its topics first. To pass only options, call stream(undefined, options)')
     if (to !== undefined) this.subscribe(to as SubscribeTo, options.listener)
     return new RecordStream<SK, SV>(this.#engine<SK, SV>(), options, to !== undefined)
   }

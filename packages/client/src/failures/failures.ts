@@ -83,7 +83,7 @@ export class Failures {
     const origin = details?.origin ?? retries?.readOrigin(record) ?? record
     if (origin.topic === topic) {
       throw invalidConfig(
-        `This run reads its own dead letter topic ${topic}, and a record of it failed (${reason.message}): remove the topic from the subscription`
+        `This run reads its own dead letter topic ${topic}, and one of its records failed (${reason.message}): remove the topic from the subscription`
       )
     }
 
@@ -146,7 +146,7 @@ export class Failures {
     const hasFitted = await this.#sendIfItFits({ ...copy, partition: 0 })
     if (!hasFitted) {
       throw new KafkaError(ErrorCode.MESSAGE_TOO_LARGE, {
-        message: `${topic} does not take the failed record ${describeRecord(record)}, whose value has ${record.serializedValueSize} bytes: raise max.message.bytes of ${topic} above that of ${record.topic}`
+        message: `${topic} rejected the failed record ${describeRecord(record)}, whose value has ${record.serializedValueSize} bytes: raise max.message.bytes of ${topic} above that of ${record.topic}`
       })
     }
 

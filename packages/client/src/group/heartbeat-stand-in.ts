@@ -193,7 +193,8 @@ export class HeartbeatStandIn<R> {
   #onFailure(error: unknown, retryMs: number): void {
     const level = this.#retryAtMs === 0 ? 'WARN' : 'DEBUG'
     this.#retryAtMs = this.#now() + retryMs
-    const message = 'No thread sends heartbeats, so synchronous code that outlasts the session loses the partitions'
+    const message =
+      'No thread sends heartbeats, so this consumer loses its partitions if synchronous code blocks for longer than the session timeout'
     this.#options.cluster.world.logger.log(level, 'odradek.client.Consumer', message, error)
   }
 

@@ -165,7 +165,7 @@ export class ClientMetrics {
    */
   register(metric: ApplicationMetric): void {
     if (this.#registered.size >= KEYED_MAX)
-      throw invalidConfig(`A client takes at most ${KEYED_MAX} metrics of the application`)
+      throw invalidConfig(`A client can register at most ${KEYED_MAX} application metrics`)
     this.#registered.set(metricKey(metric), metric)
   }
 

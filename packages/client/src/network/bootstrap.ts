@@ -29,7 +29,7 @@ export function parseBrokers(brokers: string | readonly string[]): readonly Endp
       throw invalidBrokers(`"${text}" in bootstrap.servers is not host:port`)
     found.set(text, { host: bracketed ?? plain, port })
   }
-  if (found.size === 0) throw invalidBrokers('bootstrap.servers names no broker: give at least one host:port')
+  if (found.size === 0) throw invalidBrokers('bootstrap.servers names no broker: set at least one host:port')
   return [...found.values()]
 }
 

@@ -168,7 +168,7 @@ export class MetadataLoader {
       this.#addresses = parseBrokers(await unlessAborted(Promise.resolve(find()), signal))
     } catch (error) {
       if (signal.aborted) throw error
-      const message = 'The function that finds brokers has failed, so their last addresses are tried'
+      const message = 'findBrokers failed, so the client tries the last known addresses'
       this.#options.world.logger.log('WARN', 'odradek.client.Connection', message, error)
     }
   }
@@ -219,7 +219,7 @@ export class MetadataLoader {
       try {
         return (await world.network.canonicalNames(host)).map((name) => ({ host: name, port }))
       } catch (cause) {
-        const message = `${host} in bootstrap.servers has no address now`
+        const message = `${host} in bootstrap.servers cannot be resolved`
         failures.push(new KafkaError(ErrorCode.BROKER_NOT_AVAILABLE, { message, cause, retriable: true }))
         return []
       }

@@ -117,9 +117,9 @@ function withoutValue(record: AnyRecord): KafkaError {
     return invalidConfig(`A record must be an object with a value, not ${aKind(record)}`)
   if (Array.isArray(record))
     return invalidConfig('A record must be an object with a value, not a list: sendBatch() sends many records')
-  if (!('messages' in record)) return invalidConfig('A record has no value: give null for a tombstone')
+  if (!('messages' in record)) return invalidConfig('A record has no value: pass null for a tombstone')
   return invalidConfig(
-    'A record has a value and no messages: sendBatch() sends many records, and odradek/kafkajs accepts messages as kafkajs does'
+    'A record needs "value" instead of "messages": sendBatch() sends many records, and odradek/kafkajs accepts messages as kafkajs does'
   )
 }
 
@@ -179,7 +179,7 @@ export function toHeaders(headers: Headers | undefined): { key: string; value: B
 }
 
 function header(key: unknown, value: unknown): { key: string; value: Bytes } {
-  if (typeof key !== 'string') throw invalidConfig('The key of a header must be text')
+  if (typeof key !== 'string') throw invalidConfig('A header key must be a string')
   if (value === null) return { key, value }
   if (typeof value === 'string' || value instanceof Uint8Array) return { key, value: toBytes(value) }
   throw invalidConfig(`The header ${key} is ${aKind(value)}: give text, bytes or null`)

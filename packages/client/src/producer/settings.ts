@@ -32,7 +32,7 @@ export function producerConfig({ settings, given }: ResolvedOptions<ProducerSett
     throw invalidConfig('transactional.id needs enable.idempotence=true')
   if (settings['enable.idempotence'] && inFlightMax > 5)
     throw invalidConfig(
-      `max.in.flight.requests.per.connection must be at most 5 for an idempotent producer, not ${inFlightMax} (or give enable.idempotence=false)`
+      `max.in.flight.requests.per.connection must be at most 5 for an idempotent producer, not ${inFlightMax} (or set enable.idempotence=false)`
     )
   const against = contradictions(acks, settings.retries)
   if (settings['enable.idempotence'] && isWanted && against !== undefined) throw invalidConfig(against)

@@ -40,7 +40,9 @@ export class TransactionTurns {
   /** Runs `work` when earlier transactions have ended. The options limit the wait. */
   async take<T>(work: () => Promise<T>, options: CallOptions): Promise<T> {
     if (this.#current !== undefined && !this.isForeignCall) {
-      throw stateError('transaction() inside a transaction of the same producer would wait for itself: pass its tx on')
+      throw stateError(
+        'transaction() inside a transaction of the same producer would wait for itself: use the outer tx instead'
+      )
     }
 
     const turn = Symbol('turn')

@@ -169,10 +169,10 @@ export class TransactionManager implements SenderTransactions {
   /** Called before each record. */
   checkSend(): void {
     this.#throwIfFailed()
-    if (this.#state === 'undecided') throw stateError('The commit has no answer: commit again, or abort')
+    if (this.#state === 'undecided') throw stateError('The commit got no response: commit again, or abort')
     if (this.#state !== 'inTransaction')
       throw stateError(
-        `A producer with transactional.id sends inside a transaction: begin one first (it is ${this.#state} now)`
+        `A producer with transactional.id can only send inside a transaction: begin one first (current state: ${this.#state})`
       )
   }
 
@@ -406,7 +406,7 @@ export class TransactionManager implements SenderTransactions {
     })
 
     if (recreatedTopic !== undefined) {
-      const message = `The topic ${recreatedTopic} was deleted and created again, so the offsets are not its own`
+      const message = `The topic ${recreatedTopic} was deleted and created again, so the offsets belong to the deleted topic`
       throw new KafkaError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, { message })
     }
   }

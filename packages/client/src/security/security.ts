@@ -99,7 +99,7 @@ export function clientSecurity(
   const trustManager = settings['ssl.trustmanager.algorithm']
   if (isTls && !STANDARD_TRUST_MANAGER.test(trustManager))
     throw invalidConfig(
-      `ssl.trustmanager.algorithm=${trustManager} is not available, because TLS is that of Node: remove the setting`
+      `ssl.trustmanager.algorithm=${trustManager} is not available, because the client uses Node's TLS: remove the setting`
     )
   const load = tlsLoader((path) => world.disk.readFile(path), { clock: world.clock })
   return {

@@ -84,7 +84,7 @@ function withSchema(schema: StandardSchema, options: JsonOptions): Serde<unknown
         output = requireValid(readParsed(schema, JSON.parse(text)), 'Once it is JSON, a value for', topic)
         if (isLost(value, wanted, output)) {
           throw serializationError(
-            `The schema of ${topic} would lose a Date, Buffer, Map or Set: let it accept their JSON`
+            `The schema of ${topic} would lose a Date, Buffer, Map or Set: change it to accept their JSON form`
           )
         }
       }

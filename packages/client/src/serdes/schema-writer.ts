@@ -103,7 +103,9 @@ export class SchemaWriter {
 
     const mayVary = !isPlainJson(filled) || !isSameValue(withField(readBack(this.#schema, input)), filled)
     if (mayVary) {
-      warnProcess(`json(schema) cannot write the default of "${name}", so each reader makes its own: send the field`)
+      warnProcess(
+        `json(schema) cannot write the default of "${name}", so each reader computes its own default: send the field`
+      )
     }
     return false
   }

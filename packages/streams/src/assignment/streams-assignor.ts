@@ -217,7 +217,7 @@ export class StreamsAssignor implements ConsumerAssignor {
       this.#host.world.logger.log(
         'WARN',
         'odradek.streams',
-        'The ends of changelogs are unknown: tasks stay with their stores',
+        'The changelog end offsets are unknown: tasks stay with their stores',
         error
       )
       return undefined

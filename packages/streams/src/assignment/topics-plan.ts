@@ -195,7 +195,9 @@ function countRepartitions(
     }
     unknown = unknown.filter((topic) => !known.has(topic))
     if (unknown.length === before)
-      throw topologyInvalid(`The number of partitions of ${unknown.join(' and ')} does not follow from any topic`)
+      throw topologyInvalid(
+        `The number of partitions of ${unknown.join(' and ')} cannot be derived from any source topic`
+      )
   }
   return known
 }

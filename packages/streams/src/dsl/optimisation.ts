@@ -41,7 +41,7 @@ function mergeSource(root: GraphNode, main: GraphNode, node: GraphNode): void {
     )
   if (JSON.stringify(main.traits.source?.offsetReset) !== JSON.stringify(node.traits.source?.offsetReset))
     throw topologyInvalid(
-      `${sourceTopics(main)} is read twice, and begins at different offsets: give both the same offsetReset`
+      `${sourceTopics(main)} is read twice with different offset reset policies: give both the same offsetReset`
     )
   for (const child of [...node.children]) {
     node.abandon(child)

@@ -51,7 +51,7 @@ export class TimeWindows implements FixedWindows {
     requirePositive('sizeMs', sizeMs)
     requirePositive('advanceMs', advanceMs)
     if (advanceMs > sizeMs)
-      throw topologyInvalid(`advanceMs (${advanceMs}) may not be more than sizeMs (${sizeMs}): records would be lost`)
+      throw topologyInvalid(`advanceMs (${advanceMs}) must not exceed sizeMs (${sizeMs}): records would be lost`)
     this.sizeMs = sizeMs
     this.advanceMs = advanceMs
     this.graceMs = checkGrace(graceMs)
@@ -110,7 +110,7 @@ export class SlidingWindows {
     warnOfNames('SlidingWindows', options, ['graceMs'])
     const { graceMs = 0 } = options
     if (!(timeDifferenceMs >= 0))
-      throw topologyInvalid(`timeDifferenceMs is ${timeDifferenceMs}: it may not be negative`)
+      throw topologyInvalid(`timeDifferenceMs is ${timeDifferenceMs}: it must not be negative`)
     this.timeDifferenceMs = timeDifferenceMs
     this.graceMs = checkGrace(graceMs)
   }
@@ -132,7 +132,7 @@ export class SessionWindows {
   constructor(inactivityGapMs: number, options: GraceOptions = {}) {
     warnOfNames('SessionWindows', options, ['graceMs'])
     const { graceMs = 0 } = options
-    if (!(inactivityGapMs >= 0)) throw topologyInvalid(`inactivityGapMs is ${inactivityGapMs}: it may not be negative`)
+    if (!(inactivityGapMs >= 0)) throw topologyInvalid(`inactivityGapMs is ${inactivityGapMs}: it must not be negative`)
     this.inactivityGapMs = inactivityGapMs
     this.graceMs = checkGrace(graceMs)
   }
@@ -208,6 +208,6 @@ function requirePositive(name: string, value: number): void {
 }
 
 function checkGrace(graceMs: number): number {
-  if (!(graceMs >= 0)) throw topologyInvalid(`graceMs is ${graceMs}: it may not be negative`)
+  if (!(graceMs >= 0)) throw topologyInvalid(`graceMs is ${graceMs}: it must not be negative`)
   return graceMs
 }

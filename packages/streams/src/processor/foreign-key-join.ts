@@ -63,7 +63,7 @@ export function subscribe({ foreignKeyOf, isLeft, value: valueSource, foreignKey
       process(record) {
         const { key, value: change } = record as StreamRecord<unknown, Change<unknown>>
         const { newValue, oldValue, isLatest } = change
-        if (self.isVersioned && !isLatest) return context.dropped('its versioned table has a newer one')
+        if (self.isVersioned && !isLatest) return context.dropped('its versioned table has a newer record')
         if (oldValue === null && newValue === null) return
         const keyIn = (value: unknown): unknown =>
           value === null ? null : (requireSettled(foreignKeyOf(key, value)) ?? null)
@@ -78,7 +78,7 @@ export function subscribe({ foreignKeyOf, isLeft, value: valueSource, foreignKey
         }
         for (const [to, instruction] of instructions({ old, fresh, isLeft, isSame: isSame(old, fresh) }))
           emit(to, instruction)
-        if (!isLeft && newValue !== null && fresh === null) context.dropped('its value names no foreign key')
+        if (!isLeft && newValue !== null && fresh === null) context.dropped('its value has no foreign key')
       }
     }
   })
@@ -117,7 +117,7 @@ export function receive({ key, foreignKey, topic }: ForeignKeyJoin, store: Store
         const { key: to, value, timestamp, headers } = record as StreamRecord<unknown, Subscription<unknown>>
         const { instruction, primaryKey } = value
         if (to === null && instruction !== Instruction.PROPAGATE_NULL_IF_NO_FK_VAL_AVAILABLE)
-          return context.dropped('its value names no foreign key')
+          return context.dropped('its value has no foreign key')
         if (to !== null) {
           const combined = combinedKey(
             toBytes(foreignKeys, to, `${topic}-fk`),
@@ -183,7 +183,7 @@ export function foreignTableJoin(
         process(record) {
           const { key: changed, value } = record as StreamRecord<unknown, Change<unknown>>
           if (changed === null) return context.dropped('it has no key')
-          if (self.isVersioned && !value.isLatest) return context.dropped('its versioned table has a newer one')
+          if (self.isVersioned && !value.isLatest) return context.dropped('its versioned table has a newer record')
           const prefix = foreignKeyPrefix(toBytes(foreignKeys, changed, `${topic}-fk`))
           context.forEach(subscriptions.withPrefix(prefix), ([combined, { value: subscription }]) => {
             const { hash, primaryPartition } = subscription

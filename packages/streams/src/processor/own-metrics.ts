@@ -207,10 +207,10 @@ export class OwnMetrics implements StreamsMetrics {
     if (known !== undefined) return known
     if (this.#sensors.size >= SENSORS_MAX)
       throw topologyInvalid(
-        `A thread takes at most ${SENSORS_MAX} sensors of processors: remove those that are no longer used`
+        `A thread can have at most ${SENSORS_MAX} custom sensors: remove those that are no longer used`
       )
     if (!parents.every((parent) => parent instanceof OwnSensor))
-      throw topologyInvalid(`A parent of the sensor ${key} is no sensor: create it with addSensor()`)
+      throw topologyInvalid(`A parent of the sensor ${key} is not a sensor: create it with addSensor()`)
     const add: ExtensibleSensor['add'] = (metric, statistic) => this.#addMetric(sensor, metric, statistic)
     const sensor: OwnSensor = new OwnSensor(key, parents, { level, options: this.#options, add })
     const ancestors = sensor.ancestors()
@@ -233,7 +233,7 @@ export class OwnMetrics implements StreamsMetrics {
       )
     if (this.#metrics.size >= METRICS_MAX)
       throw topologyInvalid(
-        `A thread takes at most ${METRICS_MAX} metrics of processors: remove sensors that are no longer used`
+        `A thread can have at most ${METRICS_MAX} custom metrics: remove sensors that are no longer used`
       )
     this.#metrics.set(key, { name, group, tags: { ...tags }, statistic, sensor })
   }

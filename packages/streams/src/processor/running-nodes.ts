@@ -289,7 +289,7 @@ export class RunningProcessor implements RunningNode, TaskContext {
     const store = isKnown ? this.#task.store(name) : undefined
     if (store === undefined)
       throw storeUnavailable(
-        `${this.name} is not connected to a store named ${name}: name it where the processor is added`
+        `${this.name} is not connected to a store named ${name}: pass the store name when you add the processor`
       )
     return store as S
   }

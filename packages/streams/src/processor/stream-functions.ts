@@ -20,7 +20,7 @@ let calling: TaskContext | undefined
 export function currentSignal(): AbortSignal {
   if (calling !== undefined) return calling.signal
   throw new TypeError(
-    'currentSignal() works in a function of a stream, before its first await. Processors have context.signal'
+    'currentSignal() can only be called in a stream function, before its first await. Processors have context.signal'
   )
 }
 

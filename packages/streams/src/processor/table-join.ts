@@ -83,7 +83,7 @@ export class TableJoin implements TableOperator {
       process: (record) => {
         const { key, value: change, timestamp } = record as StreamRecord<unknown, Change<unknown>>
         if (key === null) return context.dropped('it has no key')
-        if (this.isVersioned && !change.isLatest) return context.dropped('its versioned table has a newer one')
+        if (this.isVersioned && !change.isLatest) return context.dropped('its versioned table has a newer record')
 
         // When both sides are deleted before a flush, the first one has to delete the row of an inner join.
         const other = reader.get(key) ?? (change.newValue === null ? flushed?.get(key) : undefined)

@@ -219,7 +219,7 @@ export class LocalState {
 }
 
 function notHereYet(name: string): Error {
-  return storeUnavailable(`A part of ${name} is being moved or restored: ask again in a moment`)
+  return storeUnavailable(`A part of ${name} is being moved or restored: retry shortly`)
 }
 
 function taskPosition(task: StreamTask): Position {
@@ -243,7 +243,7 @@ function ask<R>({ store, position }: LocalPart, query: StoreQueryRequest<R>['que
     if (result !== NO_RESULT) return { isSuccess: true, result, position }
     return failed(
       'UNKNOWN_QUERY_TYPE',
-      `${store.name} is a ${store.constructor.name}, which does not answer a ${query.constructor.name}`
+      `${store.name} is a ${store.constructor.name}, which does not support a ${query.constructor.name}`
     )
   } catch (error) {
     return failed('STORE_EXCEPTION', errorText(error))

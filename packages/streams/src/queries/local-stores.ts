@@ -32,7 +32,8 @@ export function localStore(name: string, { parts, viewOf, requireWhole }: StoreP
     for (const store of stores) {
       yield* read(store) as Iterable<unknown>
       // A closed store is empty, so the iteration would end early without an error.
-      if (!parts().includes(store)) throw storeUnavailable(`A part of ${name} has moved while it was read: ask again`)
+      if (!parts().includes(store))
+        throw storeUnavailable(`A part of ${name} has moved while it was read: retry the query`)
     }
   }
   const methods: Methods = {

@@ -318,7 +318,7 @@ export class GlobalStores {
       try {
         await step()
       } catch (error) {
-        this.#world.logger.log('ERROR', 'odradek.streams', 'The global stores failed while they were closed', error)
+        this.#world.logger.log('ERROR', 'odradek.streams', 'The global stores failed while closing', error)
       }
       this.#isWritable = false
     }

@@ -236,7 +236,7 @@ export class KafkaStreams implements AsyncDisposable {
     if (this.#state !== 'REBALANCING' && this.#state !== 'RUNNING')
       throw new KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, {
         code: 'ILLEGAL_STATE',
-        message: `The application is ${this.#state}: threads are added while it runs`
+        message: `The application is ${this.#state}: threads can only be added while it runs`
       })
     const thread = new StreamThread(++this.#threadCount, this.#threadHost())
     thread.setPaused(this.#isPaused)
@@ -416,7 +416,7 @@ export class KafkaStreams implements AsyncDisposable {
     if (this.#state !== 'REBALANCING' && this.#state !== 'RUNNING')
       throw new KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, {
         code: 'ILLEGAL_STATE',
-        message: `The application is ${this.#state}: its clients have ids while it runs`
+        message: `The application is ${this.#state}: client instance ids are only available while it is running`
       })
     const [adminInstanceId, global, threads] = await Promise.all([
       this.#admin.clientInstanceId(options),
@@ -468,7 +468,7 @@ export class KafkaStreams implements AsyncDisposable {
       this.#world.logger.log(
         'WARN',
         'odradek.streams',
-        `Closing takes more than ${timeoutMs} ms: uncommitted work is given up`
+        `Closing takes more than ${timeoutMs} ms: uncommitted work is abandoned`
       )
       for (const thread of [...threads, ...this.#leaving.keys()]) thread.giveUp()
     }
@@ -566,7 +566,7 @@ export class KafkaStreams implements AsyncDisposable {
   #onThreadFailure(thread: StreamThread, error: unknown): void {
     this.#failedThreadCount++
     if (this.#state === 'PENDING_SHUTDOWN')
-      this.#world.logger.log('ERROR', 'odradek.streams', `${thread.name} ends without its last commit`, error)
+      this.#world.logger.log('ERROR', 'odradek.streams', `${thread.name} stopped without its final commit`, error)
     const isAsked = error instanceof KafkaError && error.code === SHUTDOWN_REQUESTED
     const decision = isAsked
       ? 'shutdownClient'

@@ -166,7 +166,7 @@ const replaced: readonly (readonly [name: RegExp, advice: string])[] = [
   [/^defaultClientSupplier$/, 'set the options consumer and producer, whose interceptorClasses see every record'],
   [/^topologyOptimization$/, 'give it to build() of the StreamsBuilder'],
   [/^upgradeFrom$/, 'finish the upgrade of the Java instances, then remove it'],
-  [/^allowOsGroupWriteAccess$/, 'the umask of the process decides on the access to state.dir'],
+  [/^allowOsGroupWriteAccess$/, 'the umask of the process determines the permissions of state.dir'],
   [
     /^(enableTransactionalStatestores|statestoreUncommittedMaxBytes|defaultInteractiveQueryIsolationLevel)$/,
     'stores have no transaction buffer, and queries see uncommitted changes; remove it'

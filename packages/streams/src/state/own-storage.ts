@@ -102,7 +102,7 @@ export class OwnStorage implements TaskStorage {
     const checkpoint = this.readCheckpoint(store) ?? '0'
     if (/^\d+$/.test(checkpoint)) return Number(checkpoint)
     throw storeUnavailable(
-      `The checkpoint of ${store} in task ${this.#taskId} is "${checkpoint}": return the text of the last commit()`
+      `The checkpoint of ${store} in task ${this.#taskId} is "${checkpoint}": return the string passed to the last commit()`
     )
   }
 

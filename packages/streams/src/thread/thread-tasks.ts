@@ -393,7 +393,7 @@ export class ThreadTasks {
       .map(([name]) => name)
 
     const log = (error: unknown): void =>
-      this.#host.world.logger.log('ERROR', 'odradek.streams', `Task ${id} failed while it was closed`, error)
+      this.#host.world.logger.log('ERROR', 'odradek.streams', `Task ${id} failed while closing`, error)
     await this.#standbys.remove(id, 'MIGRATED').catch(log)
     try {
       await untilAborted(slot.task.close(slot.state === 'running'), this.#events.givingUp)

@@ -51,7 +51,7 @@ export class UpstreamWatch {
             logger.log(
               'WARN',
               'odradek.streams',
-              'The idle clock waits for the offsets of earlier subtopologies',
+              'The idle clock cannot advance until the offsets of upstream subtopologies can be read',
               error
             )
         )

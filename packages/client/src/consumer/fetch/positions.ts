@@ -347,7 +347,7 @@ export class Positions {
 
       if (reply === undefined) {
         failure ??= new KafkaError(ErrorCode.UNKNOWN_LEADER_EPOCH, {
-          message: `${state.key}: the leader did not answer`
+          message: `${state.key}: the leader returned no result`
         })
       } else if (reply.errorCode === ErrorCode.NONE) {
         this.#validated(state, reply, epochs.get(state) ?? -1)

@@ -59,5 +59,5 @@ function fromSetting<T>(settings: Settings, name: keyof Settings): Deserializer<
   const given = settings[name]
   if (given === null || given === undefined || given === '') return undefined
   if (typeof given === 'object' && 'deserialize' in given) return given as Deserializer<T>
-  throw invalidConfig(`${name} is an object with a deserialize method, as string() and json() give`)
+  throw invalidConfig(`${name} must be an object with a deserialize method, such as string() or json()`)
 }

@@ -96,7 +96,7 @@ export class ClassicMembership implements Membership {
     if (regex !== undefined) {
       this.#options.host.fail(
         new KafkaError(ErrorCode.UNSUPPORTED_VERSION, {
-          message: 'A pattern for the coordinator needs a group of the consumer protocol (KIP-848)'
+          message: 'A { regex } subscription needs the consumer protocol (KIP-848)'
         })
       )
       return

@@ -37,7 +37,8 @@ export class Commits {
   /** Throws without a group. */
   get store(): OffsetStore {
     const { store } = this.#options
-    if (store === undefined) throw invalidConfig('This consumer has no group.id: there is no group to keep offsets')
+    if (store === undefined)
+      throw invalidConfig('This consumer has no group.id: set one to commit or fetch committed offsets')
     return store
   }
 

@@ -36,7 +36,9 @@ export function createMembership(init: MembershipInit): Membership {
     return createClassic(init)
   }
   if (classic.length > 0)
-    throw invalidConfig(`${classic.join(', ')} cannot be used with group.protocol=consumer, where the brokers decide`)
+    throw invalidConfig(
+      `${classic.join(', ')} cannot be used with group.protocol=consumer, where the brokers decide on the assignment and the session timeout`
+    )
   return createConsumer(init)
 }
 

@@ -65,7 +65,7 @@ export class Handover {
       const reported = Promise.resolve(this.listener.onRevoked?.(partitions))
       const toldMs = ending?.leftMs ?? maxPollIntervalMs
       if (!(await endsWithin(cluster.world, reported, toldMs)))
-        log(`onRevoked has not ended within ${Math.round(toldMs)} ms`)
+        log(`onRevoked did not finish within ${Math.round(toldMs)} ms`)
     } catch (error) {
       if (ending === undefined) onError(toListenerError(error))
       else log('A rebalance listener threw while the consumer left its group', error)

@@ -338,7 +338,7 @@ function readFetched(
   if (group === undefined)
     throw new KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, {
       code: 'PROTOCOL_VIOLATION',
-      message: `The coordinator did not answer for group ${groupId}`
+      message: `The coordinator returned no result for group ${groupId}`
     })
   if (group.errorCode !== ErrorCode.NONE) throw new KafkaError(group.errorCode)
 

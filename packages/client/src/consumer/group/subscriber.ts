@@ -270,7 +270,7 @@ export function topicNames(to: string | Named | readonly (string | Named)[]): st
   const names = list.map((each): unknown => (typeof each === 'object' && each !== null ? each.name : each))
   for (const name of names) {
     if (typeof name !== 'string' || name.trim() === '') {
-      throw invalidConfig('Topics are given by name, as objects from topic(), or by pattern')
+      throw invalidConfig('Topics must be names, objects from topic(), or a pattern')
     }
   }
   if (names.length === 0) throw invalidConfig('There is no topic to subscribe to: unsubscribe() ends a subscription')

@@ -201,7 +201,8 @@ export class RetryTopicsRun {
   expand(names: readonly string[]): string[] {
     const retries = new Set(names.flatMap((name) => this.#namesFor(name)))
     const origins = names.filter((name) => !retries.has(name))
-    if (origins.length === 0 && names.length > 0) throw invalidConfig('A retry topic needs another name than its topic')
+    if (origins.length === 0 && names.length > 0)
+      throw invalidConfig('A retry topic must not have the same name as its original topic')
     const all = new Set(origins)
     for (const origin of origins) {
       this.#namesFor(origin).forEach((name, at) => {

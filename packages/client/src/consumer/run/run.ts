@@ -38,7 +38,7 @@ export function backoff(retries: number, options: { initialMs?: number; maxMs?: 
   const initialMs = options.initialMs ?? 100
   const maxMs = options.maxMs ?? Math.max(10_000, initialMs)
   if (![initialMs, maxMs].every((ms) => Number.parseFloat(String(ms)) >= 0 && ms >= 0)) {
-    warnProcess(`backoff() takes numbers of ms from 0 on, and ignores initialMs ${initialMs} and maxMs ${maxMs}`)
+    warnProcess(`backoff() takes non-negative delays in ms, and ignores initialMs ${initialMs} and maxMs ${maxMs}`)
     return backoff(retries)
   }
 

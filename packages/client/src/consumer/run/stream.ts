@@ -193,7 +193,7 @@ export class RecordStream<K = Buffer, V = Buffer>
     this.#cameBack = resolve
     const waitMs = Math.round(this.#engine.closing.loopMs(limitMs))
     if ((await endsWithin(this.#engine.world, promise, waitMs)) || this.#isCurrentAcknowledged) return
-    const message = `The loop has not asked for its next record for ${waitMs} ms: its current record stays uncommitted`
+    const message = `The loop has not requested its next record for ${waitMs} ms: its current record stays uncommitted`
     warnAsConsumer(this.#engine, message)
   }
 

@@ -41,7 +41,7 @@ export class StateFolder {
     const { disk } = this.#world
     await disk.mkdir(this.#path)
     if (!(await this.#isOwn())) {
-      const message = `This disk takes ${this.#path} for another name, such as one that differs in case: choose another applicationId or stateDir`
+      const message = `The file system treats ${this.#path} as another name, such as one that differs in case: choose another applicationId or stateDir`
       throw new KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, { code: 'INVALID_CONFIG', message, retriable: false })
     }
     this.#lock = await tryLock(this.#world, this.#path)
