@@ -77,6 +77,7 @@ export class KGroupedStream<K, V> {
     this.groupName = name
   }
 
+  /** Counts the records of each group. */
   count(...options: readonly AggregateOptions<K, number>[]): KTable<K, number> {
     const given = merged(options)
     // Java's counter for generated names advances here when a store has options but no name.
@@ -84,10 +85,12 @@ export class KGroupedStream<K, V> {
     return this.#aggregate('KSTREAM-AGGREGATE-', counting as Aggregation<K, V, number>, given, longs)
   }
 
+  /** Combines the values of each group with `reducer`, starting with the first value. */
   reduce(reducer: (aggregate: V, value: V) => V, ...options: readonly AggregateOptions<K, V>[]): KTable<K, V> {
     return this.#aggregate('KSTREAM-REDUCE-', reduction(reducer), merged(options), this[part].value)
   }
 
+  /** Folds the values of each group with `aggregator`, starting with the result of `initializer`. */
   aggregate<VOut>(
     initializer: () => VOut,
     aggregator: Aggregator<K, V, VOut>,
@@ -96,6 +99,7 @@ export class KGroupedStream<K, V> {
     return this.#aggregate('KSTREAM-AGGREGATE-', aggregation(initializer, aggregator), merged(options), undefined)
   }
 
+  /** Divides each group into windows, which are aggregated separately. */
   windowedBy(windows: SessionWindows): SessionWindowedKStream<K, V>
   windowedBy(windows: FixedWindows | SlidingWindows): TimeWindowedKStream<K, V>
   windowedBy(
@@ -255,6 +259,7 @@ export class TimeWindowedKStream<K, V> {
     return this
   }
 
+  /** Counts the records of each group. */
   count(...options: readonly AggregateOptions<K, number>[]): KTable<Windowed<K>, number> {
     const given = merged(options)
     const isSliding = this.#windows instanceof SlidingWindows
@@ -263,6 +268,7 @@ export class TimeWindowedKStream<K, V> {
     return this.#aggregate('KSTREAM-AGGREGATE-', counting as Aggregation<K, V, number>, given, longs)
   }
 
+  /** Combines the values of each group with `reducer`, starting with the first value. */
   reduce(
     reducer: (aggregate: V, value: V) => V,
     ...options: readonly AggregateOptions<K, V>[]
@@ -270,6 +276,7 @@ export class TimeWindowedKStream<K, V> {
     return this.#aggregate('KSTREAM-REDUCE-', reduction(reducer), merged(options), this.#group[part].value)
   }
 
+  /** Folds the values of each group with `aggregator`, starting with the result of `initializer`. */
   aggregate<VOut>(
     initializer: () => VOut,
     aggregator: Aggregator<K, V, VOut>,
@@ -319,6 +326,7 @@ export class SessionWindowedKStream<K, V> {
     return this
   }
 
+  /** Counts the records of each group. */
   count(...options: readonly AggregateOptions<K, number>[]): KTable<Windowed<K>, number> {
     const given = merged(options)
     if (speaksOfStore(given) && given.store === undefined) this.#group[part].graph.nextStoreName('KSTREAM-AGGREGATE-')
@@ -326,6 +334,7 @@ export class SessionWindowedKStream<K, V> {
     return this.#aggregate('KSTREAM-AGGREGATE-', { ...(counting as Aggregation<K, V, number>), merge }, given, longs)
   }
 
+  /** Combines the values of each group with `reducer`, starting with the first value. */
   reduce(
     reducer: (aggregate: V, value: V) => V,
     ...options: readonly AggregateOptions<K, V>[]

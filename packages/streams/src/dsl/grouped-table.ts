@@ -22,11 +22,13 @@ export class KGroupedTable<K, V> {
     this.#groupName = name
   }
 
+  /** Counts the rows of each group. */
   count(...options: readonly AggregateOptions<K, number>[]): KTable<K, number> {
     const counting: Aggregation<K, V, number> = { initialize: () => 0, add: (_key, _value, count) => (count ?? 0) + 1 }
     return this.#aggregate(PREFIX, counting, (_key, _value, count) => count - 1, merged(options), longs)
   }
 
+  /** Combines the values of each group. `adder` adds a row's new value, and `subtractor` removes its old one. */
   reduce(
     adder: (aggregate: V, value: V) => V,
     subtractor: (aggregate: V, value: V) => V,
@@ -45,6 +47,7 @@ export class KGroupedTable<K, V> {
     )
   }
 
+  /** Like `reduce`, but starts with the result of `initializer`, which can have another type. */
   aggregate<VOut>(
     initializer: () => VOut,
     adder: Aggregator<K, V, VOut>,

@@ -81,16 +81,19 @@ export class KStream<K, V> {
 
   // ---- one record at a time
 
+  /** Keeps the records for which `predicate` returns true. */
   filter<W extends V>(predicate: (key: K, value: V) => value is W, options?: NamedOptions): KStream<K, W>
   filter(predicate: StreamFunction<K, V, boolean>, options?: NamedOptions): KStream<K, V>
   filter(predicate: StreamFunction<K, V, boolean>, { name }: NamedOptions = {}): KStream<K, V> {
     return this.#next('KSTREAM-FILTER-', name, filterStream(predicate, true))
   }
 
+  /** Drops the records for which `predicate` returns true. */
   filterNot(predicate: StreamFunction<K, V, boolean>, { name }: NamedOptions = {}): KStream<K, V> {
     return this.#next('KSTREAM-FILTER-', name, filterStream(predicate, false))
   }
 
+  /** Transforms each record into a `[key, value]` pair. A later aggregation or join by key repartitions the stream. */
   map<KOut, VOut>(
     mapper: StreamFunction<K, V, readonly [KOut, VOut]>,
     { name }: NamedOptions = {}
@@ -98,6 +101,7 @@ export class KStream<K, V> {
     return this.#rekeyed('KSTREAM-MAP-', name, mapStream(mapper))
   }
 
+  /** Like `map`, but returns any number of `[key, value]` pairs for each record. */
   flatMap<KOut, VOut>(
     mapper: StreamFunction<K, V, Iterable<readonly [KOut, VOut]>>,
     { name }: NamedOptions = {}
@@ -110,6 +114,7 @@ export class KStream<K, V> {
     return this.#next('KSTREAM-MAPVALUES-', name, mapValuesStream(mapper), { changesValue: true }, { value: undefined })
   }
 
+  /** Transforms each value into any number of values, which keep the record's key. */
   flatMapValues<VOut>(mapper: StreamFunction<K, V, Iterable<VOut>>, { name }: NamedOptions = {}): KStream<K, VOut> {
     return this.#next(
       'KSTREAM-FLATMAPVALUES-',
@@ -120,6 +125,7 @@ export class KStream<K, V> {
     )
   }
 
+  /** Sets a new key for each record. A later aggregation or join by key repartitions the stream. */
   selectKey<KOut>(mapper: StreamFunction<K, V, KOut>, { name }: NamedOptions = {}): KStream<KOut, V> {
     return this.#rekeyed('KSTREAM-KEY-SELECT-', name, selectKeyStream(mapper), { value: this[part].value })
   }
@@ -129,6 +135,7 @@ export class KStream<K, V> {
     return this.#next('KSTREAM-PEEK-', name, forEachRecord(action, true))
   }
 
+  /** Calls `action` with each record, and forwards nothing. */
   foreach(action: StreamFunction<K, V, unknown>, { name }: NamedOptions = {}): void {
     this.#next('KSTREAM-FOREACH-', name, forEachRecord(action, false))
   }
@@ -148,6 +155,7 @@ export class KStream<K, V> {
 
   // ---- several streams
 
+  /** Combines the records of both streams into one stream. */
   merge(other: KStream<K, V>, { name }: NamedOptions = {}): KStream<K, V> {
     const own = this[part]
     const theirs = other[part]
@@ -228,11 +236,13 @@ export class KStream<K, V> {
     return new KTable({ graph: own.graph, node, name, key, value, sources: from.sources, operator, store })
   }
 
+  /** Groups records by their current key, for an aggregation. */
   groupByKey(options: GroupedOptions<K, V> = {}): KGroupedStream<K, V> {
     const own = this[part]
     return new KGroupedStream({ ...own, key: options.key ?? own.key, value: options.value ?? own.value }, options.name)
   }
 
+  /** Groups records by a new key, for an aggregation. This needs a repartition topic. */
   groupBy<KOut>(mapper: StreamFunction<K, V, KOut>, options: GroupedOptions<KOut, V> = {}): KGroupedStream<KOut, V> {
     const rekeyed = this.#rekeyed<KOut, V>('KSTREAM-KEY-SELECT-', options.name, selectKeyStream(mapper))
     return new KGroupedStream(

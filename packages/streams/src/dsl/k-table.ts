@@ -102,6 +102,7 @@ export class KTable<K, V> {
     return this[part].store
   }
 
+  /** Keeps the rows for which `predicate` returns true. A row that stops matching is deleted from the result. */
   filter(predicate: (key: K, value: V) => boolean, ...options: readonly TableOptions<K, V>[]): KTable<K, V> {
     return this.#mapped(
       'KTABLE-FILTER-',
@@ -111,6 +112,7 @@ export class KTable<K, V> {
     )
   }
 
+  /** Keeps the rows for which `predicate` returns false. */
   filterNot(predicate: (key: K, value: V) => boolean, ...options: readonly TableOptions<K, V>[]): KTable<K, V> {
     return this.#mapped(
       'KTABLE-FILTER-',
@@ -120,6 +122,7 @@ export class KTable<K, V> {
     )
   }
 
+  /** Transforms each value. `mapper` must be synchronous. */
   mapValues<VOut, Then = never>(
     mapper: (key: K, value: V) => Sync<VOut, Then>,
     ...options: readonly TableOptions<K, VOut>[]
@@ -155,6 +158,7 @@ export class KTable<K, V> {
     return typeof first === 'function' ? stream.selectKey(first as StreamFunction<K, V, unknown>) : stream
   }
 
+  /** Maps each row to a `[key, value]` pair and groups by the new key, for an aggregation. */
   groupBy<KOut, VOut>(
     mapper: (key: K, value: V) => readonly [KOut, VOut],
     options: GroupedOptions<KOut, VOut> = {}

@@ -51,6 +51,7 @@ export class StreamsBuilder {
   readonly #graph = new BuilderGraph()
   #topology: Topology | undefined
 
+  /** Reads a topic, several topics, or all topics that match a pattern, as a stream of records. */
   stream<K = Buffer, V = Buffer>(from: ReadFrom<K, V>, options: ConsumedOptions<K, V> = {}): KStream<K, V> {
     const graph = this.#graph
     const { names, pattern, key, value } = readTopics(from, options)

@@ -45,6 +45,7 @@ export class Topology {
     this.builder = builder
   }
 
+  /** Adds a node that reads the given topics. */
   addSource<K, V>(name: string, topics: Parents | RegExp, options: SourceOptions<K, V> = {}): this {
     const isPattern = topics instanceof RegExp
     const names = isPattern ? [] : typeof topics === 'string' ? [topics] : topics
@@ -54,6 +55,7 @@ export class Topology {
     return this
   }
 
+  /** Adds a node that processes the records of `parents`, with the stores that `supplier` declares. */
   addProcessor<KIn, VIn, KOut, VOut>(
     name: string,
     supplier: ProcessorSupplier<KIn, VIn, KOut, VOut>,
@@ -64,6 +66,7 @@ export class Topology {
     return this
   }
 
+  /** Adds a node that writes the records of `parents` to a topic. */
   addSink<K, V>(
     name: string,
     topic: string | TopicNameExtractor<K, V>,
