@@ -1,7 +1,7 @@
 // Checks that a compiler would do, for programs in JavaScript: an unknown option, or another value in place of a list,
 // is refused with a suggestion.
 import { closest } from '@odradek/base'
-import { aKind, invalidConfig, quoted } from './options.ts'
+import { describeType, invalidConfig, quoted } from './options.ts'
 
 type Method = (...args: never[]) => unknown
 type ArgumentsOf<F> = F extends Method ? Required<Parameters<F>> : never
@@ -42,7 +42,9 @@ export function checkCalls<C extends object>(
         for (const [index, fields] of Object.entries(lists ?? {})) requireList(method, args[Number(index)], fields)
         // Each call of an invalid handler would fail, and its records would be discarded as dead letters.
         if (method === 'run' && typeof args[1] !== 'function')
-          throw invalidConfig(`run(topic, handler) takes a function as its second argument, not ${aKind(args[1])}`)
+          throw invalidConfig(
+            `run(topic, handler) takes a function as its second argument, not ${describeType(args[1])}`
+          )
         const last = args[count - 1]
         // assign has no options, and poll also accepts a number.
         if (
@@ -73,7 +75,7 @@ export function requireNames(
   hints: Readonly<Record<string, string>> = {}
 ): void {
   if (typeof given !== 'object' || given === null)
-    throw invalidConfig(`${what} takes an object of options, not ${aKind(given)}`)
+    throw invalidConfig(`${what} takes an object of options, not ${describeType(given)}`)
   for (const [name, value] of Object.entries(given)) {
     if (value === undefined || Object.hasOwn(known, name)) continue
     const names = Object.keys(known)
@@ -150,7 +152,7 @@ export function requireNumbers(method: string, entry: object): void {
 const optionalNumbers = { numPartitions: true, replicationFactor: true }
 
 function requireList(method: string, given: unknown, fields: readonly string[]): void {
-  if (!Array.isArray(given)) throw invalidConfig(`${method}() takes a list here, not ${aKind(given)}`)
+  if (!Array.isArray(given)) throw invalidConfig(`${method}() takes a list here, not ${describeType(given)}`)
   for (const entry of given) {
     for (const field of fields) {
       if (entry === null || typeof entry !== 'object' || entry[field] === undefined) {

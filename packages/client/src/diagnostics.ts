@@ -34,7 +34,7 @@ const channels = Object.fromEntries(events.map((event) => [event, channel(`odrad
 >
 
 /** For hot paths: tells whether the event has subscribers. */
-export function isHeard(event: ClientEvent): boolean {
+export function hasSubscribers(event: ClientEvent): boolean {
   return channels[event].hasSubscribers
 }
 

@@ -62,13 +62,13 @@ export function resolveOptions<S>(
     // Applications without types use null for "not set".
     if (value === undefined || value === null || own.includes(name)) continue
     const definition = byName.get(name)
-    if (name.startsWith('config.providers.')) refuseUnbuilt('config.providers', [name])
+    if (name.startsWith('config.providers.')) rejectUnsupported('config.providers', [name])
     if (definition === undefined) throw unknownSetting(what, name, [...byName.keys(), ...own])
     if (given.has(definition.name))
       throw invalidConfig(`${definition.name} is given twice, as ${optionNames(definition).join(' and as ')}`)
     given.add(definition.name)
     settings[definition.name] = parsedValue(definition, value)
-    refuseUnbuilt(definition.name, settings[definition.name])
+    rejectUnsupported(definition.name, settings[definition.name])
   }
   return { settings: settings as S, given }
 }
@@ -93,7 +93,7 @@ export function mergeOptions(definitions: Definitions, under: object, over: obje
 }
 
 /** Refuses settings that are not implemented and would be unsafe to ignore. */
-function refuseUnbuilt(name: string, value: unknown): void {
+function rejectUnsupported(name: string, value: unknown): void {
   const classes = (Array.isArray(value) ? value : []).filter((each) => each !== JMX_REPORTER)
   if (name === 'config.providers' && classes.length > 0)
     throw invalidConfig(
@@ -181,7 +181,7 @@ function unknownSetting(what: string, name: string, known: readonly string[]): K
 }
 
 /** Describes an unexpected value for messages. */
-export function aKind(value: unknown): string {
+export function describeType(value: unknown): string {
   if (value === null || value === undefined) return String(value)
   if (Array.isArray(value)) return 'a list'
   return typeof value === 'object' ? 'an object' : `a ${typeof value}`

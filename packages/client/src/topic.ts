@@ -4,7 +4,7 @@
 import { warnOfNames } from '@odradek/world'
 import { requireNames } from './call-checks.ts'
 import type { TopicConfigs } from './generated/options.ts'
-import { aKind, invalidConfig } from './options.ts'
+import { describeType, invalidConfig } from './options.ts'
 import type { Deserializer, Serde, Serializer } from './serdes/serde.ts'
 
 export interface Topic<K = Buffer, V = Buffer, KeyIn = K, ValueIn = V> {
@@ -41,7 +41,7 @@ export const raw: Serializer<Raw> & Deserializer<Buffer> = {
   serialize(value) {
     if (typeof value === 'string' || value instanceof Uint8Array) return value
     throw invalidConfig(
-      `A key or value is ${aKind(value)}: pass a string or bytes, or set a serde with topic() or value.serializer`
+      `A key or value is ${describeType(value)}: pass a string or bytes, or set a serde with topic() or value.serializer`
     )
   },
   deserialize: (bytes) => bytes
@@ -61,7 +61,7 @@ export function topic<K = Buffer, V = Buffer, KeyIn = Buffer extends K ? Raw : K
   name: string,
   options: TopicOptions<K, V, KeyIn, ValueIn> = {}
 ): Topic<K, V, KeyIn, ValueIn> {
-  if (typeof name !== 'string') throw invalidConfig(`topic() takes the name of a topic, not ${aKind(name)}`)
+  if (typeof name !== 'string') throw invalidConfig(`topic() takes the name of a topic, not ${describeType(name)}`)
   if (!/^[a-zA-Z0-9._-]{1,249}$/.test(name) || name === '.' || name === '..')
     throw invalidConfig(
       `"${name}" is not a valid topic name: use 1 to 249 of the characters a-z, A-Z, 0-9, '.', '_' and '-'`

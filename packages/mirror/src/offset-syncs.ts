@@ -26,7 +26,7 @@ export class OffsetSyncs {
       (old) => old.upstreamOffset < sync.upstreamOffset && old.downstreamOffset < sync.downstreamOffset
     )
     const syncs = [sync, ...kept]
-    if (syncs.length > SYNCS_MAX) syncs.splice(mostCrowded(syncs), 1)
+    if (syncs.length > SYNCS_MAX) syncs.splice(findEvictionIndex(syncs), 1)
     this.#syncs.set(name, syncs)
   }
 
@@ -52,7 +52,7 @@ export class OffsetSyncs {
  * The offset sync whose removal matters least, by the number of records around it and its age. The first two and the
  * last always stay.
  */
-function mostCrowded(syncs: readonly OffsetSync[]): number {
+function findEvictionIndex(syncs: readonly OffsetSync[]): number {
   const newest = syncs[0].upstreamOffset
   let found = syncs.length - 2
   let least = Number.POSITIVE_INFINITY

@@ -13,7 +13,7 @@ export function isPossible({ candidate, epoch, lastEpoch, lastOffset, isPreVote 
 }
 
 /** True when the candidate's log is at least as complete as this one. A leader must have every committed record. */
-export function hasAsMuch(candidate: LogEnd, own: LogEnd): boolean {
+export function isLogUpToDate(candidate: LogEnd, own: LogEnd): boolean {
   return (
     candidate.lastEpoch > own.lastEpoch ||
     (candidate.lastEpoch === own.lastEpoch && candidate.lastOffset >= own.lastOffset)

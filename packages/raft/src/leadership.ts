@@ -157,7 +157,7 @@ export class Leadership {
    * Another directory fetches as this voter: two processes have the same node.id. Only the first one counts, because
    * the log of the second may lack records that the voter has.
    */
-  isDouble(replica: NodeKey, voters: readonly Voter[], now: number): boolean {
+  isDuplicateVoter(replica: NodeKey, voters: readonly Voter[], now: number): boolean {
     if (replica.directoryId === ZERO_UUID || !isVoter(voters, replica)) return false
     const isOther = ({ id, directoryId }: NodeKey): boolean =>
       id === replica.id && directoryId !== ZERO_UUID && directoryId !== replica.directoryId

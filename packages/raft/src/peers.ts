@@ -71,7 +71,7 @@ export interface SnapshotPart {
 type FetchOfLog = Extract<QuorumRequest, { type: 'fetch' }>
 
 interface LogReader {
-  readonly line: Peer
+  readonly connection: Peer
   readonly replicaId: number
   readonly maxWaitMs: number
   readonly maxBytes: number
@@ -81,11 +81,11 @@ interface LogReader {
 /** How long a leader may delay the response to a fetch without new records. */
 const FETCH_WAIT_MS = 500
 /** Limits connections to current and former nodes. */
-const LINES_MAX = 64
+const CONNECTIONS_MAX = 64
 
 export class Peers {
   readonly #options: PeersOptions
-  readonly #lines = new Map<string, Peer>()
+  readonly #connections = new Map<string, Peer>()
 
   constructor(options: PeersOptions) {
     this.#options = options
@@ -106,7 +106,13 @@ export class Peers {
    * does not know it.
    */
   async highWatermark(leader: Destination, position: Omit<FetchOfLog, 'type'>, timeoutMs: number): Promise<number> {
-    const reader = { line: this.#lineTo(leader, 'position'), replicaId: NO_NODE, maxWaitMs: 0, maxBytes: 1, timeoutMs }
+    const reader = {
+      connection: this.#connectionTo(leader, 'position'),
+      replicaId: NO_NODE,
+      maxWaitMs: 0,
+      maxBytes: 1,
+      timeoutMs
+    }
     const { errorCode, partition } = await this.#fetch(position, reader)
     return errorCode === ErrorCode.NONE && partition !== undefined ? partition.highWatermark : -1
   }
@@ -115,14 +121,14 @@ export class Peers {
   async ask(to: Destination, request: QuorumRequest): Promise<PeerResponse> {
     const { clusterId, requestTimeoutMs: timeoutMs, node, fetchBytesMax: maxBytes } = this.#options
     if (request.type === 'fetch') {
-      const line = this.#lineTo(to, 'fetch')
-      return this.#fetch(request, { line, replicaId: node.id, maxWaitMs: FETCH_WAIT_MS, maxBytes, timeoutMs })
+      const connection = this.#connectionTo(to, 'fetch')
+      return this.#fetch(request, { connection, replicaId: node.id, maxWaitMs: FETCH_WAIT_MS, maxBytes, timeoutMs })
     }
 
-    const line = this.#lineTo(to, 'quorum')
+    const connection = this.#connectionTo(to, 'quorum')
     if (request.type === 'vote') {
       const body = { clusterId, voterId: request.voter.id, topics: onlyPartition(this.#vote(request)) }
-      const response = await line.request(VoteRequest, VoteResponse, body, { timeoutMs })
+      const response = await connection.request(VoteRequest, VoteResponse, body, { timeoutMs })
       return { ...this.#toQuorumResponse(response), isGranted: response.topics[0]?.partitions[0]?.voteGranted ?? false }
     }
 
@@ -132,7 +138,7 @@ export class Peers {
       const topics = onlyPartition({ ...partition, voterDirectoryId: request.voter.directoryId })
       const body = { clusterId, voterId: request.voter.id, topics, leaderEndpoints }
       return this.#toQuorumResponse(
-        await line.request(BeginQuorumEpochRequest, BeginQuorumEpochResponse, body, { timeoutMs })
+        await connection.request(BeginQuorumEpochRequest, BeginQuorumEpochResponse, body, { timeoutMs })
       )
     }
 
@@ -147,7 +153,7 @@ export class Peers {
       leaderEndpoints
     }
     return this.#toQuorumResponse(
-      await line.request(EndQuorumEpochRequest, EndQuorumEpochResponse, body, { timeoutMs })
+      await connection.request(EndQuorumEpochRequest, EndQuorumEpochResponse, body, { timeoutMs })
     )
   }
 
@@ -168,9 +174,14 @@ export class Peers {
     }
     const topics = [{ name: METADATA_TOPIC, partitions: [partition] }]
     const body = { clusterId, replicaId: node.id, maxBytes: snapshotBytesMax, topics }
-    const response = await this.#lineTo(from, 'fetch').request(FetchSnapshotRequest, FetchSnapshotResponse, body, {
-      timeoutMs
-    })
+    const response = await this.#connectionTo(from, 'fetch').request(
+      FetchSnapshotRequest,
+      FetchSnapshotResponse,
+      body,
+      {
+        timeoutMs
+      }
+    )
     const reply = response.topics[0]?.partitions[0]
     const errorCode = response.errorCode || reply?.errorCode
     if (errorCode !== ErrorCode.NONE || reply === undefined)
@@ -182,7 +193,7 @@ export class Peers {
   async kraftVersions(to: Destination): Promise<KRaftVersions> {
     const { requestTimeoutMs: timeoutMs } = this.#options
     const body = { clientSoftwareName: 'odradek', clientSoftwareVersion: '1' }
-    const response = await this.#lineTo(to, 'voters').request(ApiVersionsRequest, ApiVersionsResponse, body, {
+    const response = await this.#connectionTo(to, 'voters').request(ApiVersionsRequest, ApiVersionsResponse, body, {
       timeoutMs
     })
     if (response.errorCode !== ErrorCode.NONE) throw refused(response.errorCode)
@@ -203,16 +214,21 @@ export class Peers {
     }
     // The leader responds before the record is committed, because this node must fetch it first.
     const request = { ...body, ackWhenCommitted: false }
-    const response = await this.#lineTo(leader, 'voters').request(AddRaftVoterRequest, AddRaftVoterResponse, request, {
-      timeoutMs
-    })
+    const response = await this.#connectionTo(leader, 'voters').request(
+      AddRaftVoterRequest,
+      AddRaftVoterResponse,
+      request,
+      {
+        timeoutMs
+      }
+    )
     return response.errorCode
   }
 
   async removeVoter(leader: Destination, { id, directoryId }: NodeKey): Promise<number> {
     const { clusterId, requestTimeoutMs: timeoutMs } = this.#options
     const body = { clusterId, voterId: id, voterDirectoryId: directoryId }
-    const response = await this.#lineTo(leader, 'voters').request(
+    const response = await this.#connectionTo(leader, 'voters').request(
       RemoveRaftVoterRequest,
       RemoveRaftVoterResponse,
       body,
@@ -232,7 +248,7 @@ export class Peers {
       listeners: endpoints.map(toListener),
       kRaftVersionFeature: { minSupportedVersion, maxSupportedVersion }
     }
-    const response = await this.#lineTo(leader, 'voters').request(
+    const response = await this.#connectionTo(leader, 'voters').request(
       UpdateRaftVoterRequest,
       UpdateRaftVoterResponse,
       body,
@@ -242,12 +258,12 @@ export class Peers {
   }
 
   close(): void {
-    for (const line of this.#lines.values()) line.close()
-    this.#lines.clear()
+    for (const connection of this.#connections.values()) connection.close()
+    this.#connections.clear()
   }
 
   async #fetch(request: Omit<FetchOfLog, 'type'>, reader: LogReader): Promise<PeerResponse> {
-    const { line, replicaId, maxWaitMs, maxBytes, timeoutMs } = reader
+    const { connection, replicaId, maxWaitMs, maxBytes, timeoutMs } = reader
     const { clusterId, node } = this.#options
     const partition = {
       partition: 0,
@@ -260,7 +276,7 @@ export class Peers {
     }
     const topics = [{ topic: METADATA_TOPIC, topicId: METADATA_TOPIC_ID, partitions: [partition] }]
     const body = { clusterId, replicaState: { replicaId }, maxWaitMs, maxBytes, topics }
-    const response = await line.request(FetchRequest, FetchResponse, body, { timeoutMs })
+    const response = await connection.request(FetchRequest, FetchResponse, body, { timeoutMs })
 
     const reply = response.responses[0]?.partitions[0]
     if (response.errorCode !== ErrorCode.NONE || reply === undefined) throw refused(response.errorCode)
@@ -304,21 +320,21 @@ export class Peers {
     return { epoch, leaderId: leaderId < 0 ? NO_NODE : leaderId, endpoints }
   }
 
-  #lineTo(to: Destination, purpose: 'fetch' | 'quorum' | 'voters' | 'position'): Peer {
+  #connectionTo(to: Destination, purpose: 'fetch' | 'quorum' | 'voters' | 'position'): Peer {
     const endpoint = this.findEndpoint(to)
     if (endpoint === undefined) throw new Error(`no address of node ${to.nodeId} is known`)
     const { host, port } = endpoint
     const name = `${purpose} ${host}:${port}`
-    let line = this.#lines.get(name)
-    if (line !== undefined) return line
-    for (const [oldest, unused] of this.#lines) {
-      if (this.#lines.size < LINES_MAX) break
+    let connection = this.#connections.get(name)
+    if (connection !== undefined) return connection
+    for (const [oldest, unused] of this.#connections) {
+      if (this.#connections.size < CONNECTIONS_MAX) break
       unused.close()
-      this.#lines.delete(oldest)
+      this.#connections.delete(oldest)
     }
-    line = this.#options.connect({ host, port })
-    this.#lines.set(name, line)
-    return line
+    connection = this.#options.connect({ host, port })
+    this.#connections.set(name, connection)
+    return connection
   }
 }
 

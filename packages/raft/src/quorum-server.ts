@@ -122,7 +122,7 @@ export class QuorumServer {
     const [{ fetchOffset, lastFetchedEpoch }] = request.topics[0].partitions
     const position = findLogPosition(log, snapshots?.ids ?? [], fetchOffset, lastFetchedEpoch)
     const { replica } = fetchEvent(request, position, 0)
-    if (core.leadership?.isDouble(replica, core.membership.membership.voters, world.clock.monotonicMs()))
+    if (core.leadership?.isDuplicateVoter(replica, core.membership.membership.voters, world.clock.monotonicMs()))
       return refuse(ErrorCode.INVALID_VOTER_KEY)
 
     const effect = await this.#ask((token) => fetchEvent(request, position, token))

@@ -13,7 +13,7 @@
 import { assert } from '@odradek/base'
 import { ErrorCode } from '@odradek/protocol'
 import { Delays } from './delays.ts'
-import { abstains, Election, hasAsMuch, isPossible, successionMs } from './election.ts'
+import { abstains, Election, isLogUpToDate, isPossible, successionMs } from './election.ts'
 import { LeaderSearch, toDestination } from './leader-search.ts'
 import { Leadership, type WaitingFetch } from './leadership.ts'
 import { assertUncommitted } from './log-position.ts'
@@ -125,7 +125,7 @@ export class RaftCore {
   }
 
   /** This node is the only voter. */
-  get #isAlone(): boolean {
+  get #isOnlyVoter(): boolean {
     return this.#voters.length === 1 && this.isVoter
   }
 
@@ -308,7 +308,7 @@ export class RaftCore {
     }
 
     // A single voter only waits for its own disk.
-    const untilMs = this.#isAlone ? Infinity : this.#now + this.#electionTimeoutMs()
+    const untilMs = this.#isOnlyVoter ? Infinity : this.#now + this.#electionTimeoutMs()
     return this.#enter({ name, election, leader, untilMs, isVotePersisted: false })
   }
 
@@ -584,7 +584,7 @@ export class RaftCore {
     if (!isAddressedTo(this.#node, event.voter)) return ErrorCode.INVALID_VOTER_KEY
     if (abstains(this.hasLostLog, this.#voters)) return false
 
-    const isUpToDate = hasAsMuch(event, { lastEpoch: this.#lastEpoch, lastOffset: this.#logEndOffset })
+    const isUpToDate = isLogUpToDate(event, { lastEpoch: this.#lastEpoch, lastOffset: this.#logEndOffset })
     if (event.isPreVote) return isUpToDate && wantsElection(this.#role, this.#now)
 
     // A node votes once in an epoch, and not at all if the epoch has a leader. It may repeat its vote.
@@ -786,6 +786,6 @@ export class RaftCore {
   }
 
   #electionTimeoutMs(): number {
-    return this.#isAlone ? 0 : this.#delays.electionMs()
+    return this.#isOnlyVoter ? 0 : this.#delays.electionMs()
   }
 }

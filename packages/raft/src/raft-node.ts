@@ -42,7 +42,7 @@ const QUORUM_STATE_FILE = 'quorum-state'
 const LOGGER = 'org.apache.kafka.raft.KafkaRaftClient'
 const DISK_HANGS = 'This node resigns as leader of the metadata quorum, because syncing its log to disk has timed out'
 /** A leaving node waits this long for the others to receive its resignation. */
-const FAREWELL_MS = 300
+const RESIGN_TIMEOUT_MS = 300
 const DAMAGED_SNAPSHOT_RETRY_MS = 1000
 
 type ControlRecords = Parameters<typeof encodeControlBatch>[0]['records']
@@ -372,7 +372,7 @@ export class RaftNode {
     this.#ownVoter?.close()
     this.#changes.onResigned()
     this.#server.close()
-    this.#timer = this.#world.timers.schedule(FAREWELL_MS, () => this.#peers?.close())
+    this.#timer = this.#world.timers.schedule(RESIGN_TIMEOUT_MS, () => this.#peers?.close())
     this.#endWhenQuiet()
   }
 

@@ -18,7 +18,7 @@ import { errorForCode, KafkaError } from '../errors.ts'
 import type { TopicConfigs } from '../generated/options.ts'
 import type { Cluster } from '../network/cluster.ts'
 import type { Node } from '../network/metadata.ts'
-import { aKind, invalidConfig } from '../options.ts'
+import { describeType, invalidConfig } from '../options.ts'
 import { creationNames, type TopicCreation } from '../topic.ts'
 import { type CallOptions, type NamedTopic, type TopicName, toTopicName } from '../types.ts'
 import { DELAY_SETTING, describeConfigs, findDelayObstacle } from './configs.ts'
@@ -130,7 +130,7 @@ function isById(topics: TopicCollection): topics is { readonly topicIds: readonl
   if (Array.isArray(topics)) return false
   const { topicIds } = Object(topics) as { topicIds?: unknown }
   if (Array.isArray(topicIds)) return true
-  throw invalidConfig(`Topics must be a list of names, or { topicIds }, not ${aKind(topics)}`)
+  throw invalidConfig(`Topics must be a list of names, or { topicIds }, not ${describeType(topics)}`)
 }
 
 type DescribedTopic = DescribeTopicPartitionsResponse['topics'][number]

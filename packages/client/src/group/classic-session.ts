@@ -20,8 +20,8 @@ import { warnAsConsumer } from '../logging.ts'
 import type { Cluster } from '../network/cluster.ts'
 import { backoffMs, sleep } from '../network/retry.ts'
 import type { CallOptions } from '../types.ts'
+import { BackgroundHeartbeat } from './background-heartbeat.ts'
 import { ClassicMember, type Verdict } from './classic-member.ts'
-import { HeartbeatStandIn } from './heartbeat-stand-in.ts'
 
 export interface ClassicSessionOptions {
   readonly cluster: Cluster
@@ -58,7 +58,7 @@ export interface JoinSteps<T> {
 }
 
 /** The number of consecutive joins without a back-off, in case a coordinator always asks for another one. */
-const PROMPT_JOINS = 5
+const IMMEDIATE_JOINS_MAX = 5
 /** Live members rejoin after one heartbeat, and a new group waits for further members twice, each 3 s by default. */
 const SLOW_JOIN_MS = 7_000
 const REASON_LENGTH_MAX = 255
@@ -66,7 +66,7 @@ const REASON_LENGTH_MAX = 255
 export class ClassicSession {
   readonly member = new ClassicMember()
   readonly target: { readonly coordinator: string; readonly type: 'group' }
-  readonly standIn: HeartbeatStandIn<HeartbeatResponse> | undefined
+  readonly backgroundHeartbeat: BackgroundHeartbeat<HeartbeatResponse> | undefined
   readonly #options: ClassicSessionOptions
   #heartbeatTimer: TimerHandle | undefined
   #isHeartbeating = false
@@ -89,7 +89,7 @@ export class ClassicSession {
       if (response?.errorCode === ErrorCode.NONE || response?.errorCode === ErrorCode.REBALANCE_IN_PROGRESS)
         this.#onResponse()
     }
-    this.standIn = new HeartbeatStandIn({
+    this.backgroundHeartbeat = new BackgroundHeartbeat({
       cluster,
       groupId,
       maxPollIntervalMs,
@@ -99,7 +99,7 @@ export class ClassicSession {
   }
 
   get isSilent(): boolean {
-    this.standIn?.receive()
+    this.backgroundHeartbeat?.receive()
     return this.#now() - this.#lastResponseMs > this.#sessionMs
   }
 
@@ -116,7 +116,7 @@ export class ClassicSession {
         const outcome = await this.#joinOnce(steps, signal)
         if ('joined' in outcome) return outcome.joined
         if (outcome.kind === 'fatal') throw outcome.error
-        if (outcome.kind === 'retry' && outcome.isSoon && ++prompt <= PROMPT_JOINS) continue
+        if (outcome.kind === 'retry' && outcome.isSoon && ++prompt <= IMMEDIATE_JOINS_MAX) continue
       } catch (error) {
         if (signal.aborted) throw error
         const failure = toKafkaError(error)
@@ -187,7 +187,7 @@ export class ClassicSession {
     // Heartbeats start with the join, because an assignment may take long.
     this.#onResponse()
     this.#armHeartbeat(this.#options.heartbeatIntervalMs)
-    this.#updateStandIn()
+    this.#updateBackgroundHeartbeat()
 
     // The leader of the group computes the assignments, and SyncGroup gives each member its own.
     const { generationId, memberId, protocolName } = joined
@@ -233,17 +233,22 @@ export class ClassicSession {
       this.#isHeartbeating = false
     }
 
-    this.#updateStandIn()
+    this.#updateBackgroundHeartbeat()
     if (member.phase !== 'stable') this.#options.wake()
     if (member.isMember && this.#heartbeatTimer !== undefined) this.#armHeartbeat(delayMs)
   }
 
-  #updateStandIn(): void {
+  #updateBackgroundHeartbeat(): void {
     const { groupId, groupInstanceId, heartbeatIntervalMs } = this.#options
     const { memberId, generationId, isMember } = this.member
     const intervalMs = Math.min(heartbeatIntervalMs, this.#sessionMs / 3)
-    if (!isMember) this.standIn?.withdraw()
-    else this.standIn?.update(HeartbeatRequest, { groupId, memberId, generationId, groupInstanceId }, intervalMs)
+    if (!isMember) this.backgroundHeartbeat?.withdraw()
+    else
+      this.backgroundHeartbeat?.update(
+        HeartbeatRequest,
+        { groupId, memberId, generationId, groupInstanceId },
+        intervalMs
+      )
   }
 
   #noticed(errorCode: number, verdict: Verdict): Verdict {

@@ -26,7 +26,7 @@ import {
   type TopicMetadata,
   withLeaders
 } from './metadata.ts'
-import { MetadataLoader, type Wants } from './metadata-loader.ts'
+import { MetadataLoader, type MetadataQuery } from './metadata-loader.ts'
 import { type Backoff, retrying, unlessAborted } from './retry.ts'
 
 export interface ClusterOptions {
@@ -146,7 +146,7 @@ export class Cluster {
   /** The last request for each topic by name, monotonic ms; listed topics are refreshed while there are listeners. */
   readonly #tracked = new Map<string, number>()
   /** The topics that callers are waiting for. */
-  readonly #awaited = new Set<Wants>()
+  readonly #awaited = new Set<MetadataQuery>()
   #tracksAll = false
   #areNodesStale = false
   /** Topic names by id, cached for the metadata in `#indexedTopics`. */
@@ -243,7 +243,7 @@ export class Cluster {
   async metadata(topics?: readonly string[], options: MetadataOptions = {}): Promise<ClusterMetadata> {
     const { signal, refresh = false, allowAutoTopicCreation = false } = options
     const isAll = topics === undefined
-    const wants: Wants = {
+    const wants: MetadataQuery = {
       isAll,
       names: new Set(topics),
       ids: new Set(),
@@ -261,7 +261,12 @@ export class Cluster {
   async metadataOfIds(ids: readonly Uuid[], options: CallOptions = {}): Promise<ClusterMetadata> {
     const unknown = ids.filter((id) => this.topicName(id) === undefined)
     if (unknown.length > 0) {
-      const wants: Wants = { isAll: false, names: new Set(), ids: new Set(unknown), allowAutoTopicCreation: false }
+      const wants: MetadataQuery = {
+        isAll: false,
+        names: new Set(),
+        ids: new Set(unknown),
+        allowAutoTopicCreation: false
+      }
       await this.#load(wants, options.signal, options.timeoutMs)
     }
     return this.#metadata
@@ -536,7 +541,7 @@ export class Cluster {
     if (!this.#isFresh(nothing)) await this.#load(nothing, signal)
   }
 
-  #isFresh({ isAll, names }: Wants): boolean {
+  #isFresh({ isAll, names }: MetadataQuery): boolean {
     const oldest = this.world.clock.monotonicMs() - this.#metadataMaxAgeMs
     if (this.#areNodesStale || this.#metadata.nodesFetchedAtMs <= oldest) return false
     if (isAll) return this.#metadata.allTopicsFetchedAtMs > oldest && this.#staleTopics.size === 0
@@ -553,7 +558,7 @@ export class Cluster {
     return true
   }
 
-  async #load(wants: Wants, signal: AbortSignal | undefined, timeoutMs?: number): Promise<void> {
+  async #load(wants: MetadataQuery, signal: AbortSignal | undefined, timeoutMs?: number): Promise<void> {
     // The load continues for other callers; only this one stops waiting.
     const load = (own: AbortSignal | undefined): Promise<void> => unlessAborted(this.#loader.load(wants), own)
     this.#awaited.add(wants)
@@ -632,4 +637,4 @@ export class Cluster {
   }
 }
 
-const nothing: Wants = { isAll: false, names: new Set(), ids: new Set(), allowAutoTopicCreation: false }
+const nothing: MetadataQuery = { isAll: false, names: new Set(), ids: new Set(), allowAutoTopicCreation: false }

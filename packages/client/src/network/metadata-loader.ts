@@ -21,7 +21,7 @@ import type { ConnectionPool } from './connection-pool.ts'
 import { type ClusterMetadata, mergeMetadata } from './metadata.ts'
 import { type Backoff, retrying, unlessAborted } from './retry.ts'
 
-export interface Wants {
+export interface MetadataQuery {
   readonly isAll: boolean
   readonly names: ReadonlySet<string>
   readonly ids: ReadonlySet<Uuid>
@@ -65,14 +65,14 @@ const TIMER_MAX_MS = 2 ** 31 - 1
  * The combined requirements of all callers of the next request. It is changed in place, because there may be a caller
  * for each topic.
  */
-interface Collected extends Wants {
+interface Collected extends MetadataQuery {
   isAll: boolean
   readonly names: Set<string>
   readonly ids: Set<Uuid>
   allowAutoTopicCreation: boolean
 }
 
-interface Load<W extends Wants = Wants> {
+interface Load<W extends MetadataQuery = MetadataQuery> {
   readonly wants: W
   promise: Promise<void>
 }
@@ -96,7 +96,7 @@ export class MetadataLoader {
     this.#addresses = options.bootstrap
   }
 
-  load(wants: Wants): Promise<void> {
+  load(wants: MetadataQuery): Promise<void> {
     const running = this.#running
     if (running === undefined) return this.#start(wants)
     if (!wants.isAfterCall && covers(running.wants, wants)) return running.promise
@@ -117,7 +117,7 @@ export class MetadataLoader {
     return load.promise
   }
 
-  #start(wants: Wants): Promise<void> {
+  #start(wants: MetadataQuery): Promise<void> {
     this.#failedRounds = 0
     const { world, backoff, timeoutMs, closing } = this.#options
     const promise = retrying({ world, what: 'Fetching metadata', timeoutMs, signal: closing, backoff }, (signal) =>
@@ -134,7 +134,7 @@ export class MetadataLoader {
   }
 
   /** Throws a retriable error when the next round may do better. */
-  async #round(wants: Wants, signal: AbortSignal): Promise<void> {
+  async #round(wants: MetadataQuery, signal: AbortSignal): Promise<void> {
     const failures: KafkaError[] = []
     if (this.#options.findBrokers && this.#askedSinceMs !== undefined)
       await this.#findBrokers(this.#options.findBrokers, signal)
@@ -186,7 +186,7 @@ export class MetadataLoader {
   }
 
   /** A broker that does not respond is awaited only until metadata.recovery.rebootstrap.trigger.ms has passed. */
-  async #try(endpoint: Endpoint, wants: Wants, signal: AbortSignal): Promise<void> {
+  async #try(endpoint: Endpoint, wants: MetadataQuery, signal: AbortSignal): Promise<void> {
     const { pool, onLoaded, rebootstraps, rebootstrapTriggerMs, known, world, backoff } = this.#options
     const attempt = async (own: AbortSignal): Promise<void> => {
       const connection = await pool.get(endpoint, 'data', own)
@@ -227,7 +227,7 @@ export class MetadataLoader {
     return (await Promise.all(lookups)).flat()
   }
 
-  async #ask(connection: ClientConnection, wants: Wants, signal: AbortSignal): Promise<ClusterMetadata> {
+  async #ask(connection: ClientConnection, wants: MetadataQuery, signal: AbortSignal): Promise<ClusterMetadata> {
     const { known, world } = this.#options
     if (this.#options.usesControllers) return this.#askController(connection, signal)
 
@@ -302,13 +302,13 @@ function isUnknownHost(error: KafkaError): boolean {
   return false
 }
 
-function covers(bigger: Wants, wants: Wants): boolean {
+function covers(bigger: MetadataQuery, wants: MetadataQuery): boolean {
   if (wants.allowAutoTopicCreation && !bigger.allowAutoTopicCreation && wants.names.size > 0) return false
   if (!bigger.isAll && (wants.isAll || !wants.names.isSubsetOf(bigger.names))) return false
   return bigger.isAll || wants.ids.isSubsetOf(bigger.ids)
 }
 
-function collect(collected: Collected, wants: Wants): void {
+function collect(collected: Collected, wants: MetadataQuery): void {
   collected.isAll ||= wants.isAll
   collected.allowAutoTopicCreation ||= wants.allowAutoTopicCreation
   for (const name of wants.names) collected.names.add(name)

@@ -22,7 +22,7 @@ const FORGOTTEN_MAX = 10_000
  */
 const REMEMBERED_BATCHES = 5
 
-export class IdentityKeeper {
+export class SequenceManager {
   readonly isTransactional: boolean
   current: ProducerIdentity | undefined
   readonly #restarting = new Set<PartitionQueue>()

@@ -5,7 +5,7 @@ import { ErrorCode, MAX_RECORD_OVERHEAD, RECORD_BATCH_OVERHEAD, type RecordInput
 import { type World, warnOfNames } from '@odradek/world'
 import { ownEntries } from '../call-checks.ts'
 import { KafkaError } from '../errors.ts'
-import { aKind, invalidConfig, quoted } from '../options.ts'
+import { describeType, invalidConfig, quoted } from '../options.ts'
 import { serializeValue } from '../serdes/json.ts'
 import type { Serialized, Serializer } from '../serdes/serde.ts'
 import { raw } from '../topic.ts'
@@ -114,7 +114,7 @@ export class RecordPreparer {
 /** Reports the wrong field name `messages` of kafkajs. */
 function withoutValue(record: AnyRecord): KafkaError {
   if (typeof record !== 'object' || record === null)
-    return invalidConfig(`A record must be an object with a value, not ${aKind(record)}`)
+    return invalidConfig(`A record must be an object with a value, not ${describeType(record)}`)
   if (Array.isArray(record))
     return invalidConfig('A record must be an object with a value, not a list: sendBatch() sends many records')
   if (!('messages' in record)) return invalidConfig('A record has no value: pass null for a tombstone')
@@ -182,5 +182,5 @@ function header(key: unknown, value: unknown): { key: string; value: Bytes } {
   if (typeof key !== 'string') throw invalidConfig('A header key must be a string')
   if (value === null) return { key, value }
   if (typeof value === 'string' || value instanceof Uint8Array) return { key, value: toBytes(value) }
-  throw invalidConfig(`The header ${key} is ${aKind(value)}: give text, bytes or null`)
+  throw invalidConfig(`The header ${key} is ${describeType(value)}: give text, bytes or null`)
 }

@@ -1,7 +1,7 @@
 // Decides how the producer reacts to an error in the response to Produce. A table without state.
 import { ErrorCode } from '@odradek/protocol'
 import type { KafkaError } from '../errors.ts'
-import type { IdentityKeeper } from './identity.ts'
+import type { SequenceManager } from './identity.ts'
 import type { ProducerBatch } from './producer-batch.ts'
 
 /**
@@ -32,7 +32,7 @@ export function isMetadataError(errorCode: number): boolean {
 export interface Judged {
   readonly error: KafkaError
   readonly batch: ProducerBatch
-  readonly identity: IdentityKeeper | undefined
+  readonly identity: SequenceManager | undefined
   /** -1 when the broker does not report it. */
   readonly logStartOffset: number
 }
@@ -57,13 +57,13 @@ export function judge({ error, batch, identity, logStartOffset }: Judged): Verdi
 }
 
 /** An earlier batch is not finished yet, or the broker has lost the producer's state (KIP-360). */
-function outOfOrder(batch: ProducerBatch, identity: IdentityKeeper): Verdict {
+function outOfOrder(batch: ProducerBatch, identity: SequenceManager): Verdict {
   const { queue } = batch
   if (!queue.isUnresolved && (batch.isResequenced || !identity.isNext(queue, batch))) return 'retry'
   return identity.isTransactional ? 'fail' : 'restart'
 }
 
-function unknownProducer(batch: ProducerBatch, identity: IdentityKeeper, logStartOffset: number): Verdict {
+function unknownProducer(batch: ProducerBatch, identity: SequenceManager, logStartOffset: number): Verdict {
   if (logStartOffset === -1 || batch.isResequenced) return 'retry'
   return identity.isTransactional ? 'fail' : 'restart'
 }

@@ -10,7 +10,7 @@ import type { ProducerSettings } from '@odradek/config'
 import { ErrorCode, InitProducerIdRequest, InitProducerIdResponse } from '@odradek/protocol'
 import { type World, warnOfNames } from '@odradek/world'
 import type { OffsetToCommit } from '../admin/group-offsets.ts'
-import { isHeard, publish } from '../diagnostics.ts'
+import { hasSubscribers, publish } from '../diagnostics.ts'
 import { closedError, errorForCode, KafkaError, toKafkaError } from '../errors.ts'
 import { MeasuredClient } from '../metrics/measured-client.ts'
 import type { Cluster } from '../network/cluster.ts'
@@ -25,7 +25,7 @@ import { type CallOptions, type TopicName, toTopicName } from '../types.ts'
 import { Accumulator } from './accumulator.ts'
 import { DelayChecks } from './delay-checks.ts'
 import { Delivery, report } from './delivery.ts'
-import { IdentityKeeper } from './identity.ts'
+import { SequenceManager } from './identity.ts'
 import { Interceptors } from './interceptors.ts'
 import { type BatchOptions, DELIVERIES, JOIN, type JoinedWork } from './joining.ts'
 import { ListSender } from './list-sender.ts'
@@ -38,7 +38,7 @@ import { Sender } from './sender.ts'
 import { checkInterceptors, checkPartitioner, defaultBatching, producerConfig, stickyPartitioning } from './settings.ts'
 import { SHARING, type Sharing } from './sharing.ts'
 import { type TopicState, TopicTable } from './topic-table.ts'
-import { foreignCallError, TransactionTurns, UNTIL_IDLE } from './transaction-turns.ts'
+import { foreignCallError, TransactionQueue, UNTIL_IDLE } from './transaction-queue.ts'
 import { stateError, TransactionManager } from './transactions.ts'
 import type {
   Fitting,
@@ -120,14 +120,14 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
   readonly #lists: ListSender
   readonly #preparer: RecordPreparer
   readonly #topics: TopicTable
-  readonly #identity: IdentityKeeper | undefined
+  readonly #identity: SequenceManager | undefined
   readonly #transactions: TransactionManager | undefined
   readonly #partitioner: Partitioner | undefined
   readonly #interceptors: Interceptors | undefined
   /** Checks the records that have a `deliverAt`. */
   readonly #delays: DelayChecks
   /** The queue of the calls of `transaction`; undefined before the first one. */
-  #turns: TransactionTurns | undefined
+  #transactionQueue: TransactionQueue | undefined
   /** True during a call through `tx`, which belongs to its transaction regardless of the async context. */
   #isCallOfTx = false
   /** The unfinished work that has joined the open transaction. An abort replaces the set. */
@@ -140,7 +140,7 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
   /**
    * True if `transaction` failed to abort. Its caller does not see that failure, so the next call repeats the abort.
    */
-  #owesAbort = false
+  #hasPendingAbort = false
   #unlisten: (() => void) | undefined
 
   /** Created by `kafka.producer()`. Owns the cluster. */
@@ -182,10 +182,10 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
     })
 
     const metrics = new ProducerMetrics(cluster.metrics, cluster.networkMetrics)
-    if (config.isIdempotent) this.#identity = new IdentityKeeper(isTransactional)
+    if (config.isIdempotent) this.#identity = new SequenceManager(isTransactional)
     if (isTransactional) {
       const timeoutMs = settings['transaction.timeout.ms']
-      const identity = this.#identity as IdentityKeeper
+      const identity = this.#identity as SequenceManager
       const wake = (): void => this.#sender.wake()
       const onFailure = (error: KafkaError, isFatal: boolean): void => this.#failTransactionRecords(error, isFatal)
       this.#transactions = new TransactionManager({ cluster, transactionalId, timeoutMs, identity, wake, onFailure })
@@ -350,7 +350,7 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
     const transactions = this.#transactional()
     if (transactions.isExpired) {
       // The failed transaction has ended without an abort. Its unfinished work must not join the next one.
-      this.#owesAbort = false
+      this.#hasPendingAbort = false
       this.#joined = new Set()
     }
     await this.#cluster.within('Initializing transactions', options, (signal) =>
@@ -415,7 +415,7 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
     const transactions = this.#transactional()
     this.#lists.drain()
     transactions.beginAbort()
-    this.#owesAbort = false
+    this.#hasPendingAbort = false
     this.#joined = new Set()
 
     const message = 'The transaction was aborted before this record was sent'
@@ -462,13 +462,13 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
    * and aborts the transaction.
    */
   async transaction<T>(body: (transaction: Transaction) => Promise<T>, options: CallOptions = {}): Promise<T> {
-    this.#turns ??= new TransactionTurns(this.#cluster)
-    return this.#turns.take(() => this.#runTransaction(body, options), options)
+    this.#transactionQueue ??= new TransactionQueue(this.#cluster)
+    return this.#transactionQueue.take(() => this.#runTransaction(body, options), options)
   }
 
   /** @internal Waits for the calls of `transaction` so far, unless the caller is inside one. */
   async [UNTIL_IDLE](timeoutMs: number): Promise<void> {
-    await this.#turns?.take(async () => {}, { timeoutMs }).catch(() => {})
+    await this.#transactionQueue?.take(async () => {}, { timeoutMs }).catch(() => {})
   }
 
   /** @internal Makes work that sends its records later a part of the open transaction (joining.ts). */
@@ -513,7 +513,7 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
 
   /** A `transaction()` is running, and this call comes neither from its function nor through its `tx`. */
   get #isForeignCall(): boolean {
-    return this.#turns !== undefined && !this.#isCallOfTx && this.#turns.isForeignCall
+    return this.#transactionQueue !== undefined && !this.#isCallOfTx && this.#transactionQueue.isForeignCall
   }
 
   /**
@@ -529,7 +529,7 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
   async #runTransaction<T>(body: (transaction: Transaction) => Promise<T>, options: CallOptions): Promise<T> {
     const { isUninitialized, isExpired } = this.#transactional()
     if (isUninitialized || isExpired) await this.initTransactions(options)
-    if (this.#owesAbort) await this.#abortOrOwe(options)
+    if (this.#hasPendingAbort) await this.#abortOrOwe(options)
     this.beginTransaction()
 
     // Work of `body` can outlive it (a branch of a failed Promise.all), and must not become part of the next
@@ -566,7 +566,7 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
     try {
       await this.abortTransaction(options)
     } catch (error) {
-      this.#owesAbort = true
+      this.#hasPendingAbort = true
       throw error
     }
   }
@@ -667,7 +667,7 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
       this.#sender.wake()
     }
 
-    if (isHeard('producer:send')) this.#publishSend(queue, record)
+    if (hasSubscribers('producer:send')) this.#publishSend(queue, record)
     return new Delivery(batch, index, record.timestamp)
   }
 

@@ -17,7 +17,7 @@ import { backoffMs } from '../network/retry.ts'
 import { isSecurityFailure } from '../security/security.ts'
 import { partitionKey } from '../types.ts'
 import type { Accumulator } from './accumulator.ts'
-import { type IdentityKeeper, isAfter } from './identity.ts'
+import { isAfter, type SequenceManager } from './identity.ts'
 import type { PartitionQueue } from './partition-queue.ts'
 import { isMetadataError, judge } from './produce-errors.ts'
 import type { ProducerBatch } from './producer-batch.ts'
@@ -61,7 +61,7 @@ interface NodeState {
 }
 
 /** The number of immediate attempts with new leaders; brokers that keep naming each other are asked with a back-off. */
-const PROMPT_ATTEMPTS = 5
+const IMMEDIATE_ATTEMPTS_MAX = 5
 
 type PartitionResponse = ProduceResponse['responses'][number]['partitionResponses'][number]
 
@@ -69,7 +69,7 @@ export class Sender {
   readonly #world: World
   readonly #cluster: Cluster
   readonly #accumulator: Accumulator
-  readonly #identity: IdentityKeeper | undefined
+  readonly #identity: SequenceManager | undefined
   readonly #transactions: SenderTransactions | undefined
   readonly #options: SenderOptions
   readonly #hooks: SenderHooks
@@ -93,7 +93,7 @@ export class Sender {
     world: World
     cluster: Cluster
     accumulator: Accumulator
-    identity: IdentityKeeper | undefined
+    identity: SequenceManager | undefined
     transactions: SenderTransactions | undefined
     options: SenderOptions
     hooks: SenderHooks
@@ -434,7 +434,7 @@ export class Sender {
     }
 
     if (verdict !== 'fail' && batch.attempts < this.#options.retries) {
-      const needsBackoff = !isNewLeader || batch.attempts >= PROMPT_ATTEMPTS
+      const needsBackoff = !isNewLeader || batch.attempts >= IMMEDIATE_ATTEMPTS_MAX
       const delayMs = needsBackoff ? backoffMs(this.#cluster.backoff, batch.attempts, this.#world) : 0
       batch.retryAtMs = this.#now() + delayMs
       batch.attempts++

@@ -25,7 +25,7 @@ import type { Cluster, Target } from '../network/cluster.ts'
 import { unlessAborted } from '../network/retry.ts'
 import { findReadTopicIds } from '../read-topic-ids.ts'
 import type { CallOptions } from '../types.ts'
-import type { IdentityKeeper } from './identity.ts'
+import type { SequenceManager } from './identity.ts'
 import { OffsetTopicIds } from './offset-topic-ids.ts'
 import type { PartitionQueue } from './partition-queue.ts'
 import type { ProducerIdentity } from './producer-batch.ts'
@@ -46,7 +46,7 @@ export interface TransactionOptions {
   readonly cluster: Cluster
   readonly transactionalId: string
   readonly timeoutMs: number
-  readonly identity: IdentityKeeper
+  readonly identity: SequenceManager
   readonly wake: () => void
   /**
    * No more requests of the transaction are sent, or the producer has a fatal error, so waiting records can fail
@@ -83,7 +83,7 @@ export class TransactionManager implements SenderTransactions {
   #topicIds: OffsetTopicIds | undefined
   readonly #cluster: Cluster
   readonly #timeoutMs: number
-  readonly #identity: IdentityKeeper
+  readonly #identity: SequenceManager
   readonly #wake: () => void
   readonly #onFailure: TransactionOptions['onFailure']
   #state: State = 'uninitialized'

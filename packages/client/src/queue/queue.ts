@@ -8,7 +8,7 @@ import { withTimeouts } from '../call-checks.ts'
 import { closedError, KafkaError } from '../errors.ts'
 import { END_TIMEOUT_MS } from '../network/ending.ts'
 import { endsWithin, linked, unlessAborted } from '../network/retry.ts'
-import { aKind, invalidConfig } from '../options.ts'
+import { describeType, invalidConfig } from '../options.ts'
 import { Interceptors } from '../producer/interceptors.ts'
 import { JOIN, type Joinable } from '../producer/joining.ts'
 import type { Producer } from '../producer/producer.ts'
@@ -119,7 +119,7 @@ export class Queue<V = unknown, In = V> implements AsyncDisposable {
   addMany(jobs: readonly NewJob<In>[], options: AddManyOptions = {}, ...further: never[]): Promise<void> {
     return this.#add(options, () => {
       requireNoThird('addMany()', further)
-      if (!Array.isArray(jobs)) throw invalidConfig(`addMany() takes a list of { value }, not ${aKind(jobs)}`)
+      if (!Array.isArray(jobs)) throw invalidConfig(`addMany() takes a list of { value }, not ${describeType(jobs)}`)
       requireOptions('addMany()', options, addManyNames)
       for (const job of jobs) requireOptions('A job of addMany()', job, newJobNames, jobHints)
       return jobs
@@ -275,7 +275,9 @@ export class Queue<V = unknown, In = V> implements AsyncDisposable {
     try {
       const { transaction = this.#producer }: { transaction?: object & Joinable } = options ?? {}
       if (transaction?.[JOIN] === undefined) {
-        throw invalidConfig(`transaction takes the tx of producer.transaction(tx => …), not ${aKind(transaction)}`)
+        throw invalidConfig(
+          `transaction takes the tx of producer.transaction(tx => …), not ${describeType(transaction)}`
+        )
       }
 
       return transaction[JOIN]((producer) => {

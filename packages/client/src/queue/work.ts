@@ -3,7 +3,7 @@ import { errorText } from '@odradek/base'
 import { ErrorCode } from '@odradek/protocol'
 import { toKafkaError } from '../errors.ts'
 import { linked } from '../network/retry.ts'
-import { aKind, invalidConfig } from '../options.ts'
+import { describeType, invalidConfig } from '../options.ts'
 import type { Producer } from '../producer/producer.ts'
 import type { ShareConsumer } from '../share/share-consumer.ts'
 import type { Topic } from '../topic.ts'
@@ -31,7 +31,7 @@ interface WorkerHost<V> {
 const LONG_POLL_MS = 10_000
 
 export async function runWorker<V>(host: WorkerHost<V>, handler: JobHandler<V>, options: WorkOptions): Promise<void> {
-  if (typeof handler !== 'function') throw invalidConfig(`work() takes a function, not ${aKind(handler)}`)
+  if (typeof handler !== 'function') throw invalidConfig(`work() takes a function, not ${describeType(handler)}`)
   const context = host.context
   const { groupId, failedTopic } = context.layout
   const checked = checkWorkOptions(options)

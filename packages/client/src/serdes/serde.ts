@@ -2,7 +2,7 @@
 // the record, and an empty one is empty, with every serde. Synchronous. The result of a serializer is never modified.
 import { ErrorCode, type RecordHeader } from '@odradek/protocol'
 import { KafkaError } from '../errors.ts'
-import { aKind } from '../options.ts'
+import { describeType } from '../options.ts'
 
 /** Strings are written as UTF-8, which saves a buffer. */
 export type Serialized = Uint8Array | string
@@ -84,5 +84,5 @@ export function described(value: unknown): string {
     return `the string ${JSON.stringify(value.length > 40 ? `${value.slice(0, 40)}…` : value)}`
   if (typeof value === 'number' || typeof value === 'bigint' || typeof value === 'boolean')
     return `the ${typeof value} ${value}`
-  return aKind(value)
+  return describeType(value)
 }

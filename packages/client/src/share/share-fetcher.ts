@@ -22,7 +22,7 @@ import {
 } from '@odradek/protocol'
 import type { ClientConnection } from '@odradek/transport'
 import type { Taken } from '../consumer/consumer-records.ts'
-import { Alarms } from '../consumer/fetch/alarms.ts'
+import { BackoffTimers } from '../consumer/fetch/backoff-timers.ts'
 import type { Deserializers } from '../consumer/fetch/fetched-records.ts'
 import { PartitionState } from '../consumer/fetch/partition-state.ts'
 import type { TopicIdPartitions } from '../consumer/group/consumer-member.ts'
@@ -127,7 +127,7 @@ export class ShareFetcher {
   #turn = -1
   #isClosed = false
   readonly #closing = new AbortController()
-  readonly #alarms: Alarms
+  readonly #backoffTimers: BackoffTimers
   readonly #avoidedUntilMs = new Map<string, number>()
   acquisitionLockTimeoutMs: number | undefined
   /** When the last run or stream began, ms since 1970. Undefined after a poll. */
@@ -142,7 +142,7 @@ export class ShareFetcher {
     this.#options = options
     this.#purpose = options.maxWaitMs > WAIT_MS_MAX ? 'longPoll' : 'data'
     this.locks = new LockRequests({ ...options, openPartition: (location) => this.#partition(location) })
-    this.#alarms = new Alarms(options.cluster.world, () => this.onChange())
+    this.#backoffTimers = new BackoffTimers(options.cluster.world, () => this.onChange())
   }
 
   assign(assigned: readonly TopicIdPartitions[]): void {
@@ -412,7 +412,7 @@ export class ShareFetcher {
     const ends = [...this.#leaders.values()].map((leader) => this.#end(leader, timeoutMs))
     await Promise.allSettled(ends)
     this.#closing.abort()
-    this.#alarms.cancel()
+    this.#backoffTimers.cancel()
     for (const leader of this.#leaders.values())
       this.#fail(leader.outbox.takeAll(), new KafkaError(ErrorCode.NETWORK_EXCEPTION))
   }
@@ -762,7 +762,7 @@ export class ShareFetcher {
   #backOff(leader: Leader): void {
     const { cluster } = this.#options
     leader.hasBacklog = false
-    leader.retryAtMs = this.#alarms.after(backoffMs(cluster.backoff, leader.failures++, cluster.world))
+    leader.retryAtMs = this.#backoffTimers.after(backoffMs(cluster.backoff, leader.failures++, cluster.world))
   }
 
   async #end(leader: Leader, timeoutMs: number): Promise<void> {

@@ -52,7 +52,7 @@ const subscribeAgain: ReadonlySet<number> = new Set([
   ErrorCode.UNSUPPORTED_COMPRESSION_TYPE
 ])
 /** Errors that mean that the broker will never accept this client's metrics. */
-const hopeless: ReadonlySet<number> = new Set([
+const fatalErrors: ReadonlySet<number> = new Set([
   ErrorCode.INVALID_REQUEST,
   ErrorCode.INVALID_RECORD,
   ErrorCode.UNSUPPORTED_VERSION
@@ -118,7 +118,7 @@ class Telemetry {
       GetTelemetrySubscriptionsResponse,
       body
     )
-    if (hopeless.has(response.errorCode)) this.#isStopped = true
+    if (fatalErrors.has(response.errorCode)) this.#isStopped = true
     const intervalMs = bounded(response.pushIntervalMs)
     if (response.errorCode !== ErrorCode.NONE) {
       this.#later(intervalMs)
@@ -156,7 +156,7 @@ class Telemetry {
       PushTelemetryResponse,
       body
     )
-    if (hopeless.has(errorCode)) this.#isStopped = true
+    if (fatalErrors.has(errorCode)) this.#isStopped = true
     if (subscribeAgain.has(errorCode)) this.#subscription = undefined
     this.#later(subscribeAgain.has(errorCode) ? 0 : subscription.intervalMs)
   }

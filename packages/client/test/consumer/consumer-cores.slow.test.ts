@@ -392,7 +392,7 @@ test('a response to the heartbeat thread raises the epoch, and an older assignme
   const respond = (memberEpoch: number) =>
     member.onResponse({ errorCode: ErrorCode.NONE, errorMessage: null, memberEpoch, assignment: null })
   const assign = (memberEpoch: number, partition: number) =>
-    member.onStandInResponse({
+    member.onBackgroundResponse({
       memberEpoch,
       assignment: { topicPartitions: [{ topicId: ID, partitions: [partition] }] }
     })

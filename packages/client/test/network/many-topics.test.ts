@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import type { FetchRequest, ProduceRequest } from '@odradek/protocol'
 import { createSimulation } from '@odradek/world/sim'
-import { Alarms } from '../../src/consumer/fetch/alarms.ts'
+import { BackoffTimers } from '../../src/consumer/fetch/backoff-timers.ts'
 import { refusal, ScriptedBrokers, watch } from '../support/scripted-brokers.ts'
 
 type Use = (brokers: ScriptedBrokers, names: readonly string[]) => Promise<unknown>
@@ -66,7 +66,7 @@ test('the back-offs of many partitions share a few timers, none of which is earl
   const sim = createSimulation({ seed: 1 })
   const { world } = sim.node('client')
   const rings: number[] = []
-  const alarms = new Alarms(world, () => rings.push(world.clock.monotonicMs()))
+  const alarms = new BackoffTimers(world, () => rings.push(world.clock.monotonicMs()))
   const ends = Array.from({ length: 1000 }, (_, at) => alarms.after(80 + at / 25))
   await sim.advance(200)
   assert.ok(rings.length <= 6, `${rings.length} timers`)

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { MetadataRequest, ProduceResponse } from '@odradek/protocol'
 import { assertFields } from '@odradek/testkit/assert-fields'
-import { IdentityKeeper } from '../../src/producer/identity.ts'
+import { SequenceManager } from '../../src/producer/identity.ts'
 import { PartitionQueue } from '../../src/producer/partition-queue.ts'
 import { ProducerBatch } from '../../src/producer/producer-batch.ts'
 import { scenariosOn } from '../support/application.ts'
@@ -59,7 +59,7 @@ scenario('a producer keeps a topic while records wait for it', async ({ cluster,
 })
 
 /** Sends one record to a partition that the producer does not know, and forgets the partition. Returns the batch. */
-function sendAndForget(keeper: IdentityKeeper, partition: number): ProducerBatch {
+function sendAndForget(keeper: SequenceManager, partition: number): ProducerBatch {
   const queue = new PartitionQueue('t', partition)
   const format = { compression: 'none', compressionLevel: undefined, isTransactional: false } as const
   const batch = new ProducerBatch(queue, 0, format, 1_000)
@@ -75,7 +75,7 @@ function sendAndForget(keeper: IdentityKeeper, partition: number): ProducerBatch
 }
 
 test('when the sequences of too many dropped partitions would be kept, all begin again in a new epoch', () => {
-  const keeper = new IdentityKeeper(false, 2)
+  const keeper = new SequenceManager(false, 2)
   keeper.set({ producerId: 1, producerEpoch: 0 })
   for (const partition of [0, 1]) sendAndForget(keeper, partition)
   assert.equal(sendAndForget(keeper, 0).baseSequence, 1)
@@ -87,7 +87,7 @@ test('when the sequences of too many dropped partitions would be kept, all begin
 })
 
 test('sequences of a dropped partition are not used under another producer id', () => {
-  const keeper = new IdentityKeeper(false, 10)
+  const keeper = new SequenceManager(false, 10)
   keeper.set({ producerId: 1, producerEpoch: 0 })
   sendAndForget(keeper, 0)
 

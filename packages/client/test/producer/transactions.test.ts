@@ -6,7 +6,7 @@ import { setImmediate } from 'node:timers/promises'
 import { EndTxnRequest, ErrorCode, InitProducerIdRequest, TxnOffsetCommitRequest } from '@odradek/protocol'
 import { partial } from '@odradek/testkit/partial'
 import { KafkaError } from '../../src/errors.ts'
-import { IdentityKeeper } from '../../src/producer/identity.ts'
+import { SequenceManager } from '../../src/producer/identity.ts'
 import { PartitionQueue } from '../../src/producer/partition-queue.ts'
 import { judge } from '../../src/producer/produce-errors.ts'
 import { ProducerBatch } from '../../src/producer/producer-batch.ts'
@@ -31,7 +31,7 @@ async function begin(onRequest: (request: unknown) => unknown = () => undefined)
     call: respond,
     attempt: respond
   }
-  const identity = new IdentityKeeper(true)
+  const identity = new SequenceManager(true)
   const callbacks = { wake() {}, onFailure() {} }
   const manager = new TransactionManager({
     cluster: partial(cluster),
@@ -105,7 +105,7 @@ function createBatch(queue: PartitionQueue): ProducerBatch {
 }
 
 function sendFirstBatch() {
-  const identity = new IdentityKeeper(false)
+  const identity = new SequenceManager(false)
   identity.set({ producerId: 1, producerEpoch: 0 })
   const queue = new PartitionQueue('a', 0)
   const first = createBatch(queue)

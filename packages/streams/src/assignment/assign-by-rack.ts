@@ -35,7 +35,7 @@ export function exchangeByRack(
         (lists[at].includes(task) ? 0 : moveCost)
     )
   const costs = new Map(tasks.map((task) => [task, rackCosts(task)]))
-  for (let ring = gainingRing(lists, costs); ring !== undefined; ring = gainingRing(lists, costs)) {
+  for (let ring = findNegativeCycle(lists, costs); ring !== undefined; ring = findNegativeCycle(lists, costs)) {
     for (const { task, from, to } of ring) {
       lists[from].splice(lists[from].indexOf(task), 1)
       lists[to].push(task)
@@ -44,7 +44,10 @@ export function exchangeByRack(
 }
 
 /** Finds a cycle of negative cost with the algorithm of Bellman and Ford. */
-function gainingRing(lists: readonly TaskId[][], costs: ReadonlyMap<TaskId, readonly number[]>): Move[] | undefined {
+function findNegativeCycle(
+  lists: readonly TaskId[][],
+  costs: ReadonlyMap<TaskId, readonly number[]>
+): Move[] | undefined {
   const distances = lists.map(() => 0)
   const arrivals: (Move | undefined)[] = []
   for (let hasChanged = true; hasChanged; ) {

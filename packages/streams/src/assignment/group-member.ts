@@ -35,7 +35,7 @@ export interface MemberHost extends TasksHost {
 }
 
 /** The content of an assignment other than its partitions. */
-export interface GroupNews {
+export interface AssignmentDetails {
   /** Tasks of other members whose state this member has to copy. */
   readonly standbys: ReadonlySet<TaskId>
   /** False while the group has not assigned its tasks yet. */
@@ -50,7 +50,7 @@ export interface MemberEvents {
   /** A session that outlasts the slowest synchronous call. Only classic groups let their members choose. */
   readonly wantedSessionMs: () => number
   /** Called before partitions are assigned. */
-  readonly onNews: (news: GroupNews) => void
+  readonly onAssignmentDetails: (assignment: AssignmentDetails) => void
 }
 
 type MemberOptions = Pick<ConsumerOptions, 'groupProtocol' | 'partitionAssignmentStrategy' | 'streamsApplication'>
@@ -63,14 +63,14 @@ export interface GroupMember {
 }
 
 /** The time for the rebalance that tells the other instances to stop, ms. */
-const ENDING_MS = 10_000
+const SHUTDOWN_REBALANCE_MS = 10_000
 /**
  * A rebalance that was already in progress does not carry the shutdown request, so the member triggers another after
  * this time.
  */
-const ASKING_MS = 1_000
+const SHUTDOWN_RETRY_MS = 1_000
 /** All members wait while the leader fetches the changelog end offsets. */
-const ENDS_MS = 5_000
+const END_OFFSETS_TIMEOUT_MS = 5_000
 
 export function groupMember(host: MemberHost, events: MemberEvents): GroupMember {
   const { settings } = host.options
@@ -89,7 +89,8 @@ export function groupMember(host: MemberHost, events: MemberEvents): GroupMember
     sources: host.sources,
     world: host.world,
     options: host.options,
-    listEndOffsets: (topicPartitions) => listEndOffsets(host.admin, topicPartitions, { timeoutMs: ENDS_MS }),
+    listEndOffsets: (topicPartitions) =>
+      listEndOffsets(host.admin, topicPartitions, { timeoutMs: END_OFFSETS_TIMEOUT_MS }),
     taskOffsetSums: events.taskOffsetSums,
     wantedSessionMs: events.wantedSessionMs,
     prepare: (counts) => host.prepare(counts),
@@ -100,7 +101,7 @@ export function groupMember(host: MemberHost, events: MemberEvents): GroupMember
       const standbys = [...info.standbyTasks].filter(([id, inputs]) =>
         inputs.every((input) => host.sources.taskFor(input) === id)
       )
-      events.onNews({
+      events.onAssignmentDetails({
         standbys: new Set(standbys.map(([id]) => id)),
         isReady: true,
         nextRebalanceMs: info.nextRebalanceMs
@@ -114,9 +115,13 @@ export function groupMember(host: MemberHost, events: MemberEvents): GroupMember
       const { clock } = host.world
       const startMs = clock.monotonicMs()
       // The rebalance ends with the same error for all members, which this poll throws.
-      for (let askMs = startMs; clock.monotonicMs() < startMs + ENDING_MS; await consumer.poll({ timeoutMs: 100 })) {
+      for (
+        let askMs = startMs;
+        clock.monotonicMs() < startMs + SHUTDOWN_REBALANCE_MS;
+        await consumer.poll({ timeoutMs: 100 })
+      ) {
         if (clock.monotonicMs() < askMs) continue
-        askMs += ASKING_MS
+        askMs += SHUTDOWN_RETRY_MS
         consumer.enforceRebalance('the application is to stop')
       }
     }
@@ -152,7 +157,7 @@ const INCORRECTLY_PARTITIONED_TOPICS = 2
 const SHUTDOWN_APPLICATION = 4
 const MISSING_CLIENT_TAGS = 6
 /** The number of heartbeat intervals to wait for the coordinator to learn of newly created topics. */
-const PATIENCE_INTERVALS = 2
+const NEW_TOPIC_HEARTBEATS = 2
 
 /** Coordinators reject a changed topology with INVALID_REQUEST, because they do not support topology updates yet. */
 const TOPOLOGY_REFUSALS: readonly number[] = [
@@ -187,7 +192,7 @@ class GroupApplication implements StreamsApplication {
     const ids = [...standby, ...warmup].flatMap(({ subtopologyId, partitions }) =>
       partitions.map((partition): TaskId => `${Number(subtopologyId)}_${partition}`)
     )
-    this.#events.onNews({ standbys: new Set(ids), isReady, nextRebalanceMs: Number.POSITIVE_INFINITY })
+    this.#events.onAssignmentDetails({ standbys: new Set(ids), isReady, nextRebalanceMs: Number.POSITIVE_INFINITY })
   }
 
   onServed(served: readonly ServedPartitions[]): void {
@@ -222,7 +227,7 @@ class GroupApplication implements StreamsApplication {
     if (missing === undefined) this.#missingSinceMs = undefined
     else this.#missingSinceMs ??= now
     const isOver =
-      this.#missingSinceMs !== undefined && now - this.#missingSinceMs >= PATIENCE_INTERVALS * heartbeatIntervalMs
+      this.#missingSinceMs !== undefined && now - this.#missingSinceMs >= NEW_TOPIC_HEARTBEATS * heartbeatIntervalMs
     return isOver ? missingTopics(`A topic that the application reads (${missing})`) : undefined
   }
 }

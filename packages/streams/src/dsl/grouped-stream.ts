@@ -18,7 +18,7 @@ import { setStoreTraits } from '../topology/store-traits.ts'
 import type { CogroupedKStream } from './cogrouped-stream.ts'
 import type { GraphNode, NodeTraits } from './graph.ts'
 import { type InDslGraph, KTable } from './k-table.ts'
-import { type MaterializedOptions, materialize, merged, type NamedOptions, speaksOfStore } from './options.ts'
+import { hasStoreOptions, type MaterializedOptions, materialize, merged, type NamedOptions } from './options.ts'
 import { type Part, part, processorNode, type StreamPart } from './part.ts'
 import { describeRepartition, repartitionNode } from './repartition.ts'
 import {
@@ -81,7 +81,7 @@ export class KGroupedStream<K, V> {
   count(...options: readonly AggregateOptions<K, number>[]): KTable<K, number> {
     const given = merged(options)
     // Java's counter for generated names advances here when a store has options but no name.
-    if (speaksOfStore(given) && given.store === undefined) this[part].graph.nextStoreName('KSTREAM-AGGREGATE-')
+    if (hasStoreOptions(given) && given.store === undefined) this[part].graph.nextStoreName('KSTREAM-AGGREGATE-')
     return this.#aggregate('KSTREAM-AGGREGATE-', counting as Aggregation<K, V, number>, given, longs)
   }
 
@@ -263,7 +263,7 @@ export class TimeWindowedKStream<K, V> {
   count(...options: readonly AggregateOptions<K, number>[]): KTable<Windowed<K>, number> {
     const given = merged(options)
     const isSliding = this.#windows instanceof SlidingWindows
-    if (!isSliding && speaksOfStore(given) && given.store === undefined)
+    if (!isSliding && hasStoreOptions(given) && given.store === undefined)
       this.#group[part].graph.nextStoreName('KSTREAM-AGGREGATE-')
     return this.#aggregate('KSTREAM-AGGREGATE-', counting as Aggregation<K, V, number>, given, longs)
   }
@@ -329,7 +329,7 @@ export class SessionWindowedKStream<K, V> {
   /** Counts the records of each group. */
   count(...options: readonly AggregateOptions<K, number>[]): KTable<Windowed<K>, number> {
     const given = merged(options)
-    if (speaksOfStore(given) && given.store === undefined) this.#group[part].graph.nextStoreName('KSTREAM-AGGREGATE-')
+    if (hasStoreOptions(given) && given.store === undefined) this.#group[part].graph.nextStoreName('KSTREAM-AGGREGATE-')
     const merge = (_: K, a: number | null, b: number): number => (a ?? 0) + b
     return this.#aggregate('KSTREAM-AGGREGATE-', { ...(counting as Aggregation<K, V, number>), merge }, given, longs)
   }

@@ -17,13 +17,13 @@ import type { KGroupedTable } from './grouped-table.ts'
 import type { KStream } from './k-stream.ts'
 import {
   type GroupedOptions,
+  hasStoreOptions,
   type Materialization,
   type MaterializedOptions,
   materialize,
   merged,
   type NamedOptions,
   type SuppressedOptions,
-  speaksOfStore,
   type TableJoinedOptions
 } from './options.ts'
 import {
@@ -68,7 +68,7 @@ type DropsTombstones = NamedOptions & { readonly tombstones?: 'drop' }
  * `unknown` if the options have `untilWindowCloses` but the keys are not windowed. Generic keys and options never
  * match.
  */
-type WaitsInVain<K, Options> = 'untilWindowCloses' extends keyof Options
+type RequiresWindowedKey<K, Options> = 'untilWindowCloses' extends keyof Options
   ? [Extract<K, Windowed>] extends [never]
     ? Windowed extends K
       ? never
@@ -174,7 +174,7 @@ export class KTable<K, V> {
 
   /** Delays changes until their window closes, or for a given time. */
   suppress<Options extends SuppressedOptions & { readonly untilWindowCloses?: true }>(
-    options: Options & WaitsInVain<K, Options>
+    options: Options & RequiresWindowedKey<K, Options>
   ): 'only the tables of windows can wait untilWindowCloses'
   suppress(options: SuppressedOptions): KTable<K, V>
   suppress(options: SuppressedOptions): unknown {
@@ -267,7 +267,7 @@ export class KTable<K, V> {
     const own = this[part]
     // Java's counter for generated names advances here when a store has options but no name, although no store is
     // created.
-    if (speaksOfStore(options) && options.store === undefined) own.graph.nextStoreName(prefix)
+    if (hasStoreOptions(options) && options.store === undefined) own.graph.nextStoreName(prefix)
     const value = options.value ?? (isFilter ? (own.value as never) : undefined)
     const materialized =
       options.store === undefined ? undefined : materialize(own.graph, options, prefix, { key: own.key, value })
@@ -325,7 +325,7 @@ export class KTable<K, V> {
     const own = this[part]
     const theirs = other[part]
     const { graph } = own
-    const materialized = speaksOfStore(options)
+    const materialized = hasStoreOptions(options)
       ? materialize(graph, options, 'KTABLE-MERGE-', { key: own.key })
       : undefined
     const name = graph.named(options.name, 'KTABLE-MERGE-')

@@ -141,7 +141,7 @@ const ofStores = [
 ]
 
 /** Whether the options describe a store. */
-export function speaksOfStore(options: object): boolean {
+export function hasStoreOptions(options: object): boolean {
   return ofStores.some((name) => name in options)
 }
 

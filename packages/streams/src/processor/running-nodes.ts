@@ -15,7 +15,7 @@ import { type DefaultSerdes, forRecordValues, resolveSerde, toNullableBytes } fr
 import { isWindowedSerde } from '../serdes/windowed.ts'
 import type { WrittenSerdes } from '../serdes/written-serdes.ts'
 import type { StateStore } from '../state/state-store.ts'
-import { hashKey, placingSerde } from '../topology/key-placement.ts'
+import { hashKey, partitioningSerde } from '../topology/key-placement.ts'
 import type { ProcessorNode, SinkNode, TopologyNode } from '../topology/topology-builder.ts'
 import type { Agenda, Step } from './agenda.ts'
 import type { Gate, Gates } from './gates.ts'
@@ -413,7 +413,7 @@ class RunningSink implements RunningNode {
     this.#value = defaults.isUserTopic ? forRecordValues(value) : value
     this.#topic = topic
     const placing =
-      (typeof node.topic === 'string' && placingSerde(task.options.topology, node.topic, task.options.serdes)) ||
+      (typeof node.topic === 'string' && partitioningSerde(task.options.topology, node.topic, task.options.serdes)) ||
       this.#key
     this.#placing = placing !== this.#key || isWindowedSerde(placing) ? placing : undefined
   }
@@ -473,7 +473,7 @@ export interface RunningNodes {
   /** Parents come before their children. */
   readonly processors: readonly RunningProcessor[]
   /** The processors that may schedule punctuations. */
-  readonly ofUser: readonly RunningProcessor[]
+  readonly userProcessors: readonly RunningProcessor[]
 }
 
 export function runNodes(nodes: readonly TopologyNode[], task: NodeHost): RunningNodes {
@@ -492,5 +492,10 @@ export function runNodes(nodes: readonly TopologyNode[], task: NodeHost): Runnin
     running.set(node.name, made as RunningNode)
     for (const parent of node.parents) running.get(parent)?.children?.push(made as RunningNode)
   }
-  return { byName: running, sources, processors, ofUser: processors.filter(({ gate }) => gate.role === 'processor') }
+  return {
+    byName: running,
+    sources,
+    processors,
+    userProcessors: processors.filter(({ gate }) => gate.role === 'processor')
+  }
 }

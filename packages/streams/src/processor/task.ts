@@ -352,7 +352,7 @@ export class StreamTask implements NodeHost {
       agenda.enter(this.gates.barrier, () => this.#punctuate(() => punctuations.call(streamTime)))
     } else if (!agenda.isEmpty) {
       // A processor that has yet to get the record may schedule a punctuation that is due at once.
-      for (const processor of this.#nodes.ofUser) {
+      for (const processor of this.#nodes.userProcessors) {
         if (!agenda.mustWait(processor.gate, NO_KEY)) continue
         agenda.defer(processor.gate, NO_KEY, () => punctuations.call(streamTime, processor))
       }

@@ -106,14 +106,14 @@ export class LocalState {
         )
       return found.map(({ store }) => store)
     }
-    const requireWhole = (): void => {
-      if (!staleStores && partition === undefined && !this.#isWhole(name)) throw notHereYet(name)
+    const requireComplete = (): void => {
+      if (!staleStores && partition === undefined && !this.#isComplete(name)) throw notHereYet(name)
     }
-    return localStore(name, { parts: stores, viewOf, requireWhole }) as S
+    return localStore(name, { parts: stores, viewOf, requireComplete }) as S
   }
 
   /** False while a partition of the store is moving to this instance, so that its keys would seem not to exist. */
-  #isWhole(name: string): boolean {
+  #isComplete(name: string): boolean {
     if (this.#topology.globalStores.has(name)) return this.#instance.isGlobalLoaded()
 
     const parts = this.#parts(name)
@@ -152,7 +152,7 @@ export class LocalState {
       else results.set(partition, executionInfoEnabled ? this.#askWithInfo(part, query) : ask(part, query))
     }
 
-    const isIncomplete = partitions === undefined && !this.#isWhole(name)
+    const isIncomplete = partitions === undefined && !this.#isComplete(name)
     return new Results(results, isIncomplete ? () => this.#onUnprovenMiss(name, requireActive) : undefined)
   }
 

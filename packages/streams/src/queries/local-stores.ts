@@ -9,11 +9,11 @@ interface StoreParts {
   readonly parts: () => readonly StateStore[]
   readonly viewOf: StoreView
   /** Throws when a part is missing. A key that was found needs no such check. */
-  readonly requireWhole: () => void
+  readonly requireComplete: () => void
 }
 
 /** The stores are looked up for each call, because tasks move between instances. */
-export function localStore(name: string, { parts, viewOf, requireWhole }: StoreParts): unknown {
+export function localStore(name: string, { parts, viewOf, requireComplete }: StoreParts): unknown {
   const views = new WeakMap<StateStore, Methods>()
   const storesFor = (method: string): readonly StateStore[] => {
     const found = parts()
@@ -48,12 +48,12 @@ export function localStore(name: string, { parts, viewOf, requireWhole }: StoreP
       const stores = storesFor(method)
       const read = (store: StateStore): unknown => views.get(store)?.[method](...args)
       if (!isLookup(stores[0], method, args)) {
-        requireWhole()
+        requireComplete()
         return all(stores, read)
       }
 
       const value = stores.map(read).find((found) => found !== undefined)
-      if (value === undefined) requireWhole()
+      if (value === undefined) requireComplete()
       return value
     }
   return methods

@@ -4,7 +4,7 @@ import type { AssignmentInfo, PartitionsByHost } from '../assignment/assignment-
 import type { TopicsPlan } from '../assignment/topics-plan.ts'
 import type { TaskId } from '../processor/task-id.ts'
 import type { DefaultSerdes } from '../serdes/serde-source.ts'
-import { hashKey, placingSerde } from '../topology/key-placement.ts'
+import { hashKey, partitioningSerde } from '../topology/key-placement.ts'
 import type { NodeGroup, TopologyBuilder } from '../topology/topology-builder.ts'
 
 export interface KeyMetadata {
@@ -87,7 +87,7 @@ export class StreamsMetadata {
     const tasks = this.#tasksForStore(store)
     if (tasks.length === 0) return undefined
     const source = this.#nodeGroupForStore(store)?.nodes.find((node) => node.kind === 'source')
-    const placing = placingSerde(this.#topology, source?.topics[0] ?? '', this.#serdes)
+    const placing = partitioningSerde(this.#topology, source?.topics[0] ?? '', this.#serdes)
     const topic = tasks[0][1][0].topic
     const partition =
       typeof by === 'function' ? by(key, tasks.length) : hashKey(key, placing ?? by, topic) % tasks.length

@@ -191,7 +191,7 @@ export function readOptions(options: StreamsOptions): ReadOptions {
   for (const name of own) delete rest[name]
   const prefixed = takePrefixed(rest)
   const settings = takeSettings(rest)
-  const unprefixed = takeOfClients(rest)
+  const unprefixed = extractClientOptions(rest)
   const consumerOptions = (kind: 'main' | 'restore' | 'global'): ConsumerOptions =>
     merge(
       {
@@ -284,7 +284,7 @@ function takeSettings(rest: Values): StreamsSettings {
 }
 
 /** As in Java, settings of consumers and producers need no prefix. Unknown names are left for the client to refuse. */
-function takeOfClients(rest: Values): Record<'consumer' | 'producer', Values> {
+function extractClientOptions(rest: Values): Record<'consumer' | 'producer', Values> {
   const found: Record<'consumer' | 'producer', Values> = { consumer: {}, producer: {} }
   for (const [name, value] of Object.entries(rest)) {
     const dotted = name.replaceAll(/[A-Z]/g, (letter) => `.${letter.toLowerCase()}`)

@@ -6,7 +6,7 @@ import type { Uuid } from '@odradek/base'
 import { type CallOptions, type Consumer, KafkaError, partitionKey, type TopicPartition } from '@odradek/client'
 import { ErrorCode } from '@odradek/protocol'
 import type { MemberHost } from '../assignment/group-member.ts'
-import { type GroupMember, type GroupNews, groupMember, missingTopics } from '../assignment/group-member.ts'
+import { type AssignmentDetails, type GroupMember, groupMember, missingTopics } from '../assignment/group-member.ts'
 import { ThreadMetrics } from '../metrics/thread-metrics.ts'
 import type { RawRecord } from '../processor/record.ts'
 import { type StreamTask, sourceFor } from '../processor/task.ts'
@@ -72,7 +72,7 @@ export class StreamThread {
    */
   readonly #firstOffsets = new Map<string, { offset: number; inTopicId: string | undefined }>()
   readonly #committed = new Map<string, number>()
-  #news: GroupNews = { standbys: new Set(), isReady: false, nextRebalanceMs: Number.POSITIVE_INFINITY }
+  #assignment: AssignmentDetails = { standbys: new Set(), isReady: false, nextRebalanceMs: Number.POSITIVE_INFINITY }
   /**
    * Assigned tasks whose folder another thread still has. That thread may need a rebalance, so this one keeps polling.
    */
@@ -124,8 +124,8 @@ export class StreamThread {
     this.#member = groupMember(host, {
       taskOffsetSums: () => this.#tasks.offsetSums(),
       wantedSessionMs: () => (this.#hasLostSession ? SESSION_PER_BLOCK * host.longestBlockMs() : 0),
-      onNews: (news) => {
-        this.#news = news
+      onAssignmentDetails: (assignment) => {
+        this.#assignment = assignment
       }
     })
 
@@ -281,8 +281,8 @@ export class StreamThread {
     if (isAsked || isFull || this.#now() >= this.#nextCommitMs)
       await this.#commit({ isRoutine: !isFull, canPoll: true })
 
-    if (world.clock.now() >= this.#news.nextRebalanceMs) {
-      this.#news = { ...this.#news, nextRebalanceMs: Number.POSITIVE_INFINITY }
+    if (world.clock.now() >= this.#assignment.nextRebalanceMs) {
+      this.#assignment = { ...this.#assignment, nextRebalanceMs: Number.POSITIVE_INFINITY }
       this.#consumer.enforceRebalance('a rebalance was scheduled')
     }
     await this.#slices.yield()
@@ -511,7 +511,7 @@ export class StreamThread {
     const usable = await this.#suspendIncompleteTasks()
     const partitions = usable.filter(({ topic, partition }) => !this.#tasks.at(topic, partition))
     const byTask = Map.groupBy(partitions, (topicPartition) => this.#tasks.taskForPartition(topicPartition))
-    await this.#tasks.keepStandbys(new Set([...this.#news.standbys, ...byTask.keys()]))
+    await this.#tasks.keepStandbys(new Set([...this.#assignment.standbys, ...byTask.keys()]))
 
     const committed =
       partitions.length === 0 ? new Map() : await this.#offsets.committed(partitions, { signal: this.#givingUp.signal })
@@ -540,9 +540,9 @@ export class StreamThread {
       if (slot.state === 'restoring') this.#consumer.pause(own)
     }
 
-    this.#awaited = [...awaited, ...(await this.#tasks.follow(this.#news.standbys))]
+    this.#awaited = [...awaited, ...(await this.#tasks.follow(this.#assignment.standbys))]
     this.#sinks.invalidate()
-    this.#on(this.#news.isReady ? 'joined' : 'unassigned')
+    this.#on(this.#assignment.isReady ? 'joined' : 'unassigned')
     this.#host.onChange()
   }
 
@@ -563,7 +563,7 @@ export class StreamThread {
 
     // A restarted static member gets the assignment of its previous version, which one rebalance corrects.
     const rebalanceMs = world.clock.now() + (isRepeated ? options.settings['probing.rebalance.interval.ms'] : 0)
-    this.#news = { ...this.#news, nextRebalanceMs: Math.min(this.#news.nextRebalanceMs, rebalanceMs) }
+    this.#assignment = { ...this.#assignment, nextRebalanceMs: Math.min(this.#assignment.nextRebalanceMs, rebalanceMs) }
     if (isRepeated) {
       const names = unusable.map(({ topic, partition }) => partitionKey(topic, partition)).join(', ')
       this.#log(

@@ -14,7 +14,7 @@ import type { TopologyBuilder } from './topology-builder.ts'
  * The serde that partitions the keys of `topic`, which has no prefix. undefined when the program has chosen the topic's
  * serde.
  */
-export function placingSerde(
+export function partitioningSerde(
   topology: TopologyBuilder,
   topic: string,
   defaults: DefaultSerdes

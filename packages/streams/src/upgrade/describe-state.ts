@@ -9,7 +9,7 @@ import { observeFormats, type SerdeFormats } from '../serdes/serde-format.ts'
 import { type DefaultSerdes, resolveSerde } from '../serdes/serde-source.ts'
 import type { StoreBuilder } from '../state/state-store.ts'
 import { MemoryStorage } from '../state/task-storage.ts'
-import { placingSerde } from '../topology/key-placement.ts'
+import { partitioningSerde } from '../topology/key-placement.ts'
 import { storeTraits } from '../topology/store-traits.ts'
 import type { SourceNode, TopologyBuilder, TopologyNode } from '../topology/topology-builder.ts'
 import { DESCRIPTION_VERSION, type StateDescription, type StoreDescription } from './description.ts'
@@ -52,7 +52,7 @@ function describeStore(store: StoreBuilder, { topology, graph, serdes }: Context
   const traits = storeTraits(store)
   const retentionMs = store.historyMs ?? store.retentionMs
   const placement = ({ topics, key }: SourceNode) =>
-    observeFormats(serdes, (all) => placingSerde(topology, topics[0], all) ?? resolveSerde(key, all, 'key')).key
+    observeFormats(serdes, (all) => partitioningSerde(topology, topics[0], all) ?? resolveSerde(key, all, 'key')).key
 
   return {
     name,

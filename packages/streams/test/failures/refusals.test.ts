@@ -145,7 +145,7 @@ for (const [expected, attempt] of REFUSALS) test(`refused: ${expected.source}`, 
 test('an iteration fails when its store moves away', () => {
   let parts = [{ all: () => [1] }]
   const found = (
-    localStore('s', { parts: () => parts as never, viewOf: (part) => part, requireWhole() {} }) as {
+    localStore('s', { parts: () => parts as never, viewOf: (part) => part, requireComplete() {} }) as {
       all(): Iterator<number>
     }
   ).all()

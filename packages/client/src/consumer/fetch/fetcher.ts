@@ -16,7 +16,7 @@ import { backoffMs } from '../../network/retry.ts'
 import { partitionKey } from '../../types.ts'
 import type { ConsumerMetrics } from '../consumer-metrics.ts'
 import type { ConsumerRecord } from '../record.ts'
-import { Alarms } from './alarms.ts'
+import { BackoffTimers } from './backoff-timers.ts'
 import { type Deserializers, type FetchedPartition, FetchedRecords } from './fetched-records.ts'
 import type { PartitionState } from './partition-state.ts'
 
@@ -142,12 +142,12 @@ export class Fetcher {
   #arrived: FetchedRecords[] = []
   #isClosed = false
   readonly #closing = new AbortController()
-  readonly #alarms: Alarms
+  readonly #backoffTimers: BackoffTimers
   readonly #readFailures = new WeakMap<PartitionState, { readonly offset: number; readonly count: number }>()
 
   constructor(options: FetcherOptions) {
     this.#options = options
-    this.#alarms = new Alarms(options.cluster.world, () => {
+    this.#backoffTimers = new BackoffTimers(options.cluster.world, () => {
       this.pump()
       options.wake()
     })
@@ -224,7 +224,7 @@ export class Fetcher {
   async close(timeoutMs: number): Promise<void> {
     if (this.#isClosed) return
     this.#isClosed = true
-    this.#alarms.cancel()
+    this.#backoffTimers.cancel()
     this.#arrived = []
 
     const { cluster } = this.#options
@@ -579,7 +579,7 @@ export class Fetcher {
   /** Returns the time at which the backoff ends, and schedules a fetch for that time. */
   #backOff(failures: number): number {
     const { backoff, world } = this.#options.cluster
-    return this.#alarms.after(backoffMs(backoff, failures, world))
+    return this.#backoffTimers.after(backoffMs(backoff, failures, world))
   }
 }
 

@@ -11,7 +11,7 @@ import { backoffMs, endsWithin } from '../../network/retry.ts'
 import { addTo, partitionKey } from '../../types.ts'
 import type { OffsetStore } from '../group/offsets.ts'
 import type { TopicPartitionOffset } from '../types.ts'
-import { Alarms } from './alarms.ts'
+import { BackoffTimers } from './backoff-timers.ts'
 import type { PartitionState, ResetStrategy } from './partition-state.ts'
 
 export interface PositionsOptions {
@@ -35,13 +35,13 @@ export class Positions {
   readonly #busy = new Map<PartitionState, number>()
   readonly #resets = new Set<Promise<void>>()
   readonly #closing = new AbortController()
-  readonly #alarms: Alarms
+  readonly #backoffTimers: BackoffTimers
   /** Partitions without a starting position: each poll tries again and reports it again. */
   readonly #withoutOffset = new WeakSet<PartitionState>()
 
   constructor(options: PositionsOptions) {
     this.#options = options
-    this.#alarms = new Alarms(options.cluster.world, () => this.update())
+    this.#backoffTimers = new BackoffTimers(options.cluster.world, () => this.update())
   }
 
   /** True when every partition has a position, or currently needs none. */
@@ -95,7 +95,7 @@ export class Positions {
   onMetadata(): void {
     const { cluster } = this.#options
     for (const state of this.#options.states()) {
-      this.#startAnew(state)
+      this.#resetRecreatedTopic(state)
       if (state.phase !== 'fetching' && state.phase !== 'validating') continue
       const leader = cluster.findLeader(state.topic, state.partition)
       if (leader === undefined || leader.leaderEpoch <= state.validatedEpoch) continue
@@ -105,7 +105,7 @@ export class Positions {
   }
 
   /** The topic was recreated: the offsets of the old one would skip the first records of the new one. */
-  #startAnew(state: PartitionState): void {
+  #resetRecreatedTopic(state: PartitionState): void {
     const { cluster, resetStrategyFor } = this.#options
     const topicId = cluster.topicId(state.topic)
     if (state.topicId === undefined || topicId === undefined || topicId === state.topicId) return
@@ -140,7 +140,7 @@ export class Positions {
 
   close(): void {
     this.#closing.abort()
-    this.#alarms.cancel()
+    this.#backoffTimers.cancel()
   }
 
   #run(states: readonly PartitionState[], work: () => Promise<void>): void {
@@ -168,7 +168,7 @@ export class Positions {
   #retryLater(states: readonly PartitionState[]): void {
     const { world, backoff } = this.#options.cluster
     const waitMs = backoffMs(backoff, 0, world)
-    const atMs = this.#alarms.after(waitMs)
+    const atMs = this.#backoffTimers.after(waitMs)
     for (const state of states) state.retryAtMs = atMs
   }
 

@@ -18,7 +18,7 @@ interface RawRecord {
 type Any = Deserializers<unknown, unknown>
 
 /** Records may need any number of schemas, so parallel loads are limited. */
-const AT_ONCE = 16
+const CONCURRENT_LOADS_MAX = 16
 const RELOAD_MS_MAX = 30_000
 
 /** undefined when nothing has to be loaded. The promise never rejects. */
@@ -77,7 +77,7 @@ async function settleAll(first: Promise<void>, loads: Iterable<Promise<void>>): 
   let waiting = [first]
   for (const load of loads) {
     waiting.push(load)
-    if (waiting.length < AT_ONCE) continue
+    if (waiting.length < CONCURRENT_LOADS_MAX) continue
     await Promise.all(waiting)
     waiting = []
   }

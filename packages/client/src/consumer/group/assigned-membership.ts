@@ -4,7 +4,7 @@
 import { randomUuid } from '@odradek/base'
 import { ErrorCode, type MessageCodec } from '@odradek/protocol'
 import { KafkaError, toKafkaError } from '../../errors.ts'
-import { HeartbeatStandIn } from '../../group/heartbeat-stand-in.ts'
+import { BackgroundHeartbeat } from '../../group/background-heartbeat.ts'
 import { warnAsConsumer } from '../../logging.ts'
 import type { Cluster } from '../../network/cluster.ts'
 import { backoffMs } from '../../network/retry.ts'
@@ -32,7 +32,7 @@ interface AssignedMember<Target, TResponse> {
   readonly hasNews: boolean
   onResponse(response: TResponse): HeartbeatVerdict
   /** Takes the epoch and the assignment from a successful heartbeat of the thread. */
-  onStandInResponse(response: TResponse): void
+  onBackgroundResponse(response: TResponse): void
   onResponseLost(): void
   fence(): void
 }
@@ -61,12 +61,12 @@ export abstract class AssignedMembership<Target, TResponse extends HeartbeatResp
   readonly #groupInstanceId: string | null
   #intervalMs = FIRST_INTERVAL_MS
   #failures = 0
-  readonly #standIn: HeartbeatStandIn<TResponse>
+  readonly #backgroundHeartbeat: BackgroundHeartbeat<TResponse>
   /**
    * The thread's responses wait here while the member's own heartbeat is in flight, which may be older. undefined is a
    * lost one.
    */
-  readonly #standInResponses: (TResponse | undefined)[] = []
+  readonly #backgroundResponses: (TResponse | undefined)[] = []
   #isBeating = false
   /** When to warn that the first partitions have not arrived; Infinity after them, or after the warning. */
   #warnAtMs: number | undefined
@@ -74,11 +74,12 @@ export abstract class AssignedMembership<Target, TResponse extends HeartbeatResp
   constructor(options: AssignedMembershipOptions, groupInstanceId: string | null, response: MessageCodec<TResponse>) {
     const onResponse = (given: TResponse | undefined): void => {
       // A coordinator whose write has timed out may have applied the heartbeat all the same.
-      if (given?.errorCode === ErrorCode.NONE) this.#standInResponses.push(given)
-      else if (given === undefined || new KafkaError(given.errorCode).retriable) this.#standInResponses.push(undefined)
-      if (!this.#isBeating) this.#applyStandInResponses()
+      if (given?.errorCode === ErrorCode.NONE) this.#backgroundResponses.push(given)
+      else if (given === undefined || new KafkaError(given.errorCode).retriable)
+        this.#backgroundResponses.push(undefined)
+      if (!this.#isBeating) this.#applyBackgroundResponses()
     }
-    this.#standIn = new HeartbeatStandIn({ ...options, response, onResponse })
+    this.#backgroundHeartbeat = new BackgroundHeartbeat({ ...options, response, onResponse })
     this.#options = options
     this.#groupInstanceId = groupInstanceId
     this.memberId = randomUuid((size) => options.cluster.world.random.bytes(size))
@@ -92,7 +93,10 @@ export abstract class AssignedMembership<Target, TResponse extends HeartbeatResp
    * Gives the thread a heartbeat with all that the member owns: only then does the coordinator accept the previous
    * epoch too.
    */
-  protected abstract updateStandIn(standIn: HeartbeatStandIn<TResponse>, intervalMs: number): void
+  protected abstract updateBackgroundHeartbeat(
+    backgroundHeartbeat: BackgroundHeartbeat<TResponse>,
+    intervalMs: number
+  ): void
   protected abstract sendLeave(options: CallOptions, leaves?: boolean): Promise<void>
   /** Undefined while the metadata lacks some of the topics. */
   protected abstract resolvePartitions(target: Target): Promise<TopicPartition[] | undefined>
@@ -127,21 +131,21 @@ export abstract class AssignedMembership<Target, TResponse extends HeartbeatResp
   onFenced(error: KafkaError): void {
     if (error.errorCode === ErrorCode.STALE_MEMBER_EPOCH || error.errorCode === ErrorCode.REBALANCE_IN_PROGRESS) return
     this.member.fence()
-    this.#standIn.withdraw()
+    this.#backgroundHeartbeat.withdraw()
     this.#options.host.wake()
     this.beats.soon()
   }
 
   poll(): Promise<void> | undefined {
     this.beats.start()
-    this.#standIn.onPoll()
+    this.#backgroundHeartbeat.onPoll()
     if (!this.member.hasLostPartitions && this.member.target === undefined) return undefined
     return this.#reconcile()
   }
 
   onPollTimeout(): void {
     this.beats.stop()
-    this.#standIn.withdraw()
+    this.#backgroundHeartbeat.withdraw()
     if (this.member.isMember) this.sendLeave({ timeoutMs: 5000 }).catch(() => {})
     this.member.fence()
   }
@@ -149,7 +153,7 @@ export abstract class AssignedMembership<Target, TResponse extends HeartbeatResp
   async leave({ leaves, signal }: LeaveOptions): Promise<void> {
     const { isMember } = this.member
     this.beats.stop()
-    this.#standIn.close()
+    this.#backgroundHeartbeat.close()
     if (isMember && leaves !== false)
       await this.sendLeave({ signal }, leaves).catch((error) => {
         if (!signal.aborted) this.#log('The coordinator could not be notified that this member left', error)
@@ -167,7 +171,7 @@ export abstract class AssignedMembership<Target, TResponse extends HeartbeatResp
       await host.lose(host.assigned())
     }
 
-    if (this.#standIn.ready !== undefined) await this.#standIn.ready
+    if (this.#backgroundHeartbeat.ready !== undefined) await this.#backgroundHeartbeat.ready
     const target = member.target
     // After another loss the target stays for the next poll, which reports that loss first.
     if (target === undefined || member.hasLostPartitions) return
@@ -193,7 +197,7 @@ export abstract class AssignedMembership<Target, TResponse extends HeartbeatResp
     // The membership may have ended while the listeners ran.
     if (!member.isMember || member.hasLostPartitions) return
     this.own(target)
-    this.#updateStandIn()
+    this.#updateBackgroundHeartbeat()
     this.beats.soon()
   }
 
@@ -201,7 +205,7 @@ export abstract class AssignedMembership<Target, TResponse extends HeartbeatResp
   async #beat(signal: AbortSignal): Promise<number> {
     const { cluster, host } = this.#options
     const member = this.member
-    this.#standIn.receive()
+    this.#backgroundHeartbeat.receive()
 
     this.#isBeating = true
     try {
@@ -231,8 +235,8 @@ export abstract class AssignedMembership<Target, TResponse extends HeartbeatResp
       return backoffMs(cluster.backoff, this.#failures++, cluster.world)
     } finally {
       this.#isBeating = false
-      this.#applyStandInResponses()
-      this.#updateStandIn()
+      this.#applyBackgroundResponses()
+      this.#updateBackgroundHeartbeat()
     }
   }
 
@@ -254,45 +258,47 @@ export abstract class AssignedMembership<Target, TResponse extends HeartbeatResp
    */
   #onResponse(response: TResponse): HeartbeatVerdict {
     const member = this.member
-    const others = this.#standInResponses
-    this.#standIn.receive()
+    const others = this.#backgroundResponses
+    this.#backgroundHeartbeat.receive()
     const isOvertaken =
-      this.#standIn.isSending || others.some((other) => other === undefined || other.memberEpoch > member.memberEpoch)
+      this.#backgroundHeartbeat.isSending ||
+      others.some((other) => other === undefined || other.memberEpoch > member.memberEpoch)
     if (response.errorCode === ErrorCode.FENCED_MEMBER_EPOCH && isOvertaken) return { kind: 'retry' }
 
     const laterAt = others.findIndex((other) => other === undefined || other.memberEpoch >= response.memberEpoch)
-    this.#applyStandInResponses(laterAt < 0 ? others.length : laterAt)
+    this.#applyBackgroundResponses(laterAt < 0 ? others.length : laterAt)
     const before = member.target
     const verdict = member.onResponse(response)
     const own = member.target
-    this.#applyStandInResponses()
+    this.#applyBackgroundResponses()
 
     // Two assignments of one epoch have no order, so the coordinator has to repeat the last one. The thread's
     // assignment may have come already, or be on its way.
     const isReplaced = member.target !== own && member.memberEpoch === response.memberEpoch
-    if (own !== before && (isReplaced || this.#standIn.isSending)) member.onResponseLost()
+    if (own !== before && (isReplaced || this.#backgroundHeartbeat.isSending)) member.onResponseLost()
     return verdict
   }
 
-  #applyStandInResponses(count = this.#standInResponses.length): void {
+  #applyBackgroundResponses(count = this.#backgroundResponses.length): void {
     const member = this.member
     if (count === 0) return
-    for (const response of this.#standInResponses.splice(0, count)) {
+    for (const response of this.#backgroundResponses.splice(0, count)) {
       if (!member.isMember) continue
       if (response === undefined) member.onResponseLost()
-      else member.onStandInResponse(response)
+      else member.onBackgroundResponse(response)
     }
     if (member.target !== undefined) this.#options.host.wake()
   }
 
-  #updateStandIn(): void {
-    if (this.member.isMember && this.beats.isActive) this.updateStandIn(this.#standIn, this.#intervalMs)
-    else this.#standIn.withdraw()
+  #updateBackgroundHeartbeat(): void {
+    if (this.member.isMember && this.beats.isActive)
+      this.updateBackgroundHeartbeat(this.#backgroundHeartbeat, this.#intervalMs)
+    else this.#backgroundHeartbeat.withdraw()
   }
 
   protected fail(error: KafkaError): void {
     this.beats.stop()
-    this.#standIn.withdraw()
+    this.#backgroundHeartbeat.withdraw()
     const isOld = error.errorCode === ErrorCode.UNSUPPORTED_VERSION
     const message = `${error.message}. The cluster has no ${this.groupsName}: set group.protocol=classic`
     this.#options.host.fail(isOld ? new KafkaError(ErrorCode.UNSUPPORTED_VERSION, { message, cause: error }) : error)

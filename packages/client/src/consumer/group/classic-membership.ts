@@ -124,7 +124,7 @@ export class ClassicMembership implements Membership {
   }
 
   poll(signal: AbortSignal): Promise<void> | undefined {
-    this.#session.standIn?.onPoll()
+    this.#session.backgroundHeartbeat?.onPoll()
     if (this.#member.phase === 'stable' && this.#joining === undefined) return undefined
     return this.#rebalance(signal)
   }
@@ -133,7 +133,7 @@ export class ClassicMembership implements Membership {
     const { groupInstanceId } = this.#options
     const { memberId, generationId } = this.#member
     this.#session.stopHeartbeats()
-    this.#session.standIn?.withdraw()
+    this.#session.backgroundHeartbeat?.withdraw()
     // The slot of a static member stays reserved until its session ends.
     if (groupInstanceId === null && memberId !== '' && generationId >= 0)
       this.#session.sendLeave(memberId, 'consumer poll timeout has expired', { timeoutMs: 5000 }).catch(() => {})
@@ -143,7 +143,7 @@ export class ClassicMembership implements Membership {
   async leave({ leaves, signal }: LeaveOptions): Promise<void> {
     this.#closing.abort(closedError())
     this.#session.stopHeartbeats()
-    this.#session.standIn?.close()
+    this.#session.backgroundHeartbeat?.close()
     const { memberId } = this.#member
     this.#member.reset('the consumer left')
     this.#member.hasLostPartitions = false
@@ -267,7 +267,7 @@ export class ClassicMembership implements Membership {
 
   async #finishJoin(joined: JoinGroupResponse, assignment: Buffer, signal: AbortSignal): Promise<Joined> {
     if (this.#isLeader && joined.skipAssignment) await this.#watchAsBefore(joined, signal)
-    if (this.#session.standIn?.ready !== undefined) await this.#session.standIn.ready
+    if (this.#session.backgroundHeartbeat?.ready !== undefined) await this.#session.backgroundHeartbeat.ready
     // The subscription and the partitions may have changed during the join.
     this.#rejoinForNewTopics()
     this.onMetadata()

@@ -28,7 +28,7 @@ export type HeartbeatVerdict =
   | { readonly kind: 'fatal'; readonly error: KafkaError }
 
 /** An abandoned request may still reach the coordinator during this many heartbeats. */
-export const DOUBTFUL_BEATS = 32
+export const RESYNC_HEARTBEATS = 32
 
 export class ConsumerMember {
   /** 0 while joining; negative after leaving. */
@@ -51,7 +51,7 @@ export class ConsumerMember {
    * The number of further full heartbeats to send, because the response to an abandoned request may have contained a
    * change.
    */
-  #doubtfulBeats = 0
+  #resyncHeartbeats = 0
   #lastAssignment: string | undefined
   #sentEpoch = 0
   #sentOwned: readonly TopicIdPartitions[] = []
@@ -87,13 +87,13 @@ export class ConsumerMember {
 
   /** Called when a heartbeat got no response, so that it is unknown whether the coordinator has applied it. */
   onResponseLost(): void {
-    this.#doubtfulBeats = DOUBTFUL_BEATS
+    this.#resyncHeartbeats = RESYNC_HEARTBEATS
     this.#isResponseLost = true
   }
 
   next(): HeartbeatBody {
     const isJoining = this.memberEpoch === 0
-    const isFull = isJoining || this.#isResponseLost || this.#doubtfulBeats > 0
+    const isFull = isJoining || this.#isResponseLost || this.#resyncHeartbeats > 0
     this.#sentEpoch = this.memberEpoch
     this.#sentOwned = this.#owned
     this.#sentTopics = this.#topics
@@ -114,7 +114,7 @@ export class ConsumerMember {
     if (this.#sentEpoch !== this.memberEpoch) return { kind: 'ok' }
 
     // The response to a full heartbeat has the assignment, even if that has not changed.
-    const mayRepeatAssignment = this.#isResponseLost || this.#doubtfulBeats > 0
+    const mayRepeatAssignment = this.#isResponseLost || this.#resyncHeartbeats > 0
     this.#isResponseLost = false
 
     switch (response.errorCode) {
@@ -123,7 +123,7 @@ export class ConsumerMember {
         if (this.#sentTopics === this.#topics) this.#isSubscriptionSent = true
         if (this.#sentOwned === this.#owned) this.#isOwnedSent = true
         if (response.assignment !== null) this.#assign(response.assignment.topicPartitions, mayRepeatAssignment)
-        this.#doubtfulBeats = Math.max(0, this.#doubtfulBeats - 1)
+        this.#resyncHeartbeats = Math.max(0, this.#resyncHeartbeats - 1)
         return { kind: 'ok' }
       case ErrorCode.UNKNOWN_MEMBER_ID:
       case ErrorCode.FENCED_MEMBER_EPOCH:
@@ -143,7 +143,7 @@ export class ConsumerMember {
     return this.#owned.map(({ topicId, partitions }) => ({ topicId, partitions: [...partitions] }))
   }
 
-  onStandInResponse({
+  onBackgroundResponse({
     memberEpoch,
     assignment
   }: Pick<ConsumerGroupHeartbeatResponse, 'memberEpoch' | 'assignment'>): void {

@@ -2,7 +2,7 @@
 
 import { ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse, ErrorCode } from '@odradek/protocol'
 import { toKafkaError } from '../../errors.ts'
-import type { HeartbeatStandIn } from '../../group/heartbeat-stand-in.ts'
+import type { BackgroundHeartbeat } from '../../group/background-heartbeat.ts'
 import { warnAsConsumer } from '../../logging.ts'
 import type { CallOptions, TopicPartition } from '../../types.ts'
 import { AssignedMembership, type AssignedMembershipOptions } from './assigned-membership.ts'
@@ -91,11 +91,14 @@ export class ConsumerMembership extends AssignedMembership<
     )
   }
 
-  protected updateStandIn(standIn: HeartbeatStandIn<ConsumerGroupHeartbeatResponse>, intervalMs: number): void {
+  protected updateBackgroundHeartbeat(
+    backgroundHeartbeat: BackgroundHeartbeat<ConsumerGroupHeartbeatResponse>,
+    intervalMs: number
+  ): void {
     const { groupId, groupInstanceId: instanceId } = this.#options
     const { memberEpoch, owned: topicPartitions } = this.member
     const body = { groupId, memberId: this.memberId, memberEpoch, instanceId, topicPartitions }
-    standIn.update(ConsumerGroupHeartbeatRequest, body, intervalMs)
+    backgroundHeartbeat.update(ConsumerGroupHeartbeatRequest, body, intervalMs)
   }
 
   protected async sendLeave(options: CallOptions, leaves?: boolean): Promise<void> {

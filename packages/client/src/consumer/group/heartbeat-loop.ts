@@ -2,7 +2,7 @@
 // without a pause, so that a coordinator with constant changes is not flooded.
 import type { TimerHandle, World } from '@odradek/world'
 
-const PROMPT_BEATS = 10
+const IMMEDIATE_HEARTBEATS_MAX = 10
 const PACE_MS = 100
 
 export class HeartbeatLoop {
@@ -13,7 +13,7 @@ export class HeartbeatLoop {
   #isActive = false
   #closing = new AbortController()
   /** The number of immediate heartbeats; it grows by one each PACE_MS. */
-  #credit = PROMPT_BEATS
+  #credit = IMMEDIATE_HEARTBEATS_MAX
   #creditAtMs = 0
 
   /** `beat` must not reject. Its signal aborts with `stop`. */
@@ -59,7 +59,7 @@ export class HeartbeatLoop {
     if (this.#isSending || !this.#isActive) return
     this.#isSending = true
     const now = this.#world.clock.monotonicMs()
-    this.#credit = Math.min(PROMPT_BEATS, this.#credit + (now - this.#creditAtMs) / PACE_MS) - 1
+    this.#credit = Math.min(IMMEDIATE_HEARTBEATS_MAX, this.#credit + (now - this.#creditAtMs) / PACE_MS) - 1
     this.#creditAtMs = now
     const delayMs = await this.#beat(this.#closing.signal)
     this.#isSending = false

@@ -5,7 +5,7 @@
 // next response contains the complete assignment.
 import { ErrorCode, type StreamsGroupHeartbeatResponse } from '@odradek/protocol'
 import { KafkaError } from '../../errors.ts'
-import { DOUBTFUL_BEATS, type HeartbeatVerdict } from './consumer-member.ts'
+import { type HeartbeatVerdict, RESYNC_HEARTBEATS } from './consumer-member.ts'
 import type { StreamsStatus, StreamsTaskIds, StreamsTasks } from './streams-group.ts'
 
 export interface StreamsHeartbeatBody {
@@ -42,11 +42,11 @@ export class StreamsMember {
    * The member rejoins after this many heartbeats, because the response to an abandoned request may have contained
    * tasks.
    */
-  #doubtfulBeats = 0
+  #resyncHeartbeats = 0
   #lostEpoch = 0
   /** Incremented when the member is fenced, so that responses for the previous membership are ignored. */
-  #life = 0
-  #sentLife = 0
+  #membershipVersion = 0
+  #sentMembershipVersion = 0
   #sentOwned = nothing
 
   get isMember(): boolean {
@@ -73,20 +73,20 @@ export class StreamsMember {
   }
 
   onResponseLost(): void {
-    this.#doubtfulBeats = DOUBTFUL_BEATS
+    this.#resyncHeartbeats = RESYNC_HEARTBEATS
     this.#isResponseLost = true
   }
 
   next(): StreamsHeartbeatBody {
     const isJoining = this.memberEpoch === 0 || this.#isResponseLost
-    this.#sentLife = this.#life
+    this.#sentMembershipVersion = this.#membershipVersion
     this.#sentOwned = this.#owned
     if (isJoining) return { memberEpoch: 0, isJoining, owned: nothing }
     return { memberEpoch: this.memberEpoch, isJoining, owned: this.#isOwnedSent ? null : this.#owned }
   }
 
   onResponse(response: StreamsResponse): HeartbeatVerdict {
-    if (this.#sentLife !== this.#life) return { kind: 'ok' }
+    if (this.#sentMembershipVersion !== this.#membershipVersion) return { kind: 'ok' }
     switch (response.errorCode) {
       case ErrorCode.NONE:
         this.#accept(response)
@@ -107,7 +107,7 @@ export class StreamsMember {
     return this.#owned
   }
 
-  onStandInResponse(response: StreamsResponse): void {
+  onBackgroundResponse(response: StreamsResponse): void {
     if (response.memberEpoch >= this.memberEpoch) this.#takeAssignment(response)
     else this.#isResponseLost ||= response.activeTasks !== null
   }
@@ -118,7 +118,7 @@ export class StreamsMember {
       this.hasLostPartitions = true
       this.#lostEpoch = this.memberEpoch
     }
-    this.#life++
+    this.#membershipVersion++
     this.memberEpoch = 0
     this.target = undefined
     this.#lastSent = nothing
@@ -135,7 +135,7 @@ export class StreamsMember {
     this.#takeAssignment(response)
     // A join would release the tasks that the member is still closing.
     const isSettled = this.#owned === this.#lastSent
-    if (isSettled && this.#doubtfulBeats > 0) this.#isResponseLost = --this.#doubtfulBeats === 0
+    if (isSettled && this.#resyncHeartbeats > 0) this.#isResponseLost = --this.#resyncHeartbeats === 0
   }
 
   #takeAssignment({ memberEpoch, activeTasks, standbyTasks, warmupTasks, status }: StreamsResponse): void {

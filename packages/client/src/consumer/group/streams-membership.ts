@@ -3,7 +3,7 @@
 
 import { type Input, StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse } from '@odradek/protocol'
 import type { KafkaError } from '../../errors.ts'
-import type { HeartbeatStandIn } from '../../group/heartbeat-stand-in.ts'
+import type { BackgroundHeartbeat } from '../../group/background-heartbeat.ts'
 import type { CallOptions, TopicPartition } from '../../types.ts'
 import { AssignedMembership, type AssignedMembershipOptions } from './assigned-membership.ts'
 
@@ -131,7 +131,10 @@ export class StreamsMembership extends AssignedMembership<StreamsTasks, StreamsG
     })
   }
 
-  protected updateStandIn(standIn: HeartbeatStandIn<StreamsGroupHeartbeatResponse>, intervalMs: number): void {
+  protected updateBackgroundHeartbeat(
+    backgroundHeartbeat: BackgroundHeartbeat<StreamsGroupHeartbeatResponse>,
+    intervalMs: number
+  ): void {
     const body = {
       groupId: this.#options.groupId,
       memberId: this.memberId,
@@ -139,7 +142,7 @@ export class StreamsMembership extends AssignedMembership<StreamsTasks, StreamsG
       endpointInformationEpoch: this.#endpointEpoch,
       ...namedTasks(this.member.owned)
     }
-    standIn.update(StreamsGroupHeartbeatRequest, body, intervalMs)
+    backgroundHeartbeat.update(StreamsGroupHeartbeatRequest, body, intervalMs)
   }
 
   protected async sendLeave(options: CallOptions): Promise<void> {

@@ -49,7 +49,7 @@ export class RecordStream<K = Buffer, V = Buffer>
   readonly #seen = new Set<PartitionState>()
   #ended: Promise<void> | undefined
   /** Called when the reader requests the next record, or ends the iteration. */
-  #cameBack: (() => void) | undefined
+  #onReaderReturned: (() => void) | undefined
 
   constructor(engine: ConsumerEngine<K, V>, options: StreamOptions, ownsSubscription: boolean) {
     this.#engine = engine
@@ -61,7 +61,7 @@ export class RecordStream<K = Buffer, V = Buffer>
 
   async next(): Promise<IteratorResult<ConsumerRecord<K, V>, undefined>> {
     this.#finishCurrent()
-    this.#cameBack?.()
+    this.#onReaderReturned?.()
     for (;;) {
       if (this.#ended !== undefined || this.#signal?.aborted || this.#engine.isClosing()) {
         await this.#end()
@@ -190,7 +190,7 @@ export class RecordStream<K = Buffer, V = Buffer>
     this.#parked = this.#parked.filter(({ state }) => !gone.has(state))
     if (this.#current === undefined || !gone.has(this.#current.state)) return
     const { promise, resolve } = Promise.withResolvers<void>()
-    this.#cameBack = resolve
+    this.#onReaderReturned = resolve
     const waitMs = Math.round(this.#engine.closing.loopMs(limitMs))
     if ((await endsWithin(this.#engine.world, promise, waitMs)) || this.#isCurrentAcknowledged) return
     const message = `The loop has not requested its next record for ${waitMs} ms: its current record stays uncommitted`
@@ -204,7 +204,7 @@ export class RecordStream<K = Buffer, V = Buffer>
 
   async #finish(): Promise<void> {
     this.#current = undefined
-    this.#cameBack?.()
+    this.#onReaderReturned?.()
     const ending = this.#engine.ending('Ending the stream', END_TIMEOUT_MS)
     try {
       await this.#leave(ending)

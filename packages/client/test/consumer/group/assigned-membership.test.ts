@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import { assertFields } from '@odradek/testkit/assert-fields'
 import { partial } from '@odradek/testkit/partial'
-import { DOUBTFUL_BEATS } from '../../../src/consumer/group/consumer-member.ts'
+import { RESYNC_HEARTBEATS } from '../../../src/consumer/group/consumer-member.ts'
 import type { ConsumerOptions, StreamsApplication } from '../../../src/index.ts'
 import { BACKOFF_MS, failure, LOST, OTHER_ID, refusal, TOPIC_ID, watch } from '../../support/scripted-brokers.ts'
 import { heartbeat } from '../../support/scripted-consumer.ts'
@@ -304,7 +304,7 @@ test('heartbeats stay full while a lost one may arrive, and their repeated assig
   const { brokers, respond, isFull, isWoken, owned } = await joined(t, CONSUMER)
   await respond(LOST)
   brokers.handlers[CONSUMER.api] = () => heartbeat(1, [0])
-  await brokers.advance(DOUBTFUL_BEATS * 1000)
+  await brokers.advance(RESYNC_HEARTBEATS * 1000)
   assert.equal(isFull(), true)
   assert.deepEqual(owned(), [0])
   assert.deepEqual(brokers.last(CONSUMER.api).subscribedTopicNames, ['a'])

@@ -5,7 +5,7 @@ import { HeartbeatRequest, HeartbeatResponse } from '@odradek/protocol'
 import { partial } from '@odradek/testkit/partial'
 import type { ClientConnection, ClientConnectionOptions } from '@odradek/transport'
 import type { ConnectOptions, StandIn, StandInListener } from '@odradek/world'
-import { HeartbeatStandIn } from '../../src/group/heartbeat-stand-in.ts'
+import { BackgroundHeartbeat } from '../../src/group/background-heartbeat.ts'
 import type { Cluster } from '../../src/network/cluster.ts'
 import { scenariosOn } from '../support/application.ts'
 import { ScriptedBrokers, watch } from '../support/scripted-brokers.ts'
@@ -21,8 +21,14 @@ function idleThread(members: Partial<StandIn>): StandIn {
   return { isSending: false, setRoute: async () => {}, connect, ...idle, ...members }
 }
 
-const createStandIn = (cluster: Cluster) =>
-  new HeartbeatStandIn({ cluster, groupId: 'g', maxPollIntervalMs: 1000, response: HeartbeatResponse, onResponse() {} })
+const createHeartbeat = (cluster: Cluster) =>
+  new BackgroundHeartbeat({
+    cluster,
+    groupId: 'g',
+    maxPollIntervalMs: 1000,
+    response: HeartbeatResponse,
+    onResponse() {}
+  })
 
 scenario(
   'the thread follows the address at which the coordinator responds, and checks its name',
@@ -39,11 +45,11 @@ scenario(
       heartbeatThread: { open: () => thread }
     }
     const cluster = application.network({ world, security: { tls: async () => ({}) } })
-    const standIn = createStandIn(cluster)
+    const backgroundHeartbeat = createHeartbeat(cluster)
 
     for (remoteAddress of ['127.0.0.2', '127.0.0.2', '127.0.0.3']) {
       await cluster.call(COORDINATOR, HeartbeatRequest, HeartbeatResponse, {})
-      standIn.update(HeartbeatRequest, {}, 100)
+      backgroundHeartbeat.update(HeartbeatRequest, {}, 100)
       cluster.peekCoordinator('group', 'g')?.close()
       await application.cluster.sleep(100)
     }
@@ -63,10 +69,10 @@ for (const failure of ['cannot start', 'ends', 'gets no route']) {
       return failure === 'cannot start' ? fail() : idleThread({ setRoute: async () => fail() })
     }
     const cluster = application.network({ world: { ...application.wire.world, heartbeatThread: { open } } })
-    const standIn = createStandIn(cluster)
+    const backgroundHeartbeat = createHeartbeat(cluster)
     await cluster.call(COORDINATOR, HeartbeatRequest, HeartbeatResponse, {})
     const updateAndWait = (ms: number) => {
-      standIn.update(HeartbeatRequest, {}, 100)
+      backgroundHeartbeat.update(HeartbeatRequest, {}, 100)
       return application.cluster.sleep(ms)
     }
 
@@ -88,7 +94,7 @@ async function start(t: TestContext, options: object = {}) {
   const thread = new ScriptedThread(brokers)
   const cluster = brokers.cluster(options)
   const responses: unknown[] = []
-  const standIn = new HeartbeatStandIn({
+  const backgroundHeartbeat = new BackgroundHeartbeat({
     cluster,
     groupId: 'g',
     maxPollIntervalMs: 1000,
@@ -98,7 +104,7 @@ async function start(t: TestContext, options: object = {}) {
   /** Resolves to the number of routes and logins so far. */
   const updateAfter = async (ms: number) => {
     await brokers.advance(ms)
-    standIn.update(HeartbeatRequest, {}, 100)
+    backgroundHeartbeat.update(HeartbeatRequest, {}, 100)
     await brokers.advance(0)
     return thread.routes.length
   }
@@ -109,7 +115,7 @@ async function start(t: TestContext, options: object = {}) {
     await world.network.connect({ host, port })
     return partial<ClientConnection>({ authenticatedForMs: 40_000, close: () => keptAtClose.push(thread.keptSockets) })
   }
-  return { brokers, cluster, thread, standIn, responses, keptAtClose, updateAfter }
+  return { brokers, cluster, thread, backgroundHeartbeat, responses, keptAtClose, updateAfter }
 }
 
 test('a login is renewed after a quarter of its lifetime, and when its connection has ended', async (t) => {
@@ -121,9 +127,9 @@ test('a login is renewed after a quarter of its lifetime, and when its connectio
 })
 
 test('a route without a login is renewed after four minutes, and no record waits for it', async (t) => {
-  const { thread, standIn, updateAfter } = await start(t)
-  standIn.update(HeartbeatRequest, {}, 100)
-  assert.equal(standIn.ready, undefined)
+  const { thread, backgroundHeartbeat, updateAfter } = await start(t)
+  backgroundHeartbeat.update(HeartbeatRequest, {}, 100)
+  assert.equal(backgroundHeartbeat.ready, undefined)
   assert.equal(await updateAfter(0), 1)
   assert.equal(thread.allowedUntilMs, 1000)
   thread.listener.onDisconnected()
@@ -137,11 +143,11 @@ for (const [end, options] of [
   ['is closed', TLS]
 ] as const)
   test(`records wait until the first connection of the thread ${end}, and not for later ones`, async (t) => {
-    const { brokers, cluster, thread, standIn, updateAfter } = await start(t, options)
+    const { brokers, cluster, thread, backgroundHeartbeat, updateAfter } = await start(t, options)
     const { promise, resolve, reject } = Promise.withResolvers<void>()
     thread.prepared = promise
     await updateAfter(0)
-    const ready = watch(standIn.ready)
+    const ready = watch(backgroundHeartbeat.ready)
     assert.equal(await updateAfter(2999), 1)
     assert.equal(ready.state, 'pending')
     if (end === 'succeeds') resolve()
@@ -151,15 +157,15 @@ for (const [end, options] of [
     assert.equal(ready.state, 'done')
     thread.prepared = new Promise(() => {})
     await updateAfter(240_000)
-    assert.equal(standIn.ready, undefined)
+    assert.equal(backgroundHeartbeat.ready, undefined)
     assert.equal(thread.isOpen, end !== 'is closed')
   })
 
 test('a thread that is opened again is prepared again, whatever becomes of its earlier preparation', async (t) => {
-  const { brokers, cluster, thread, standIn, updateAfter } = await start(t)
+  const { brokers, cluster, thread, backgroundHeartbeat, updateAfter } = await start(t)
   const [earlier, later] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
   for (const prepared of [undefined, earlier.promise, later.promise]) {
-    standIn.close()
+    backgroundHeartbeat.close()
     assert.deepEqual(getEventListeners(cluster.closing, 'abort'), [])
     thread.prepared = prepared
     await updateAfter(0)

@@ -2,28 +2,28 @@
 // time share one timer.
 import type { TimerHandle, World } from '@odradek/world'
 
-const GRAIN_MS = 10
+const RESOLUTION_MS = 10
 
-export class Alarms {
+export class BackoffTimers {
   readonly #world: World
-  readonly #ring: () => void
+  readonly #onExpiry: () => void
   readonly #timers = new Map<number, TimerHandle>()
 
-  constructor(world: World, ring: () => void) {
+  constructor(world: World, onExpiry: () => void) {
     this.#world = world
-    this.#ring = ring
+    this.#onExpiry = onExpiry
   }
 
   /** Returns the monotonic time at which the backoff ends, in ms. The timer fires shortly afterwards. */
   after(waitMs: number): number {
     const now = this.#world.clock.monotonicMs()
-    const ringAtMs = Math.ceil((now + waitMs + 1) / GRAIN_MS) * GRAIN_MS
-    if (!this.#timers.has(ringAtMs)) {
-      const timer = this.#world.timers.schedule(ringAtMs - now, () => {
-        this.#timers.delete(ringAtMs)
-        this.#ring()
+    const fireAtMs = Math.ceil((now + waitMs + 1) / RESOLUTION_MS) * RESOLUTION_MS
+    if (!this.#timers.has(fireAtMs)) {
+      const timer = this.#world.timers.schedule(fireAtMs - now, () => {
+        this.#timers.delete(fireAtMs)
+        this.#onExpiry()
       })
-      this.#timers.set(ringAtMs, timer)
+      this.#timers.set(fireAtMs, timer)
     }
     return now + waitMs
   }

@@ -21,7 +21,7 @@ export function foreignCallError(): KafkaError {
   })
 }
 
-export class TransactionTurns {
+export class TransactionQueue {
   readonly #cluster: Cluster
   readonly #caller = new AsyncLocalStorage<symbol>()
   /** The function that wakes each queued transaction. */

@@ -10,7 +10,7 @@ import type { Endpoint } from '../network/bootstrap.ts'
 import type { Cluster } from '../network/cluster.ts'
 import { endsWithin } from '../network/retry.ts'
 
-export interface StandInOptions<R> {
+export interface BackgroundHeartbeatOptions<R> {
   readonly cluster: Cluster
   readonly groupId: string
   readonly maxPollIntervalMs: number
@@ -31,8 +31,8 @@ const RETRY_MS = 30_000
 /** The first records wait this long for the first login. */
 const FIRST_LOGIN_MS = 3000
 
-export class HeartbeatStandIn<R> {
-  readonly #options: StandInOptions<R>
+export class BackgroundHeartbeat<R> {
+  readonly #options: BackgroundHeartbeatOptions<R>
   #thread: StandIn | undefined
   #closing = new AbortController()
   #coordinator: Coordinator | undefined
@@ -43,7 +43,7 @@ export class HeartbeatStandIn<R> {
   #isPreparing = false
   #firstPreparation: Promise<unknown> | undefined
 
-  constructor(options: StandInOptions<R>) {
+  constructor(options: BackgroundHeartbeatOptions<R>) {
     this.#options = options
   }
 
