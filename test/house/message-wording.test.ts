@@ -21,6 +21,7 @@ const PATTERNS = [
 
 /** The number of other matching lines that a file may have, and why. */
 const EXCEPTIONS: Readonly<Record<string, readonly [count: number, why: string]>> = {
+  'base/src/topic-partition.ts': [1, 'parses a wire format that the same file writes'],
   'cli/src/commands/kafka-console-share-consumer-options.ts': [
     1,
     "derives one of Apache Kafka's help texts from another"
@@ -28,7 +29,6 @@ const EXCEPTIONS: Readonly<Record<string, readonly [count: number, why: string]>
   'config/src/validators.ts': [1, "parses Apache Kafka's descriptions of validators"],
   'connect/src/herder/secrets.ts': [1, 'redacts passwords'],
   'connect/src/rest/api.ts': [1, 'redacts a value'],
-  'console/src/pages/connect-page.ts': [1, "reads the record's position from a task's trace, which is a stable format"],
   'odradek/src/commands/cluster-events.ts': [1, 'escapes control characters'],
   'operations/src/typed-values.ts': [1, "parses a user's input"],
   'protocol/src/schema.ts': [1, 'tests the name of a protocol message'],

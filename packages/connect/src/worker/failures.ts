@@ -1,6 +1,7 @@
 // Handles records that cannot be converted or transformed: retry, log, dead letter queue, or the end of the task
 // (`errors.*`).
 
+import { formatRecordSuffix } from '@odradek/base'
 import { exactBackoffMs, type World } from '@odradek/world'
 import { ConnectError } from '../connect-error.ts'
 import { RetriableError } from '../connector.ts'
@@ -142,8 +143,7 @@ export class Failures {
     if (this.#isLogged || !this.isTolerant) this.#log(stage, error, record)
     if (record !== undefined) await this.#deadLetters?.send(stage, error, record)
     if (this.isTolerant) return
-    // This suffix is a stable format. A task's status has only a trace, from which the console reads the record.
-    const where = record === undefined ? '' : `, at the record ${record.topic}-${record.partition}@${record.offset}`
+    const where = record === undefined ? '' : formatRecordSuffix(record)
     throw new ToleranceError(`Tolerance exceeded in error handler${where}`, { cause: error })
   }
 

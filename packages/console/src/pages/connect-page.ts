@@ -1,4 +1,5 @@
 // The pages about connectors. The form of a connector comes from the settings of its class.
+import { parseRecordSuffix } from '@odradek/base'
 import {
   type ConnectorRow,
   type ConnectorSetting,
@@ -208,12 +209,12 @@ function failure(trace: string, task?: number): Html {
   const messages = trace
     .split('\nCaused by: ')
     .map((part) => part.split(/\n[ \t]+at /)[0].replace(/^[\w.$]*(Error|Exception): /, ''))
-  const [, topic, partition, offset] = /, at the record ([\w.-]+)-(\d+)@(\d+)$/.exec(messages[0]) ?? []
+  const record = parseRecordSuffix(messages[0])
   // Foreign text: Apache Kafka's wrapper exception adds no information.
   const [cause, ...outer] = messages
     .filter((text, at) => at === messages.length - 1 || !text.startsWith('Tolerance exceeded'))
     .reverse()
   return html`<div class="note error"><strong>${task === undefined ? 'The connector' : `Task ${task}`} has failed:</strong> ${cause}${outer.map((text) => html`<br><small>${text}</small>`)}
-${topic && html`<br>The record is <a href="${rooted(address('topics', topic, 'records', partition, offset))}">offset ${offset} of ${topic}-${partition}</a>.`}
+${record && html`<br>The record is <a href="${rooted(address('topics', record.topic, 'records', record.partition, record.offset))}">offset ${record.offset} of ${record.topic}-${record.partition}</a>.`}
 <details><summary class="hint">Stack trace</summary><pre>${trace}</pre></details></div>`
 }
