@@ -4,37 +4,37 @@
 export interface ClientSettings {
   /** Replicas that must have a record before it counts as sent: all in-sync ones (all), the leader (1), or none (0). Default all. */
   readonly acks?: 'all' | '-1' | '0' | '1' | -1 | 0 | 1
-  /** Whether asking for a topic may create it, where the brokers create topics by themselves. Default true. */
+  /** Whether a metadata request may create a missing topic, if the brokers enable automatic topic creation. Default true. */
   readonly allowAutoCreateTopics?: boolean | 'true' | 'false'
-  /** Whether asking for a topic may create it, where the brokers create topics by themselves. Default true. */
+  /** Whether a metadata request may create a missing topic, if the brokers enable automatic topic creation. Default true. */
   readonly 'allow.auto.create.topics'?: boolean | 'true' | 'false'
   /** Interval of automatic commits, ms. Default 5000. */
   readonly autoCommitIntervalMs?: number | `${number}`
   /** Interval of automatic commits, ms. Default 5000. */
   readonly 'auto.commit.interval.ms'?: number | `${number}`
-  /** Start of a group without a valid committed offset; by_duration:PT1H starts an hour back. Default latest. */
+  /** Where to start without a valid committed offset; by_duration:PT1H starts one hour ago. Default latest. */
   readonly autoOffsetReset?: 'earliest' | 'latest' | 'none' | `by_duration:${string}`
-  /** Start of a group without a valid committed offset; by_duration:PT1H starts an hour back. Default latest. */
+  /** Where to start without a valid committed offset; by_duration:PT1H starts one hour ago. Default latest. */
   readonly 'auto.offset.reset'?: 'earliest' | 'latest' | 'none' | `by_duration:${string}`
-  /** Bytes that the records of one partition are gathered to before they are sent. Default 16384. */
+  /** Target size of a batch of records for one partition, in bytes. Default 16384. */
   readonly batchSize?: number | `${number}`
-  /** Bytes that the records of one partition are gathered to before they are sent. Default 16384. */
+  /** Target size of a batch of records for one partition, in bytes. Default 16384. */
   readonly 'batch.size'?: number | `${number}`
-  /** Addresses of controllers, for the calls of an admin that controllers serve. */
+  /** Controller addresses, for admin calls that controllers handle directly. */
   readonly bootstrapControllers?: string | readonly string[]
-  /** Addresses of controllers, for the calls of an admin that controllers serve. */
+  /** Controller addresses, for admin calls that controllers handle directly. */
   readonly 'bootstrap.controllers'?: string | readonly string[]
-  /** How long a new client waits for a name in bootstrap.servers to get an address. Later calls fail with NO_RESOLVABLE_BOOTSTRAP. Default 0. */
+  /** How long a new client waits for a name in bootstrap.servers to resolve. Later calls fail with NO_RESOLVABLE_BOOTSTRAP. Default 0. */
   readonly bootstrapResolveTimeoutMs?: number | `${number}`
-  /** How long a new client waits for a name in bootstrap.servers to get an address. Later calls fail with NO_RESOLVABLE_BOOTSTRAP. Default 0. */
+  /** How long a new client waits for a name in bootstrap.servers to resolve. Later calls fail with NO_RESOLVABLE_BOOTSTRAP. Default 0. */
   readonly 'bootstrap.resolve.timeout.ms'?: number | `${number}`
   /** Addresses of some brokers, host:port; the others are found through them. */
   readonly bootstrapServers?: string | readonly string[]
   /** Addresses of some brokers, host:port; the others are found through them. */
   readonly 'bootstrap.servers'?: string | readonly string[]
-  /** Bytes of records that may wait to be sent; a send that finds no room waits for up to max.block.ms. Default 33554432. */
+  /** Maximum bytes of buffered records. When the buffer is full, a send waits for up to max.block.ms. Default 33554432. */
   readonly bufferMemory?: number | `${number}`
-  /** Bytes of records that may wait to be sent; a send that finds no room waits for up to max.block.ms. Default 33554432. */
+  /** Maximum bytes of buffered records. When the buffer is full, a send waits for up to max.block.ms. Default 33554432. */
   readonly 'buffer.memory'?: number | `${number}`
   /** Whether the checksums of fetched records are verified. Default true. */
   readonly checkCrcs?: boolean | 'true' | 'false'
@@ -100,33 +100,33 @@ export interface ClientSettings {
   readonly excludeInternalTopics?: boolean | 'true' | 'false'
   /** Whether a subscription by pattern excludes internal topics. Default true. */
   readonly 'exclude.internal.topics'?: boolean | 'true' | 'false'
-  /** Most bytes of one response to a fetch. Default 52428800. */
+  /** Maximum bytes of one response to a fetch. Default 52428800. */
   readonly fetchMaxBytes?: number | `${number}`
-  /** Most bytes of one response to a fetch. Default 52428800. */
+  /** Maximum bytes of one response to a fetch. Default 52428800. */
   readonly 'fetch.max.bytes'?: number | `${number}`
   /** How long a broker waits for fetch.min.bytes, ms. Default 500. */
   readonly fetchMaxWaitMs?: number | `${number}`
   /** How long a broker waits for fetch.min.bytes, ms. Default 500. */
   readonly 'fetch.max.wait.ms'?: number | `${number}`
-  /** Bytes that a broker gathers before it answers a fetch. Default 1. */
+  /** Minimum bytes that a broker accumulates before it responds to a fetch. Default 1. */
   readonly fetchMinBytes?: number | `${number}`
-  /** Bytes that a broker gathers before it answers a fetch. Default 1. */
+  /** Minimum bytes that a broker accumulates before it responds to a fetch. Default 1. */
   readonly 'fetch.min.bytes'?: number | `${number}`
   /** Name of the group: its members share the partitions of their topics. */
   readonly groupId?: string | null
   /** Name of the group: its members share the partitions of their topics. */
   readonly 'group.id'?: string | null
-  /** Name of a static member: its partitions wait for it while it restarts. */
+  /** Id of a static member, which keeps its partitions across a restart within its session timeout. */
   readonly groupInstanceId?: string | null
-  /** Name of a static member: its partitions wait for it while it restarts. */
+  /** Id of a static member, which keeps its partitions across a restart within its session timeout. */
   readonly 'group.instance.id'?: string | null
   /** Assignment of partitions by the brokers (consumer, KIP-848) or by the members (classic). Default: consumer if the brokers support it. */
   readonly groupProtocol?: 'consumer' | 'classic' | 'CONSUMER' | 'CLASSIC'
   /** Assignment of partitions by the brokers (consumer, KIP-848) or by the members (classic). Default: consumer if the brokers support it. */
   readonly 'group.protocol'?: 'consumer' | 'classic' | 'CONSUMER' | 'CLASSIC'
-  /** Assignor of the brokers, for the consumer protocol. */
+  /** Server-side assignor, for the consumer protocol. */
   readonly groupRemoteAssignor?: 'uniform' | 'range' | (string & {}) | null
-  /** Assignor of the brokers, for the consumer protocol. */
+  /** Server-side assignor, for the consumer protocol. */
   readonly 'group.remote.assignor'?: 'uniform' | 'range' | (string & {}) | null
   /** Interval of the heartbeats of a member of a classic group, ms. Default 3000. */
   readonly heartbeatIntervalMs?: number | `${number}`
@@ -144,13 +144,13 @@ export interface ClientSettings {
   readonly isolationLevel?: 'read_committed' | 'read_uncommitted' | 'READ_COMMITTED' | 'READ_UNCOMMITTED'
   /** Whether records of open and aborted transactions are read. Default read_uncommitted. */
   readonly 'isolation.level'?: 'read_committed' | 'read_uncommitted' | 'READ_COMMITTED' | 'READ_UNCOMMITTED'
-  /** Turns the bytes of keys into values, for topics that are given by name. */
+  /** Key deserializer for untyped topics. */
   readonly keyDeserializer?: string
-  /** Turns the bytes of keys into values, for topics that are given by name. */
+  /** Key deserializer for untyped topics. */
   readonly 'key.deserializer'?: string
-  /** Turns keys into bytes, for topics that are given by name. */
+  /** Key serializer for untyped topics. */
   readonly keySerializer?: string
-  /** Turns keys into bytes, for topics that are given by name. */
+  /** Key serializer for untyped topics. */
   readonly 'key.serializer'?: string
   /** How long a batch waits for more records before it is sent, ms. Unless this is set, it waits only while a request is in flight. Default 5. */
   readonly lingerMs?: number | `${number}`
@@ -160,25 +160,25 @@ export interface ClientSettings {
   readonly maxBlockMs?: number | `${number}`
   /** How long a send may wait for its topic or for memory, ms. Default 60000. */
   readonly 'max.block.ms'?: number | `${number}`
-  /** Most produce requests in flight to one broker. Default 5. */
+  /** Maximum number of produce requests in flight to one broker. Default 5. */
   readonly maxInFlightRequestsPerConnection?: number | `${number}`
-  /** Most produce requests in flight to one broker. Default 5. */
+  /** Maximum number of produce requests in flight to one broker. Default 5. */
   readonly 'max.in.flight.requests.per.connection'?: number | `${number}`
-  /** Most bytes of one partition in a response to a fetch. Default 1048576. */
+  /** Maximum bytes of one partition in a response to a fetch. Default 1048576. */
   readonly maxPartitionFetchBytes?: number | `${number}`
-  /** Most bytes of one partition in a response to a fetch. Default 1048576. */
+  /** Maximum bytes of one partition in a response to a fetch. Default 1048576. */
   readonly 'max.partition.fetch.bytes'?: number | `${number}`
-  /** Longest time between polls before a consumer loses its partitions, ms. Default 300000. */
+  /** Maximum time between polls before a consumer loses its partitions, ms. Default 300000. */
   readonly maxPollIntervalMs?: number | `${number}`
-  /** Longest time between polls before a consumer loses its partitions, ms. Default 300000. */
+  /** Maximum time between polls before a consumer loses its partitions, ms. Default 300000. */
   readonly 'max.poll.interval.ms'?: number | `${number}`
-  /** Most records that one poll returns. Default 500. */
+  /** Maximum number of records that one poll returns. Default 500. */
   readonly maxPollRecords?: number | `${number}`
-  /** Most records that one poll returns. Default 500. */
+  /** Maximum number of records that one poll returns. Default 500. */
   readonly 'max.poll.records'?: number | `${number}`
-  /** Most bytes of one request, and so of one record. Default 1048576. */
+  /** Maximum bytes of one request, and so of one record. Default 1048576. */
   readonly maxRequestSize?: number | `${number}`
-  /** Most bytes of one request, and so of one record. Default 1048576. */
+  /** Maximum bytes of one request, and so of one record. Default 1048576. */
   readonly 'max.request.size'?: number | `${number}`
   /** Whether a connection is refused when it reaches another broker or cluster than the metadata names. Needs Kafka 4.4 or Odradek, and rebootstrap. Default true. */
   readonly metadataClusterCheckEnable?: boolean | 'true' | 'false'
@@ -196,9 +196,9 @@ export interface ClientSettings {
   readonly metadataRecoveryRebootstrapTriggerMs?: number | `${number}`
   /** Time without a response after which the client returns to bootstrap.servers, ms. Default 300000. */
   readonly 'metadata.recovery.rebootstrap.trigger.ms'?: number | `${number}`
-  /** Whether the client returns to bootstrap.servers when no known broker answers. Default rebootstrap. */
+  /** Whether the client returns to bootstrap.servers when no known broker responds. Default rebootstrap. */
   readonly metadataRecoveryStrategy?: 'rebootstrap' | 'none' | 'REBOOTSTRAP' | 'NONE'
-  /** Whether the client returns to bootstrap.servers when no known broker answers. Default rebootstrap. */
+  /** Whether the client returns to bootstrap.servers when no known broker responds. Default rebootstrap. */
   readonly 'metadata.recovery.strategy'?: 'rebootstrap' | 'none' | 'REBOOTSTRAP' | 'NONE'
   /** Refused with custom classes: read metrics() of the client. */
   readonly metricReporters?: string | readonly string[]
@@ -244,27 +244,27 @@ export interface ClientSettings {
   readonly receiveBufferBytes?: number | `${number}`
   /** Receive buffer of sockets, on Linux. Default, and with -1: the system adapts it. */
   readonly 'receive.buffer.bytes'?: number | `${number}`
-  /** Longest pause before reconnecting to a broker, ms. Default 1000. */
+  /** Maximum backoff before reconnecting to a broker, ms. Default 1000. */
   readonly reconnectBackoffMaxMs?: number | `${number}`
-  /** Longest pause before reconnecting to a broker, ms. Default 1000. */
+  /** Maximum backoff before reconnecting to a broker, ms. Default 1000. */
   readonly 'reconnect.backoff.max.ms'?: number | `${number}`
-  /** Pause before reconnecting to a broker, ms; doubled with each failure. Default 50. */
+  /** Initial backoff before reconnecting to a broker, ms; doubled with each failure. Default 50. */
   readonly reconnectBackoffMs?: number | `${number}`
-  /** Pause before reconnecting to a broker, ms; doubled with each failure. Default 50. */
+  /** Initial backoff before reconnecting to a broker, ms; doubled with each failure. Default 50. */
   readonly 'reconnect.backoff.ms'?: number | `${number}`
-  /** How long a broker may take to answer one request, ms. Default 30000. */
+  /** How long a broker may take to respond to one request, ms. Default 30000. */
   readonly requestTimeoutMs?: number | `${number}`
-  /** How long a broker may take to answer one request, ms. Default 30000. */
+  /** How long a broker may take to respond to one request, ms. Default 30000. */
   readonly 'request.timeout.ms'?: number | `${number}`
   /** Maximum number of retries. Keep the default: timeouts bound the retries. Default 2147483647. */
   readonly retries?: number | `${number}`
-  /** Longest pause before a retry, ms. Default 1000. */
+  /** Maximum backoff before a retry, ms. Default 1000. */
   readonly retryBackoffMaxMs?: number | `${number}`
-  /** Longest pause before a retry, ms. Default 1000. */
+  /** Maximum backoff before a retry, ms. Default 1000. */
   readonly 'retry.backoff.max.ms'?: number | `${number}`
-  /** Pause before a retry, ms; doubled with each failure. Default 100. */
+  /** Initial backoff before a retry, ms; doubled with each failure. Default 100. */
   readonly retryBackoffMs?: number | `${number}`
-  /** Pause before a retry, ms; doubled with each failure. Default 100. */
+  /** Initial backoff before a retry, ms; doubled with each failure. Default 100. */
   readonly 'retry.backoff.ms'?: number | `${number}`
   /** Refused: it names a Java class. */
   readonly saslClientCallbackHandlerClass?: string | null
@@ -278,9 +278,9 @@ export interface ClientSettings {
   readonly saslKerberosKinitCmd?: string
   /** Without effect: the Kerberos library renews a ticket cache itself. */
   readonly 'sasl.kerberos.kinit.cmd'?: string
-  /** Shortest time between two Kerberos logins while the ticket lasts. Default 60000. */
+  /** Minimum time between two Kerberos logins while the ticket lasts. Default 60000. */
   readonly saslKerberosMinTimeBeforeRelogin?: number | `${number}`
-  /** Shortest time between two Kerberos logins while the ticket lasts. Default 60000. */
+  /** Minimum time between two Kerberos logins while the ticket lasts. Default 60000. */
   readonly 'sasl.kerberos.min.time.before.relogin'?: number | `${number}`
   /** First part of the brokers' Kerberos principals, often kafka. */
   readonly saslKerberosServiceName?: string | null
@@ -290,9 +290,9 @@ export interface ClientSettings {
   readonly saslKerberosTicketRenewJitter?: number | `${number}`
   /** Random part of the time until a Kerberos ticket is renewed. Default 0.05. */
   readonly 'sasl.kerberos.ticket.renew.jitter'?: number | `${number}`
-  /** Share of a Kerberos ticket's life after which it is renewed. Default 0.8. */
+  /** Fraction of a Kerberos ticket's lifetime after which it is renewed. Default 0.8. */
   readonly saslKerberosTicketRenewWindowFactor?: number | `${number}`
-  /** Share of a Kerberos ticket's life after which it is renewed. Default 0.8. */
+  /** Fraction of a Kerberos ticket's lifetime after which it is renewed. Default 0.8. */
   readonly 'sasl.kerberos.ticket.renew.window.factor'?: number | `${number}`
   /** Source of tokens, by the name of a Kafka class; `sasl` accepts a function. */
   readonly saslLoginCallbackHandlerClass?: string | null
@@ -310,13 +310,13 @@ export interface ClientSettings {
   readonly saslLoginReadTimeoutMs?: number | `${number}` | null
   /** How long the token endpoint may take to respond, ms. */
   readonly 'sasl.login.read.timeout.ms'?: number | `${number}` | null
-  /** Shortest time between the renewal of a token and its end, s. Default 300. */
+  /** Minimum time between the renewal of a token and its expiry, s. Default 300. */
   readonly saslLoginRefreshBufferSeconds?: number | `${number}`
-  /** Shortest time between the renewal of a token and its end, s. Default 300. */
+  /** Minimum time between the renewal of a token and its expiry, s. Default 300. */
   readonly 'sasl.login.refresh.buffer.seconds'?: number | `${number}`
-  /** Shortest time between two renewals of a token, s. Default 60. */
+  /** Minimum time between two renewals of a token, s. Default 60. */
   readonly saslLoginRefreshMinPeriodSeconds?: number | `${number}`
-  /** Shortest time between two renewals of a token, s. Default 60. */
+  /** Minimum time between two renewals of a token, s. Default 60. */
   readonly 'sasl.login.refresh.min.period.seconds'?: number | `${number}`
   /** Fraction of the lifetime of a token after which it is renewed. Default 0.8. */
   readonly saslLoginRefreshWindowFactor?: number | `${number}`
@@ -326,13 +326,13 @@ export interface ClientSettings {
   readonly saslLoginRefreshWindowJitter?: number | `${number}`
   /** Random variation of the renewal time, as a fraction of the lifetime. Default 0.05. */
   readonly 'sasl.login.refresh.window.jitter'?: number | `${number}`
-  /** Longest pause before a token is requested again, ms. Default 10000. */
+  /** Maximum backoff before a token is requested again, ms. Default 10000. */
   readonly saslLoginRetryBackoffMaxMs?: number | `${number}`
-  /** Longest pause before a token is requested again, ms. Default 10000. */
+  /** Maximum backoff before a token is requested again, ms. Default 10000. */
   readonly 'sasl.login.retry.backoff.max.ms'?: number | `${number}`
-  /** Pause before a token is requested again, ms. Default 100. */
+  /** Initial backoff before a token is requested again, ms. Default 100. */
   readonly saslLoginRetryBackoffMs?: number | `${number}`
-  /** Pause before a token is requested again, ms. Default 100. */
+  /** Initial backoff before a token is requested again, ms. Default 100. */
   readonly 'sasl.login.retry.backoff.ms'?: number | `${number}`
   /** SASL mechanism of this client. Default GSSAPI. */
   readonly saslMechanism?: 'PLAIN' | 'SCRAM-SHA-256' | 'SCRAM-SHA-512' | 'OAUTHBEARER' | (string & {})
@@ -478,9 +478,9 @@ export interface ClientSettings {
   readonly shareAcquireMode?: 'batch_optimized' | 'record_limit' | 'BATCH_OPTIMIZED' | 'RECORD_LIMIT'
   /** Whether max.poll.records is a strict limit, or whole batches are acquired. Default BATCH_OPTIMIZED. */
   readonly 'share.acquire.mode'?: 'batch_optimized' | 'record_limit' | 'BATCH_OPTIMIZED' | 'RECORD_LIMIT'
-  /** Longest time that a connection may take to open, ms. Default 30000. */
+  /** Maximum time that a connection may take to open, ms. Default 30000. */
   readonly socketConnectionSetupTimeoutMaxMs?: number | `${number}`
-  /** Longest time that a connection may take to open, ms. Default 30000. */
+  /** Maximum time that a connection may take to open, ms. Default 30000. */
   readonly 'socket.connection.setup.timeout.max.ms'?: number | `${number}`
   /** How long a connection may take to open, ms; doubled with each failure. Default 10000. */
   readonly socketConnectionSetupTimeoutMs?: number | `${number}`
@@ -522,17 +522,17 @@ export interface ClientSettings {
   readonly sslKeystoreLocation?: string | null
   /** File with the key and certificate of this client. */
   readonly 'ssl.keystore.location'?: string | null
-  /** Password of that file. */
+  /** Password of the keystore file. */
   readonly sslKeystorePassword?: string | null
-  /** Password of that file. */
+  /** Password of the keystore file. */
   readonly 'ssl.keystore.password'?: string | null
-  /** Format of that file. Default JKS. */
+  /** Format of the keystore file. Default JKS. */
   readonly sslKeystoreType?: 'PEM' | 'PKCS12' | 'JKS' | (string & {})
-  /** Format of that file. Default JKS. */
+  /** Format of the keystore file. Default JKS. */
   readonly 'ssl.keystore.type'?: 'PEM' | 'PKCS12' | 'JKS' | (string & {})
-  /** Without effect: ssl.enabled.protocols chooses. */
+  /** Highest TLS version. TLSv1.2 disables TLS 1.3, provided that ssl.enabled.protocols includes TLSv1.2. Default TLSv1.3. */
   readonly sslProtocol?: string
-  /** Without effect: ssl.enabled.protocols chooses. */
+  /** Highest TLS version. TLSv1.2 disables TLS 1.3, provided that ssl.enabled.protocols includes TLSv1.2. Default TLSv1.3. */
   readonly 'ssl.protocol'?: string
   /** Without effect: it configures Java. */
   readonly sslProvider?: string | null
@@ -542,9 +542,9 @@ export interface ClientSettings {
   readonly sslSecureRandomImplementation?: string | null
   /** Without effect: it configures Java. */
   readonly 'ssl.secure.random.implementation'?: string | null
-  /** Without effect: it configures Java. */
+  /** Only the standard PKIX and X509 algorithms are accepted, because Node verifies certificates. Default PKIX. */
   readonly sslTrustmanagerAlgorithm?: string
-  /** Without effect: it configures Java. */
+  /** Only the standard PKIX and X509 algorithms are accepted, because Node verifies certificates. Default PKIX. */
   readonly 'ssl.trustmanager.algorithm'?: string
   /** Certificates that are trusted, as PEM. */
   readonly sslTruststoreCertificates?: string | null
@@ -554,13 +554,13 @@ export interface ClientSettings {
   readonly sslTruststoreLocation?: string | null
   /** File with the certificates that are trusted. Default: those of Node. */
   readonly 'ssl.truststore.location'?: string | null
-  /** Password of that file. */
+  /** Password of the truststore file. */
   readonly sslTruststorePassword?: string | null
-  /** Password of that file. */
+  /** Password of the truststore file. */
   readonly 'ssl.truststore.password'?: string | null
-  /** Format of that file. Default JKS. */
+  /** Format of the truststore file. Default JKS. */
   readonly sslTruststoreType?: 'PEM' | 'PKCS12' | 'JKS' | (string & {})
-  /** Format of that file. Default JKS. */
+  /** Format of the truststore file. Default JKS. */
   readonly 'ssl.truststore.type'?: 'PEM' | 'PKCS12' | 'JKS' | (string & {})
   /** Time after which the coordinator aborts an open transaction, ms. Default 60000. */
   readonly transactionTimeoutMs?: number | `${number}`
@@ -574,13 +574,13 @@ export interface ClientSettings {
   readonly transactionalId?: string | null
   /** Makes the producer transactional; a new producer with the same id aborts the open transaction of the previous one. */
   readonly 'transactional.id'?: string | null
-  /** Turns the bytes of values into values, for topics that are given by name. */
+  /** Value deserializer for untyped topics. */
   readonly valueDeserializer?: string
-  /** Turns the bytes of values into values, for topics that are given by name. */
+  /** Value deserializer for untyped topics. */
   readonly 'value.deserializer'?: string
-  /** Turns values into bytes, for topics that are given by name. */
+  /** Value serializer for untyped topics. */
   readonly valueSerializer?: string
-  /** Turns values into bytes, for topics that are given by name. */
+  /** Value serializer for untyped topics. */
   readonly 'value.serializer'?: string
 }
 
@@ -644,11 +644,11 @@ export interface TopicConfigs {
   readonly 'min.compaction.lag.ms'?: number | string
   /** Replicas that must be in sync for a write with acks=all. Default 1. */
   readonly 'min.insync.replicas'?: number | string
-  /** Records with a header deliverAt (milliseconds since 1970) reach consumers at that time. Such a topic cannot be compacted. Default false. */
+  /** Enables delayed delivery: a record with a deliverAt header (milliseconds since the Unix epoch) reaches consumers at that time. The topic cannot be compacted. Default false. */
   readonly 'odradek.deliver.at.enable'?: boolean | string
-  /** id: the same as confluent.key.schema.validation; decode: the key must also decode by that schema. Default none. */
+  /** id: the same as confluent.key.schema.validation; decode: the key must also decode with that schema. Default none. */
   readonly 'odradek.key.schema.validation'?: 'none' | 'id' | 'decode' | (string & {})
-  /** id: the same as confluent.value.schema.validation; decode: the value must also decode by that schema. Default none. */
+  /** id: the same as confluent.value.schema.validation; decode: the value must also decode with that schema. Default none. */
   readonly 'odradek.value.schema.validation'?: 'none' | 'id' | 'decode' | (string & {})
   /** Reserve the whole size of a new segment on disk. Default false. */
   readonly preallocate?: boolean | string
