@@ -2,7 +2,7 @@
 // them, so duplicates and compaction cannot hide a change.
 //
 //   odradek.generation   loading:1767225600000 or complete:1767225600000
-//   odradek.columns      v2:[[1,"id"],[3,"paid",INITIAL_VALUE]]
+//   odradek.columns      v2@16742:[[1,"id"],[3,"paid",INITIAL_VALUE]]
 //
 // Both values start with a letter, so that every header converter treats them as strings.
 
@@ -35,6 +35,8 @@ export interface ShapeColumn {
 export interface Shape {
   /** Grows with each change within a generation. */
   readonly version: number
+  /** The source table's OID. Column numbers are comparable across generations only for the same table. */
+  readonly tableId?: number | undefined
   readonly columns: readonly ShapeColumn[]
 }
 
@@ -51,9 +53,10 @@ export function generationHeader({ id, isComplete }: Generation): ConnectHeader 
   return { name: GENERATION_HEADER, schema: { type: 'STRING' }, value: `${isComplete ? 'complete' : 'loading'}:${id}` }
 }
 
-export function columnsHeader({ version, columns }: Shape): ConnectHeader {
+export function columnsHeader({ version, tableId, columns }: Shape): ConnectHeader {
   const entries = columns.map(({ number, name, initial }) => (initial ? [number, name, initial] : [number, name]))
-  return { name: COLUMNS_HEADER, schema: { type: 'STRING' }, value: `v${version}:${JSON.stringify(entries)}` }
+  const table = tableId === undefined ? '' : `@${tableId}`
+  return { name: COLUMNS_HEADER, schema: { type: 'STRING' }, value: `v${version}${table}:${JSON.stringify(entries)}` }
 }
 
 /** Throws a DataError for a malformed header. */
@@ -108,7 +111,7 @@ function unwrap(value: unknown, name: string): string {
 }
 
 function parseShape(text: string): Shape {
-  const [, version, json = ''] = /^v(\d+):(.*)$/s.exec(text) ?? []
+  const [, version, tableId, json = ''] = /^v(\d+)(?:@(\d+))?:(.*)$/s.exec(text) ?? []
   const entries = parseJson(json, COLUMNS_HEADER)
   if (!Array.isArray(entries)) throw malformed(COLUMNS_HEADER)
 
@@ -117,7 +120,7 @@ function parseShape(text: string): Shape {
     if (typeof number !== 'number' || typeof name !== 'string') throw malformed(COLUMNS_HEADER)
     return typeof initial === 'string' ? { number, name, initial } : { number, name }
   })
-  return { version: Number(version), columns }
+  return { version: Number(version), ...(tableId !== undefined && { tableId: Number(tableId) }), columns }
 }
 
 function parseJson(text: string, name: string): unknown {

@@ -29,5 +29,5 @@ export function diffShapes({ current, next }: { current: Shape; next: Shape }): 
 export function restrictShape(shape: Shape, fields: readonly string[]): Shape {
   const present = new Set(fields)
   const columns = shape.columns.filter(({ name }) => present.has(name))
-  return columns.length === shape.columns.length ? shape : { version: shape.version, columns }
+  return columns.length === shape.columns.length ? shape : { ...shape, columns }
 }
