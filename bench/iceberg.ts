@@ -116,7 +116,7 @@ const markdown = [
   `# The Iceberg sink, ${new Date().toISOString().slice(0, 10)}`,
   '',
   `${cpus().length} cores (${cpus()[0].model.trim()}), Node ${process.versions.node}; medians of ${values.rounds} rounds after ${WARMING_ROUNDS} for warming${values.quick ? '; QUICK run, not for claims' : ''}.`,
-  `A round has ${RECORDS} JSON records of ${recordBytes} bytes. One task commits every 3 seconds, without upkeep. Table partitions: ${values.partitions}.`,
+  `A round has ${RECORDS} JSON records of ${recordBytes} bytes. One task commits every 3 seconds, without maintenance. Table partitions: ${values.partitions}.`,
   '',
   "| figure | Apache's sink | Odradek | ratio |",
   '|---|---|---|---|',

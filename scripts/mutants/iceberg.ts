@@ -38,27 +38,27 @@ export const icebergMutants: MutantsBySimulation = {
       file: 'packages/connectors/src/iceberg/table/snapshots.ts',
       edits: [['replaces?.sequence ?? sequence', 'sequence']],
       killedBy: {
-        file: 'test/iceberg/upkeep.sim.ts',
+        file: 'test/iceberg/maintenance.sim.ts',
         title: 'an update that is committed during a merge still replaces its row'
       }
     },
     {
       name: 'iceberg: two tasks merge the same files',
       breaks: 'I1',
-      file: 'packages/connectors/src/iceberg/upkeep/merge.ts',
+      file: 'packages/connectors/src/iceberg/maintenance/merge.ts',
       edits: [['!hasAll || ', '']],
       killedBy: {
-        file: 'test/iceberg/upkeep.sim.ts',
+        file: 'test/iceberg/maintenance.sim.ts',
         title: 'a merge that another has overtaken doubles no row, leaves no file, and begins again'
       }
     },
     {
       name: 'iceberg: new position deletes replace the earlier ones',
       breaks: 'I1',
-      file: 'packages/connectors/src/iceberg/upkeep/merge.ts',
+      file: 'packages/connectors/src/iceberg/maintenance/merge.ts',
       edits: [['await rows.readPositions(file)', 'await rows.readPositions({ ...file, file_path: "" })']],
       killedBy: {
-        file: 'test/iceberg/upkeep.sim.ts',
+        file: 'test/iceberg/maintenance.sim.ts',
         title: 'a file gets one file of position deletes, and is written again only when 30 percent of it are deleted'
       }
     },
@@ -95,10 +95,10 @@ export const icebergMutants: MutantsBySimulation = {
     {
       name: 'iceberg: expiry removes files that are in use',
       breaks: 'I2',
-      file: 'packages/connectors/src/iceberg/upkeep/expiry.ts',
+      file: 'packages/connectors/src/iceberg/maintenance/expiry.ts',
       edits: [['files.size > 0', 'false']],
       killedBy: {
-        file: 'test/iceberg/upkeep.sim.ts',
+        file: 'test/iceberg/maintenance.sim.ts',
         title: "expiry keeps a file that has moved to another manifest, and another writer's file that no snapshot uses"
       }
     }

@@ -158,14 +158,14 @@ test('a task that is closed removes the files that it has not committed', async 
   assert.deepEqual([...task.lake.objects.keys()], before)
 })
 
-test('upkeep reports a refusal of any one request, and loses no row', async () => {
+test('maintenance reports a refusal of any one request, and loses no row', async () => {
   for (let step = 0, left = -1; left < 0; step++) {
     const task = await open({ ...UPSERTS, 'iceberg.upkeep.snapshots': '1' })
     await task.commit({ id: 0, n: 0 }, { id: 1, n: 0 })
     await task.commit({ id: 0, n: 1 })
     left = step
     task.intercept = () => (left-- === 0 ? reply(400) : undefined)
-    const [{ status }] = await Promise.allSettled([task.sink.upkeep.run('db.t')])
+    const [{ status }] = await Promise.allSettled([task.sink.maintenance.run('db.t')])
     assert.equal(status, left < 0 ? 'rejected' : 'fulfilled', `request ${step}`)
     assert.deepEqual(await task.rows(), [
       { id: 0, n: 1 },
@@ -174,10 +174,10 @@ test('upkeep reports a refusal of any one request, and loses no row', async () =
   }
 })
 
-test('upkeep removes no file where a setting or a property forbids it', async () => {
+test('maintenance removes no file where a setting or a property forbids it', async () => {
   for (const [name, value] of [
-    ['upkeep.tables', 'all'],
-    ['upkeep.tables', 'none'],
+    ['maintenance.tables', 'all'],
+    ['maintenance.tables', 'none'],
     ['tables.auto-create-props.odradek.created', 'false'],
     ['tables.auto-create-props.gc.enabled', 'FALSE'],
     ['tables.auto-create-props.history.expire.min-snapshots-to-keep', '2'],
@@ -186,7 +186,7 @@ test('upkeep removes no file where a setting or a property forbids it', async ()
     const task = await open({ [`iceberg.${name}`]: value, 'iceberg.upkeep.snapshots': '1' })
     for (const id of [0, 1]) await task.commit({ id })
     const before = task.lake.objects.size
-    await task.sink.upkeep.run('db.t')
+    await task.sink.maintenance.run('db.t')
     assert.equal(task.lake.objects.size < before, value === 'all', name)
   }
 })

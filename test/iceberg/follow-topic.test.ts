@@ -179,7 +179,7 @@ test('a table of upserts is announced without delete files, and takes no plain r
   await assert.rejects(topic.follow(), /add --upsert/)
 })
 
-test('upkeep that fails is reported, and the command still announces its table', async () => {
+test('maintenance that fails is reported, and the command still announces its table', async () => {
   const topic = new Topic(rows(0))
   await topic.follow()
   topic.logs[0].push(...rows(1))
@@ -192,7 +192,7 @@ test('upkeep that fails is reported, and the command still announces its table',
       [1, 2]
     ]
   )
-  assert.match(topic.warnings.join(), /upkeep of db.t has failed.*old snapshots/)
+  assert.match(topic.warnings.join(), /maintenance of db.t has failed.*old snapshots/)
 })
 
 test('a command without a catalog holds its lease while it reads, and gives it up after a failure', async () => {

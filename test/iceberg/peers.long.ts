@@ -61,7 +61,7 @@ async function live({ uri, env, readers }: Peer, namespace: string): Promise<str
   const producer = kafka.producer()
   const warnings: string[] = []
   const run = async (table: string, ...options: string[]) => {
-    const settings = ['upkeep.snapshots=2', 'tables.auto-create-props.write.metadata.previous-versions-max=3']
+    const settings = ['maintenance.snapshots=2', 'tables.auto-create-props.write.metadata.previous-versions-max=3']
     const args = [
       'table',
       't',

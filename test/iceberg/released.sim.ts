@@ -25,11 +25,11 @@ async function openReleased() {
 
 const row = (id: number, body: string) => ({ id, opens: id, price: [1, Buffer.of(id)], token: TOKEN, at: 1e6, body })
 
-test('its rows stay through new records and upkeep, and its times and decimals keep their form', async () => {
+test('its rows stay through new records and maintenance, and its times and decimals keep their form', async () => {
   const task = await openReleased()
   await task.write(...EARLIER.flat(), change(1, '__debezium_unavailable_value'), change(4, 'd'))
   await task.commit()
-  await task.upkeep()
+  await task.maintenance()
 
   assert.deepEqual(await task.lake.rows(), [row(1, 'long'), row(2, 'updated'), row(4, 'd')])
   assert.deepEqual(
@@ -47,7 +47,7 @@ test('its column of microseconds takes no milliseconds later', async () => {
   assert.deepEqual({ ids: await task.lake.ids(), rejected: task.rejected }, { ids: [1, 2, 4], rejected: [6] })
 })
 
-test('upkeep leaves no delete files in it, until a setting has allowed them', async () => {
+test('maintenance leaves no delete files in it, until a setting has allowed them', async () => {
   const { lake, commit, write } = await openReleased()
   const history = [...EARLIER.flat(), ...Array.from({ length: 20 }, (_, at) => change(10 + at, 'new'))]
   await write(...history)
@@ -58,7 +58,7 @@ test('upkeep leaves no delete files in it, until a setting has allowed them', as
     history.push(change(id, null))
     await task.write(...history)
     await task.commit()
-    await task.upkeep()
+    await task.maintenance()
     assert.ok(!(await lake.ids()).includes(id))
     return (await lake.files()).some(({ content }) => content !== 0)
   }

@@ -140,10 +140,10 @@ test('keys that cannot be renewed make the task wait', async (t) => {
 })
 
 test('no file is removed where the catalog forbids deletes, and a bucket at an IP address is in the path', async () => {
-  const { lake, commit, upkeep } = await new VirtualLake().open({ 'iceberg.upkeep.snapshots': '1' })
+  const { lake, commit, maintenance } = await new VirtualLake().open({ 'iceberg.upkeep.snapshots': '1' })
   lake.vended = { config: { 's3.delete-enabled': 'false', 's3.path-style-access': 'false' } }
   for (const id of [0, 1]) await commit({ id })
-  await upkeep()
+  await maintenance()
   assert.deepEqual([lake.metadata.snapshots.length, await lake.ids()], [1, [0, 1]])
   assert.ok(lake.requests.every(({ method }) => method !== 'DELETE'))
 })

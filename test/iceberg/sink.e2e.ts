@@ -206,7 +206,7 @@ test('upserts follow tombstones, moved rows, changed keys and omitted values', a
   await task.commit(change('u', { id: 3, text: UNCHANGED }))
   assert.deepEqual(await task.rows(), expected)
   assert.match(task.rejected.join(), /offset 9: Field text is omitted/)
-  await task.sink.upkeep.run('db.t')
+  await task.sink.maintenance.run('db.t')
   assert.deepEqual([await task.rows(), (await task.files()).map(({ content }) => content)], [expected, [0, 0]])
 })
 
@@ -219,7 +219,7 @@ test('a truncate empties the table, unless several partitions leave its order op
   }
 })
 
-test("upkeep merges small files and removes its old ones, but neither a tag's nor another writer's", async () => {
+test("maintenance merges small files and removes its old ones, but neither a tag's nor another writer's", async () => {
   const task = await open({ ...UPSERTS, 'iceberg.upkeep.snapshots': '1' })
   await task.commit({ id: 0 })
   const [table, [own], { objects }] = [await task.table(), await task.files(), task.lake]
@@ -228,13 +228,13 @@ test("upkeep merges small files and removes its old ones, but neither a tag's no
   await table.files.write(foreign, await table.files.read(own.file_path))
   await commitSnapshot(table, { branch: 'main', added: [{ ...own, file_path: foreign }], check: () => ({}) })
   for (let id = 0; id < 5; id++) await task.commit({ id })
-  await task.sink.upkeep.run('db.t')
+  await task.sink.maintenance.run('db.t')
   assert.deepEqual(
     [(await task.files()).filter(({ content }) => content === 0).length, (await task.rows()).length],
     [2, 5]
   )
   await task.commit(change('t', null))
-  await task.sink.upkeep.run('db.t')
+  await task.sink.maintenance.run('db.t')
   assert.deepEqual(await task.rows('db.t', 'v1'), [{ id: 0 }])
   assert.deepEqual(
     [objects.has(foreign), [...objects.keys()].filter((name) => name.endsWith('.parquet')).length],
@@ -242,7 +242,7 @@ test("upkeep merges small files and removes its old ones, but neither a tag's no
   )
 })
 
-test('the manifests of 100 commits are merged into few, also without upkeep', async () => {
+test('the manifests of 100 commits are merged into few, also without maintenance', async () => {
   const task = await open()
   for (let id = 0; id < 100; id++) await task.commit({ id })
   const table = await task.table()

@@ -240,7 +240,7 @@ test('an omitted value without a row stops the commit, unless another task has t
   await task.write({ value: { id: 0, a: UNCHANGED } })
   const next = Object.assign(await lake.open({ ...UPSERTS, 'iceberg.upkeep.snapshots': '1' }), { offset: 4 })
   await next.commit(change('d', null, { id: 0 }))
-  await next.upkeep()
+  await next.maintenance()
   await task.commit()
   assert.deepEqual([task.rewinds, await lake.rows()], [2, []])
 })

@@ -95,7 +95,7 @@ export class VirtualLake extends FakeLake {
       sink,
       write,
       commit,
-      upkeep: () => this.complete(sink.upkeep.run('db.t'))
+      maintenance: () => this.complete(sink.maintenance.run('db.t'))
     })
   }
 }

@@ -1,12 +1,12 @@
 // Reads the rows that a reader of a table would see, with the sink's deletes applied.
 
 import { FileContent, type Row, type StructType } from './data/types.ts'
+import { EqualityDeletes } from './maintenance/equality-deletes.ts'
 import type { SinkEnvironment } from './sink-environment.ts'
 import { isData, listFiles } from './table/manifests.ts'
 import type { Snapshot } from './table/metadata.ts'
 import type { Table } from './table/table.ts'
 import { TableRows } from './table/table-rows.ts'
-import { EqualityDeletes } from './upkeep/equality-deletes.ts'
 
 export async function* readLiveRows(
   { parquet }: SinkEnvironment,

@@ -18,6 +18,8 @@ import { Batch, ShortLogError } from './batch.ts'
 import { createRouter, type RowChange, type TableRecord, toChange } from './changes.ts'
 import { adviseSettings } from './columns/rules.ts'
 import { loadParquet } from './data/parquet.ts'
+import { SourceWatch } from './heuristics/source-watch.ts'
+import { Maintenance } from './maintenance/maintenance.ts'
 import type { Source } from './offsets.ts'
 import { readSettings } from './settings.ts'
 import {
@@ -27,12 +29,10 @@ import {
   type SinkEnvironment,
   type TableContext
 } from './sink-environment.ts'
-import { SourceWatch } from './source-watch.ts'
 import { ConflictError, type Table } from './table/table.ts'
 import { type Cause, changeTable, createTable } from './table-changes.ts'
 import { TableColumns } from './table-columns.ts'
 import { adoptAnnouncedFiles } from './takeover.ts'
-import { Upkeep } from './upkeep/upkeep.ts'
 
 const OPEN_TABLES_MAX = 1000
 const WARNINGS_MAX = 100
@@ -58,7 +58,7 @@ export async function openSink(world: World, given: TableContext): Promise<Icebe
 }
 
 export class IcebergSink implements Sink {
-  readonly upkeep: Upkeep
+  readonly maintenance: Maintenance
   readonly environment: SinkEnvironment
   readonly #retries: Retries
   readonly #route: ReturnType<typeof createRouter>
@@ -78,7 +78,7 @@ export class IcebergSink implements Sink {
     this.environment = environment
     this.#retries = new Retries(environment.world.clock, environment.context.settings)
     this.#route = createRouter(environment.settings, (message) => this.#warnOnce(message))
-    this.upkeep = new Upkeep(environment)
+    this.maintenance = new Maintenance(environment)
   }
 
   write(records: readonly TableRecord[]): Promise<void> {
@@ -102,7 +102,7 @@ export class IcebergSink implements Sink {
     return this.#guarded(async () => {
       if (this.#dueMs !== undefined && this.environment.world.clock.monotonicMs() >= this.#dueMs)
         await this.#commitAll()
-      this.upkeep.tick()
+      this.maintenance.tick()
     })
   }
 
@@ -126,7 +126,7 @@ export class IcebergSink implements Sink {
 
   async close(): Promise<void> {
     this.#drop()
-    await Promise.all([this.#discarding, this.upkeep.stop()])
+    await Promise.all([this.#discarding, this.maintenance.stop()])
   }
 
   async #guarded(step: () => Promise<void>): Promise<void> {
@@ -321,7 +321,7 @@ export class IcebergSink implements Sink {
 
   async #commit(name: string): Promise<void> {
     const batch = this.#batches.get(name)
-    if (batch !== undefined && (await batch.commit())) this.upkeep.onCommit(batch.table)
+    if (batch !== undefined && (await batch.commit())) this.maintenance.onCommit(batch.table)
     this.#batches.delete(name)
   }
 

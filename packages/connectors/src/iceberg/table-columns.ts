@@ -30,7 +30,7 @@ import type { IcebergSettings } from './settings.ts'
 import { currentSchema, type TableMetadata, type Update } from './table/metadata.ts'
 
 export const CREATED_PROPERTY = 'odradek.created'
-/** Whether upkeep may leave position deletes by default. */
+/** Whether maintenance may leave position deletes by default. */
 export const POSITION_DELETES_PROPERTY = 'odradek.position-deletes'
 const PROPERTY = 'odradek.columns'
 const VERSION = 1

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { findEqualKeys } from '../../src/iceberg/key-change.ts'
+import { findEqualKeys } from '../../src/iceberg/heuristics/key-change.ts'
 
 async function* keys(...ids: number[]) {
   for (const id of ids) yield [id]

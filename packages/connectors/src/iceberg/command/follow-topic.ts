@@ -189,10 +189,10 @@ async function rememberRules({ sink: { environment }, table }: Run): Promise<voi
 }
 
 async function announce(
-  { sink: { upkeep, environment }, table }: Run,
+  { sink: { maintenance, environment }, table }: Run,
   { onReadable }: FollowOptions
 ): Promise<boolean> {
-  await upkeep.run(table).catch((error) => upkeep.report(table, error))
+  await maintenance.run(table).catch((error) => maintenance.report(table, error))
   const found = await environment.catalog.load(table)
   if (found) onReadable({ location: found.metadata.location, metadataLocation: found.metadataLocation })
   return found !== undefined

@@ -4,8 +4,8 @@
 import type { ReasonOptions } from '@odradek/base'
 import { COLUMN_SETTING, NO_RULE, withAllUnits } from '../columns/rules.ts'
 import { formatSpec, isTimeTransform } from '../data/partitions.ts'
+import { readRecordKeys, sameNames } from '../heuristics/source-watch.ts'
 import type { SinkEnvironment } from '../sink-environment.ts'
-import { readRecordKeys, sameNames } from '../source-watch.ts'
 import { findSpec, type TableMetadata } from '../table/metadata.ts'
 import { columnIds, TableColumns } from '../table-columns.ts'
 

@@ -27,7 +27,7 @@ export interface Files {
   list(prefix: string): Promise<string[]>
 }
 
-/** Either the table is damaged, or another task's upkeep has overtaken the reader. */
+/** Either the table is damaged, or another task's maintenance has overtaken the reader. */
 export class MissingFileError extends Error {
   constructor(location: string) {
     super(`the file ${location} of the table is missing`)

@@ -114,7 +114,7 @@ export class FolderCatalog implements Catalog {
     }
   }
 
-  /** The metadata of a copied folder names the files of the original, which upkeep would then remove. */
+  /** The metadata of a copied folder names the files of the original, which maintenance would then remove. */
   async #checkLocation({ location }: TableMetadata, metadataLocation: string): Promise<void> {
     const plain = (path: string): string => path.replace(/^\w\w+:/, '').replace(/\/+/g, '/')
     if (plain(metadataLocation).startsWith(plain(`${location}/metadata/`))) return

@@ -10,8 +10,8 @@ import type { Table } from '../table/table.ts'
 const AGE_MS_MAX = 5 * 86_400_000
 const EXPIRED_AT_ONCE_MAX = 1000
 const REMOVES_VERSIONS = 'write.metadata.delete-after-commit.enabled'
-/** Nothing is lost when upkeep gives up, and the command waits for it. */
-export const UPKEEP_FAILURES_MAX = 4
+/** Nothing is lost when maintenance gives up, and the command waits for it. */
+export const MAINTENANCE_FAILURES_MAX = 4
 
 export const allowsRemoval = ({ properties }: TableMetadata): boolean =>
   properties['gc.enabled']?.toLowerCase() !== 'false'
@@ -58,7 +58,7 @@ export async function expireSnapshots(table: Table, branch: string, countMax: nu
     if (updates.length > 0 && !Object.hasOwn(table.metadata.properties, REMOVES_VERSIONS))
       updates.push({ action: 'set-properties', updates: { [REMOVES_VERSIONS]: 'true' } })
     return updates
-  }, UPKEEP_FAILURES_MAX)
+  }, MAINTENANCE_FAILURES_MAX)
 
   const { snapshots } = table.metadata
   for (const snapshot of snapshots) offered.delete(snapshot['manifest-list'])
@@ -84,7 +84,7 @@ async function removeFiles(table: Table, paths: readonly string[]): Promise<void
   const failures: unknown[] = []
   for (const path of paths) {
     if (table.isOwn(path)) await table.files.remove(path).catch((error) => failures.push(error))
-    if (failures.length === UPKEEP_FAILURES_MAX) break
+    if (failures.length === MAINTENANCE_FAILURES_MAX) break
   }
   if (failures.length > 0) throw failures[0]
 }

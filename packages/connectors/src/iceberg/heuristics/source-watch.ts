@@ -8,13 +8,13 @@
 
 import { type ReasonOptions, topicPartitionKey } from '@odradek/base'
 import { type ConnectValue, isObject, type Schema, type Settings, type SinkRecord } from '@odradek/connect'
-import type { RowChange } from './changes.ts'
-import { fieldNames } from './columns/field-history.ts'
-import { takesField } from './columns/matching.ts'
-import { newTableReason } from './columns/rules.ts'
-import { leafSchema, sourceName, sourceType } from './columns/source-types.ts'
-import type { TableMetadata } from './table/metadata.ts'
-import { recordKeyNames, type TableColumns } from './table-columns.ts'
+import type { RowChange } from '../changes.ts'
+import { fieldNames } from '../columns/field-history.ts'
+import { takesField } from '../columns/matching.ts'
+import { newTableReason } from '../columns/rules.ts'
+import { leafSchema, sourceName, sourceType } from '../columns/source-types.ts'
+import type { TableMetadata } from '../table/metadata.ts'
+import { recordKeyNames, type TableColumns } from '../table-columns.ts'
 
 const PROPERTY = 'odradek.sources'
 const VERSION = 1

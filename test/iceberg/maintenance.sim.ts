@@ -5,11 +5,11 @@ import { createPrng } from '@odradek/base'
 import type { Settings } from '@odradek/connect'
 import { assertFields } from '@odradek/testkit/assert-fields'
 import type { HttpRequest } from '@odradek/world'
+import { expireSnapshots } from '../../packages/connectors/src/iceberg/maintenance/expiry.ts'
+import { Maintenance } from '../../packages/connectors/src/iceberg/maintenance/maintenance.ts'
 import { readManifestList } from '../../packages/connectors/src/iceberg/table/manifests.ts'
 import type { TableMetadata } from '../../packages/connectors/src/iceberg/table/metadata.ts'
 import { commitSnapshot } from '../../packages/connectors/src/iceberg/table/snapshots.ts'
-import { expireSnapshots } from '../../packages/connectors/src/iceberg/upkeep/expiry.ts'
-import { Upkeep } from '../../packages/connectors/src/iceberg/upkeep/upkeep.ts'
 import { pass } from '../../packages/connectors/test/virtual-time.ts'
 import { BUCKET, findTable, readTable, reply } from './support/fake-lake.ts'
 import { isCommit, isUpload, UPSERTS, VirtualLake } from './support/virtual-task.ts'
@@ -84,10 +84,10 @@ test('deletes are applied in rounds that fit the memory, and only the files of t
   const { lake, commit } = await withUpdate()
   const untouched = (await lake.files()).findLast(({ content }) => content === 0)?.file_path
   await commit({ id: 1, n: 2 })
-  const { upkeep } = await lake.open({ 'iceberg.buffer.bytes': '100', 'iceberg.upkeep.snapshots': '1' })
-  await upkeep()
+  const { maintenance } = await lake.open({ 'iceberg.buffer.bytes': '100', 'iceberg.upkeep.snapshots': '1' })
+  await maintenance()
   assert.deepEqual([await contents(lake), lake.metadata['last-sequence-number']], [[0, 0], 5])
-  await upkeep()
+  await maintenance()
   assert.deepEqual(await lake.rows(), [
     { id: 0, n: 1 },
     { id: 1, n: 2 }
@@ -99,9 +99,9 @@ test('deletes are applied in rounds that fit the memory, and only the files of t
 })
 
 test('an update that is committed during a merge still replaces its row', async () => {
-  const { lake, commit, upkeep } = await withUpdate()
+  const { lake, commit, maintenance } = await withUpdate()
   lake.before(isCommit, () => commit({ id: 1, n: 2 }))
-  await upkeep()
+  await maintenance()
   assert.deepEqual(await lake.rows(), [
     { id: 0, n: 1 },
     { id: 1, n: 2 }
@@ -110,15 +110,15 @@ test('an update that is committed during a merge still replaces its row', async 
 
 test('a merge that another has overtaken doubles no row, leaves no file, and begins again', async () => {
   for (const moment of [isCommit, ({ url }: { url: string }) => url.endsWith('.parquet')]) {
-    const { lake, upkeep, commit } = await withUpdate()
+    const { lake, maintenance, commit } = await withUpdate()
     const other = await lake.open({ 'iceberg.upkeep.snapshots': '1' })
     lake.before(moment, () =>
       other
-        .upkeep()
-        .then(other.upkeep)
+        .maintenance()
+        .then(other.maintenance)
         .then(() => commit({ id: 2 }))
     )
-    await upkeep()
+    await maintenance()
     assert.deepEqual(
       [await lake.rows(), await contents(lake)],
       [
@@ -132,7 +132,7 @@ test('a merge that another has overtaken doubles no row, leaves no file, and beg
 
 test("files that another writer's deletes may refer to are not rewritten, also when those come during the merge", async () => {
   for (const foreign of [{ content: 1 }, { file_path: 's3://lake/theirs' }, { equality_ids: [1, 99] }] as const) {
-    const { lake, upkeep } = await withUpdate()
+    const { lake, maintenance } = await withUpdate()
     const [table, files, paths] = [await lake.table(), await lake.files(), lake.parquetPaths]
     const added = files
       .slice(0, 2)
@@ -140,48 +140,51 @@ test("files that another writer's deletes may refer to are not rewritten, also w
       .map((file) => ({ ...file, file_path: table.newPath('data'), ...foreign }))
     const data = { ...files[0], content: 0, file_path: 's3://lake/their-data' } as const
     lake.before(isCommit, () => commitSnapshot(table, { ...EMPTY, added: [...added, data] }))
-    await upkeep()
+    await maintenance()
     assert.deepEqual([lake.metadata['last-sequence-number'], lake.parquetPaths], [3, paths])
   }
 })
 
 test('a merge that is stopped or fails leaves the files as they were, and a lost file is reported', async () => {
-  const { lake, sink, upkeep, commit } = await withUpdate()
+  const { lake, sink, maintenance, commit } = await withUpdate()
   const pathsBefore = lake.parquetPaths
   lake.before(isUpload, (request) => ({ ...lake.handle(request), status: 400 }))
-  await assert.rejects(upkeep(), /refuses/)
+  await assert.rejects(maintenance(), /refuses/)
   assert.deepEqual(lake.parquetPaths, pathsBefore)
-  await (await lake.open({}, { signal: AbortSignal.abort() })).upkeep()
+  await (await lake.open({}, { signal: AbortSignal.abort() })).maintenance()
   await commit({ id: 0, n: 1 })
   const paths = lake.parquetPaths
   lake.requests.length = 0
   await sink.tick()
   await sink.close()
-  assert.ok(lake.requests.length > 0, 'upkeep has begun')
+  assert.ok(lake.requests.length > 0, 'maintenance has begun')
   assert.deepEqual([lake.parquetPaths, lake.metadata.snapshots.length], [paths, 3])
   for (const path of paths) lake.objects.delete(path)
-  await assert.rejects((await lake.open()).upkeep(), /is missing/)
+  await assert.rejects((await lake.open()).maintenance(), /is missing/)
 })
 
 test('five small files of one partition are merged, but not fewer or larger ones', async () => {
-  const { lake, commit, upkeep } = await new VirtualLake().open({ 'iceberg.tables.default-partition-by': 'id' })
+  const { lake, commit, maintenance } = await new VirtualLake().open({ 'iceberg.tables.default-partition-by': 'id' })
   await commit({ id: 0 })
   for (let count = 0; count < 4; count++) await commit({ id: 0 }, { id: 1 })
-  await (await lake.open({ 'iceberg.tables.write-props.write.target-file-size-bytes': '100' })).upkeep()
+  await (await lake.open({ 'iceberg.tables.write-props.write.target-file-size-bytes': '100' })).maintenance()
   assert.equal(lake.metadata.snapshots.length, 5)
-  await upkeep()
+  await maintenance()
   assert.deepEqual((await lake.files()).map((file) => file.record_count).sort(), [1, 1, 1, 1, 5])
 })
 
-test('upkeep follows every tenth commit and each that leaves equality deletes, runs alone, and rests also after a failure', async () => {
+test('maintenance follows every tenth commit and each that leaves equality deletes, runs alone, and rests also after a failure', async () => {
   const { lake, sink, commit, warnings } = await new VirtualLake().open({ ...UPSERTS, 'iceberg.upkeep.commits': '3' })
   const loads: PromiseWithResolvers<undefined>[] = []
   const load = () => loads[loads.push(Promise.withResolvers()) - 1].promise
-  const upkeep = new Upkeep({ ...sink.environment, catalog: { load, create: assert.fail, commit: assert.fail } })
+  const maintenance = new Maintenance({
+    ...sink.environment,
+    catalog: { load, create: assert.fail, commit: assert.fail }
+  })
   const runsAfter = async (ms: number, id?: number) => {
-    if (id !== undefined) await commit({ id }).then(async () => upkeep.onCommit(await lake.table()))
+    if (id !== undefined) await commit({ id }).then(async () => maintenance.onCommit(await lake.table()))
     await pass(lake.time, ms, ms)
-    upkeep.tick()
+    maintenance.tick()
     return loads.length
   }
   assert.deepEqual([await runsAfter(0, 1), await runsAfter(0, 2), await runsAfter(0, 3)], [0, 0, 1])
@@ -224,7 +227,7 @@ test("expiry keeps a file that has moved to another manifest, and another writer
 })
 
 test("beside another writer's data small files are merged, but that data and the deletes for it stay", async () => {
-  const { lake, commit, upkeep } = await new VirtualLake().open(UPSERTS)
+  const { lake, commit, maintenance } = await new VirtualLake().open(UPSERTS)
   await commit({ id: 0 })
   const [table, files] = [await lake.table(), await lake.files()]
   const own = files.find(({ content }) => content === 0) ?? assert.fail()
@@ -232,7 +235,7 @@ test("beside another writer's data small files are merged, but that data and the
   await table.files.write(foreign.file_path, await table.files.read(own.file_path))
   await commitSnapshot(table, { ...EMPTY, added: [foreign] })
   for (const id of [0, 1, 1, 2]) await commit({ id })
-  await upkeep()
+  await maintenance()
   const data = (await lake.files()).filter(({ content }) => content === 0)
   assert.deepEqual([await lake.ids(), data.length, data[0].file_path], [[0, 1, 2], 2, foreign.file_path])
 })
@@ -240,18 +243,18 @@ test("beside another writer's data small files are merged, but that data and the
 test('a merge whose early upload fails commits nothing, and reports that although the table has changed', async () => {
   const { lake, commit } = await withUpdate()
   lake.before(isUpload, () => commit({ id: 2 }).then(() => reply(400)))
-  await assert.rejects((await lake.open({ 'iceberg.buffer.bytes': '1000' })).upkeep(), /refuses/)
+  await assert.rejects((await lake.open({ 'iceberg.buffer.bytes': '1000' })).maintenance(), /refuses/)
   assert.deepEqual(await lake.rows(), [...UPDATED, { id: 2 }])
 })
 
 test('a file is not rewritten when its own commit has deletes of positions, which are not read for omitted values', async () => {
-  const { lake, commit, upkeep, rejected } = await new VirtualLake().open(UPSERTS)
+  const { lake, commit, maintenance, rejected } = await new VirtualLake().open(UPSERTS)
   await commit({ id: 0, text: 'long' })
   const [table, files] = [await lake.table(), await lake.files()]
   const added = [{ ...files[0], content: 1, file_path: 's3://lake/positions' } as const]
   await commitSnapshot(table, { ...EMPTY, added, replaces: { paths: new Set(), sequence: 1 } })
   await commit(...[0, 1].map((id) => ({ id, text: '__debezium_unavailable_value' })))
-  await upkeep()
+  await maintenance()
   assert.deepEqual([lake.metadata.snapshots.length, rejected], [3, [2]])
 })
 
@@ -260,25 +263,25 @@ test('small files stay out of a merge while later deletes for them are not appli
   await commit(...Array.from({ length: 60 }, (_, id) => ({ id, n: 0 })))
   for (const n of [1, 2, 3, 4, 5]) await commit({ id: 0, n })
   const [rows, files, version] = [await lake.rows(), await lake.files(), lake.tables.get('db.t')]
-  const { upkeep } = await lake.open({ 'iceberg.buffer.bytes': '10000' })
-  await upkeep()
+  const { maintenance } = await lake.open({ 'iceberg.buffer.bytes': '10000' })
+  await maintenance()
   assert.deepEqual(await lake.rows(), rows)
   lake.tables.set('db.t', version ?? assert.fail())
   for (const sequence of [1, 6]) {
     const added = [{ ...files[0], content: 1, file_path: `s3://lake/positions-${sequence}` } as const]
     await commitSnapshot(await lake.table(), { ...EMPTY, added, replaces: { paths: new Set(), sequence } })
   }
-  await upkeep()
+  await maintenance()
   assert.equal(lake.metadata.snapshots.length, 8)
 })
 
 test('deletes by two different keys are both applied', async () => {
-  const { lake, upkeep } = await withUpdate()
+  const { lake, maintenance } = await withUpdate()
   await (await lake.open({ ...UPSERTS, name: 'other', 'iceberg.tables.default-id-columns': 'n' })).commit({
     id: 2,
     n: 1
   })
-  await upkeep()
+  await maintenance()
   assert.deepEqual(
     [await lake.ids(), await contents(lake)],
     [
@@ -290,14 +293,14 @@ test('deletes by two different keys are both applied', async () => {
 
 test('omitted values, merges and expiry are those of the branch that is written', async () => {
   const { lake } = await withUpdate()
-  const { commit, upkeep } = await lake.open({
+  const { commit, maintenance } = await lake.open({
     ...UPSERTS,
     'iceberg.tables.default-commit-branch': 'dev',
     'iceberg.tables.evolve-schema-enabled': 'true',
     'iceberg.upkeep.snapshots': '1'
   })
   for (const text of ['long', '__debezium_unavailable_value']) await commit({ id: 0, n: text.length, text })
-  await upkeep()
+  await maintenance()
   assert.deepEqual(
     [await lake.rows(), await readTable(await lake.table(), 'dev')],
     [UPDATED, [{ id: 0, n: 28, text: 'long' }, UPDATED[1]]]
@@ -343,11 +346,11 @@ async function withTenRows(settings: Settings = {}) {
 }
 
 test('a file gets one file of position deletes, and is written again only when 30 percent of it are deleted', async () => {
-  const { lake, commit, upkeep, hasFirstFile, changed } = await withTenRows()
+  const { lake, commit, maintenance, hasFirstFile, changed } = await withTenRows()
   const states: unknown[] = []
   for (const id of [7, 2, 4]) {
     await commit({ id, n: 1 })
-    await upkeep()
+    await maintenance()
     const { operation, 'total-position-deletes': positions } = lake.metadata.snapshots.at(-1)?.summary ?? {}
     states.push([await changed(), await hasFirstFile(), (await contents(lake)).sort().join(''), positions, operation])
   }
@@ -358,16 +361,16 @@ test('a file gets one file of position deletes, and is written again only when 3
   ])
 })
 
-test('for readers without deletes, upkeep also applies the position deletes of earlier runs', async () => {
-  const { lake, commit, upkeep, changed } = await withTenRows()
+test('for readers without deletes, maintenance also applies the position deletes of earlier runs', async () => {
+  const { lake, commit, maintenance, changed } = await withTenRows()
   await commit({ id: 3, n: 1 })
-  await upkeep()
-  await (await lake.open({ 'iceberg.upkeep.deleted-percent': '0' })).upkeep()
+  await maintenance()
+  await (await lake.open({ 'iceberg.upkeep.deleted-percent': '0' })).maintenance()
   assert.deepEqual([await changed(), await contents(lake)], ['0001000000', [0, 0]])
 })
 
-test('upkeep fetches only the key column, and only of the files whose bounds have a changed key', async () => {
-  const { lake, commit, upkeep } = await new VirtualLake().open(UPSERTS)
+test('maintenance fetches only the key column, and only of the files whose bounds have a changed key', async () => {
+  const { lake, commit, maintenance } = await new VirtualLake().open(UPSERTS)
   const random = createPrng('texts')
   const text = () =>
     range(0, 2000)
@@ -379,7 +382,7 @@ test('upkeep fetches only the key column, and only of the files whose bounds hav
   const deletes = (await lake.files()).find(({ content }) => content === 2) ?? assert.fail()
 
   lake.requests.length = 0
-  await upkeep()
+  await maintenance()
   const reads = parquetReads(lake)
   assert.deepEqual(
     new Set(reads.map(({ url }) => `s3:/${new URL(url).pathname}`)),
@@ -399,10 +402,10 @@ test('the bounds of any type of key hide no row from its delete', async () => {
     [false, true]
   ])
     for (const id of keys) {
-      const { lake, commit, upkeep } = await new VirtualLake().open(UPSERTS)
+      const { lake, commit, maintenance } = await new VirtualLake().open(UPSERTS)
       await commit(...keys.map((id) => ({ id, n: 0 })))
       await commit({ id, n: 1 })
-      await upkeep()
+      await maintenance()
       assert.equal((await lake.rows()).length, keys.length, String(id))
     }
 })
@@ -419,31 +422,31 @@ test('inserts beyond the keys of the table leave no deletes, unless another writ
 })
 
 test('a merge begins again when one of its files has got position deletes meanwhile', async () => {
-  const { lake, commit, upkeep } = await new VirtualLake().open(UPSERTS)
+  const { lake, commit, maintenance } = await new VirtualLake().open(UPSERTS)
   for (const from of range(0, 5)) await commit(...range(10 * from, 10).map((id) => ({ id, n: 0 })))
   const other = await lake.open({ 'iceberg.tables.write-props.write.target-file-size-bytes': '100' })
-  lake.before(isCommit, () => commit({ id: 0, n: 1 }).then(other.upkeep))
-  await upkeep()
+  lake.before(isCommit, () => commit({ id: 0, n: 1 }).then(other.maintenance))
+  await maintenance()
   assert.deepEqual([await lake.ids(), (await lake.rows())[0]], [range(0, 50), { id: 0, n: 1 }])
 })
 
 test('an omitted value is not taken from a row that a position delete has removed', async () => {
-  const { lake, commit, write, upkeep, rejected } = await new VirtualLake().open(UPSERTS)
+  const { lake, commit, write, maintenance, rejected } = await new VirtualLake().open(UPSERTS)
   await commit(...range(0, 10).map((id) => ({ id, text: 'long' })))
   await write({ key: 3, value: null })
   await commit()
-  await upkeep()
+  await maintenance()
   await commit(...[3, 4].map((id) => ({ id, text: '__debezium_unavailable_value' })))
   assert.deepEqual([(await lake.rows())[3], rejected], [{ id: 4, text: 'long' }, [11]])
 })
 
 test('position deletes go when another writer has removed their data file', async () => {
-  const { lake, commit, upkeep } = await withTenRows()
+  const { lake, commit, maintenance } = await withTenRows()
   await commit({ id: 3, n: 1 })
-  await upkeep()
+  await maintenance()
   const paths = new Set([(await lake.files())[0].file_path])
   await commitSnapshot(await lake.table(), { ...EMPTY, replaces: { paths, sequence: 3 } })
-  await upkeep()
+  await maintenance()
   assert.deepEqual(await contents(lake), [0])
 })
 
@@ -452,20 +455,20 @@ test('deletes are applied although snapshots cannot expire or files cannot be re
     [({ body }: HttpRequest) => String(body).includes('remove-snapshots'), 500],
     [({ method }: HttpRequest) => method === 'DELETE', 403]
   ] as const) {
-    const { lake, upkeep } = await withUpdate({ 'iceberg.upkeep.snapshots': '1' })
+    const { lake, maintenance } = await withUpdate({ 'iceberg.upkeep.snapshots': '1' })
     lake.intercept = (request) => isRefused(request) && reply(status)
-    await assert.rejects(upkeep(), /old snapshots or their files stay/)
+    await assert.rejects(maintenance(), /old snapshots or their files stay/)
     assert.deepEqual([await lake.rows(), await contents(lake)], [UPDATED, [0, 0]])
   }
 })
 
 test('snapshots expire with one id in each update, and a table without a rule for its metadata files gets one', async () => {
-  const { lake, commit, upkeep } = await withUpdate({ 'iceberg.upkeep.snapshots': '1' })
+  const { lake, commit, maintenance } = await withUpdate({ 'iceberg.upkeep.snapshots': '1' })
   await commit({ id: 2 })
   const property = 'write.metadata.delete-after-commit.enabled'
   Reflect.deleteProperty(lake.metadata.properties, property)
   lake.intercept = ({ body }) => /"snapshot-ids":\[\d+,/.test(String(body)) && reply(500)
-  await upkeep()
+  await maintenance()
   assert.deepEqual([lake.metadata.snapshots.length, lake.metadata.properties[property]], [2, 'true'])
 })
 
@@ -480,30 +483,30 @@ async function withSchemas(settings: Settings = {}) {
 const schemaIds = ({ schemas }: TableMetadata): number[] => schemas.map((schema) => schema['schema-id'])
 
 test('schemas go with their snapshots, but for the last one of a dropped column', async () => {
-  const { lake, upkeep } = await withSchemas(BUCKET)
-  await upkeep()
+  const { lake, maintenance } = await withSchemas(BUCKET)
+  await maintenance()
   const table = (await findTable(lake.world, BUCKET, 'db.t')) ?? assert.fail()
   assert.deepEqual([schemaIds(table.metadata), (await readTable(table)).length], [[2, 3], 4])
 
   const dropped = await withSchemas()
   for (const schema of dropped.lake.metadata.schemas.slice(2))
     Object.assign(schema, { fields: schema.fields.filter(({ name }) => name !== 'c0') })
-  await dropped.upkeep()
+  await dropped.maintenance()
   assert.deepEqual(schemaIds(dropped.lake.metadata), [1, 2, 3])
 })
 
 test('a schema that came after the head stays, because a commit on its way may name it', async () => {
-  const { lake, upkeep } = await withSchemas()
+  const { lake, maintenance } = await withSchemas()
   const { schemas } = lake.metadata
   const later = [4, 5].map((id) => ({ ...schemas[3], 'schema-id': id }))
   Object.assign(lake.metadata, { schemas: [...schemas, ...later], 'current-schema-id': 5 })
-  await upkeep()
+  await maintenance()
   assert.deepEqual(schemaIds(lake.metadata), [2, 3, 4, 5])
 })
 
 test('a catalog that cannot remove schemas is asked once, and its snapshots still expire', async () => {
-  const { lake, upkeep, warnings } = await withSchemas()
+  const { lake, maintenance, warnings } = await withSchemas()
   lake.intercept = ({ body }) => String(body).includes('remove-schemas') && reply(400)
-  for (const _ of [1, 2]) await upkeep()
+  for (const _ of [1, 2]) await maintenance()
   assert.deepEqual([lake.metadata.snapshots.length, schemaIds(lake.metadata).length, warnings.length], [2, 4, 1])
 })

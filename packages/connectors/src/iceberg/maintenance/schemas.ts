@@ -4,7 +4,7 @@ import { children } from '../data/schema.ts'
 import type { Type } from '../data/types.ts'
 import { branchHead, type TableMetadata } from '../table/metadata.ts'
 import type { Table } from '../table/table.ts'
-import { allowsRemoval, UPKEEP_FAILURES_MAX } from './expiry.ts'
+import { allowsRemoval, MAINTENANCE_FAILURES_MAX } from './expiry.ts'
 
 const fieldIds = (type: Type): number[] => children(type).flatMap((field) => [field.id, ...fieldIds(field.type)])
 
@@ -30,5 +30,5 @@ export function removeUnusedSchemas(table: Table, branch: string): Promise<void>
   return table.update(() => {
     const ids = allowsRemoval(table.metadata) ? findUnused(table.metadata, branch) : []
     return ids.length === 0 ? [] : [{ action: 'remove-schemas', 'schema-ids': ids }]
-  }, UPKEEP_FAILURES_MAX)
+  }, MAINTENANCE_FAILURES_MAX)
 }

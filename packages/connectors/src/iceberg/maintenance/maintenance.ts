@@ -1,4 +1,4 @@
-// Decides when a task looks after a table. Upkeep runs beside the writes, one table at a time, and commits like any
+// Decides when a task looks after a table. Maintenance runs beside the writes, one table at a time, and commits like any
 // other writer, so its failure costs nothing but the work. The count of commits in the table picks one of the tasks.
 
 import { errorText } from '@odradek/base'
@@ -13,7 +13,7 @@ import { expireSnapshots } from './expiry.ts'
 import { mergeFiles } from './merge.ts'
 import { removeUnusedSchemas } from './schemas.ts'
 
-/** Upkeep rests this many times as long as it has worked. */
+/** Maintenance rests this many times as long as it has worked. */
 const REST_FACTOR = 3
 const ROUNDS_MAX = 10_000
 
@@ -23,7 +23,7 @@ async function isOvertaken(table: Table, error: unknown): Promise<boolean> {
   )
 }
 
-export class Upkeep {
+export class Maintenance {
   readonly #environment: SinkEnvironment
   readonly #abort = new AbortController()
   /** By table. New deletes call for a merge alone. */
@@ -72,7 +72,7 @@ export class Upkeep {
 
   report(name: string, error: unknown): void {
     this.#environment.context.log(
-      `the upkeep of ${name} has failed, but its rows are safe: ${errorText(error)}`,
+      `the maintenance of ${name} has failed, but its rows are safe: ${errorText(error)}`,
       'WARN'
     )
   }
