@@ -182,5 +182,5 @@ function header(key: unknown, value: unknown): { key: string; value: Bytes } {
   if (typeof key !== 'string') throw invalidConfig('A header key must be a string')
   if (value === null) return { key, value }
   if (typeof value === 'string' || value instanceof Uint8Array) return { key, value: toBytes(value) }
-  throw invalidConfig(`The header ${key} is ${describeType(value)}: give text, bytes or null`)
+  throw invalidConfig(`The header ${key} is ${describeType(value)}: pass a string, bytes or null`)
 }

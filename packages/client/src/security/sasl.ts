@@ -133,7 +133,9 @@ function kerberosFromFile(world: World, settings: SaslSettings): CustomSaslMecha
       if (options.length === 0) throw new Error('it has no section KafkaClient with a Krb5LoginModule')
       return gssapiMechanism(world, settings, ...options)
     } catch (cause) {
-      throw new OdradekError('SASL_LOGIN_FAILED', `No login with the JAAS file ${path}: ${errorText(cause)}`, { cause })
+      throw new OdradekError('SASL_LOGIN_FAILED', `Cannot log in with the JAAS file ${path}: ${errorText(cause)}`, {
+        cause
+      })
     }
   }
   return { name: 'GSSAPI', authenticate: async (conversation) => (await read()).authenticate(conversation) }
