@@ -102,7 +102,7 @@ export class Failures {
     ]
 
     const hasFitted = await this.#sendIfItFits({ ...copy, headers: [...ownHeaders, ...report] })
-    if (!hasFitted) await this.#sendInTwo(record, copy, report)
+    if (!hasFitted) await this.#sendWithSeparateReport(record, copy, report)
     this.#report(failed, { next: 'deadLetter', topic })
   }
 
@@ -141,7 +141,7 @@ export class Failures {
   /**
    * For a record that is too large to take more headers: writes it unchanged, followed by a separate failure report.
    */
-  async #sendInTwo(record: AnyRecord, copy: DeadLetter, report: DeadLetter['headers']): Promise<void> {
+  async #sendWithSeparateReport(record: AnyRecord, copy: DeadLetter, report: DeadLetter['headers']): Promise<void> {
     const { topic } = copy
     const hasFitted = await this.#sendIfItFits({ ...copy, partition: 0 })
     if (!hasFitted) {

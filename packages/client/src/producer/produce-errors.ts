@@ -29,7 +29,7 @@ export function isMetadataError(errorCode: number): boolean {
   return metadataErrors.has(errorCode)
 }
 
-export interface Judged {
+export interface ProduceFailure {
   readonly error: KafkaError
   readonly batch: ProducerBatch
   readonly identity: SequenceManager | undefined
@@ -37,7 +37,7 @@ export interface Judged {
   readonly logStartOffset: number
 }
 
-export function judge({ error, batch, identity, logStartOffset }: Judged): Verdict {
+export function classifyProduceError({ error, batch, identity, logStartOffset }: ProduceFailure): Verdict {
   switch (error.errorCode) {
     case ErrorCode.DUPLICATE_SEQUENCE_NUMBER:
       return 'duplicate'

@@ -529,7 +529,7 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
   async #runTransaction<T>(body: (transaction: Transaction) => Promise<T>, options: CallOptions): Promise<T> {
     const { isUninitialized, isExpired } = this.#transactional()
     if (isUninitialized || isExpired) await this.initTransactions(options)
-    if (this.#hasPendingAbort) await this.#abortOrOwe(options)
+    if (this.#hasPendingAbort) await this.#abortOrMarkPending(options)
     this.beginTransaction()
 
     // Work of `body` can outlive it (a branch of a failed Promise.all), and must not become part of the next
@@ -552,7 +552,7 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
       // The function's error is more useful than an error from the abort. The signal cancels the function, but not the
       // abort.
       const { timeoutMs } = options
-      if (fatalError === undefined && isInTransaction) await this.#abortOrOwe({ timeoutMs }).catch(() => {})
+      if (fatalError === undefined && isInTransaction) await this.#abortOrMarkPending({ timeoutMs }).catch(() => {})
 
       // A leader reports only an old id or epoch. The fatal error says whether the id has expired or was taken over.
       const hasOldIdentity = error instanceof KafkaError && OLD_IDENTITY.includes(error.errorCode)
@@ -562,7 +562,7 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
     }
   }
 
-  async #abortOrOwe(options: CallOptions): Promise<void> {
+  async #abortOrMarkPending(options: CallOptions): Promise<void> {
     try {
       await this.abortTransaction(options)
     } catch (error) {

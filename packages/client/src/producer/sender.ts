@@ -19,7 +19,7 @@ import { partitionKey } from '../types.ts'
 import type { Accumulator } from './accumulator.ts'
 import { isAfter, type SequenceManager } from './identity.ts'
 import type { PartitionQueue } from './partition-queue.ts'
-import { isMetadataError, judge } from './produce-errors.ts'
+import { classifyProduceError, isMetadataError } from './produce-errors.ts'
 import type { ProducerBatch } from './producer-batch.ts'
 import type { ProducerMetrics } from './producer-metrics.ts'
 
@@ -384,7 +384,7 @@ export class Sender {
     if (error.retriable) this.#refreshMetadata(new Set(batches.map(({ queue }) => queue.topic)), this.#now())
   }
 
-  /** Acknowledges, splits, retries or fails a batch, as `judge` decides. */
+  /** Acknowledges, splits, retries or fails a batch, as `classifyProduceError` decides. */
   #onError(
     batch: ProducerBatch,
     error: KafkaError,
@@ -395,7 +395,7 @@ export class Sender {
 
     const { queue } = batch
     const identity = this.#identity
-    const verdict = judge({ error, batch, identity, logStartOffset: response?.logStartOffset ?? -1 })
+    const verdict = classifyProduceError({ error, batch, identity, logStartOffset: response?.logStartOffset ?? -1 })
     if (verdict === 'duplicate') {
       this.#acknowledge(batch, -1, -1)
       return

@@ -29,7 +29,9 @@ export function createSeparation(clock: Clock): NonNullable<Sharing['separate']>
 
     const known = tooLarge.get(batch.queue)
     if (known === undefined || known.untilMs < clock.monotonicMs()) return undefined
-    return takeOut(batch, (record) => (buildPart(batch, [record]).sizeInBytes >= known.bytes ? error : undefined))
+    return separateRejected(batch, (record) =>
+      buildPart(batch, [record]).sizeInBytes >= known.bytes ? error : undefined
+    )
   }
 
   return (batch, error) => {
@@ -44,7 +46,7 @@ export function createSeparation(clock: Clock): NonNullable<Sharing['separate']>
       case ErrorCode.INVALID_RECORD:
       case ErrorCode.INVALID_TIMESTAMP:
         if (batch.count === 1) return undefined
-        return takeOut(batch, (_, index) => batch.recordErrors?.get(index)) ?? halve(batch)
+        return separateRejected(batch, (_, index) => batch.recordErrors?.get(index)) ?? halve(batch)
       default:
         return undefined
     }
@@ -55,7 +57,7 @@ export function createSeparation(clock: Clock): NonNullable<Sharing['separate']>
  * Returns a part with the records that have no error, if there are any, and a part with the others. That one comes last,
  * so that its failure leaves no gap in the sequences. Undefined when no record has an error.
  */
-function takeOut(
+function separateRejected(
   batch: ProducerBatch,
   findError: (record: KafkaRecord, index: number) => KafkaError | undefined
 ): ProducerBatch[] | undefined {

@@ -8,7 +8,7 @@ import { partial } from '@odradek/testkit/partial'
 import { KafkaError } from '../../src/errors.ts'
 import { SequenceManager } from '../../src/producer/identity.ts'
 import { PartitionQueue } from '../../src/producer/partition-queue.ts'
-import { judge } from '../../src/producer/produce-errors.ts'
+import { classifyProduceError } from '../../src/producer/produce-errors.ts'
 import { ProducerBatch } from '../../src/producer/producer-batch.ts'
 import { TransactionManager } from '../../src/producer/transactions.ts'
 
@@ -203,7 +203,7 @@ test('the verdict on a refused batch for a plain, an idempotent and a transactio
     }
     const refusal = { error: new KafkaError(ErrorCode[code]), batch, logStartOffset: has('no log start') ? -1 : 0 }
     assert.equal(
-      identities.map((identity) => judge({ ...refusal, identity } as never)).join(' '),
+      identities.map((identity) => classifyProduceError({ ...refusal, identity } as never)).join(' '),
       expected,
       `${code} ${facts}`
     )

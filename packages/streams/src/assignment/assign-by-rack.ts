@@ -35,8 +35,8 @@ export function exchangeByRack(
         (lists[at].includes(task) ? 0 : moveCost)
     )
   const costs = new Map(tasks.map((task) => [task, rackCosts(task)]))
-  for (let ring = findNegativeCycle(lists, costs); ring !== undefined; ring = findNegativeCycle(lists, costs)) {
-    for (const { task, from, to } of ring) {
+  for (let cycle = findNegativeCycle(lists, costs); cycle !== undefined; cycle = findNegativeCycle(lists, costs)) {
+    for (const { task, from, to } of cycle) {
       lists[from].splice(lists[from].indexOf(task), 1)
       lists[to].push(task)
     }
@@ -61,8 +61,8 @@ function findNegativeCycle(
           distances[to] = distances[from] + cost
           arrivals[to] = { task, from, to }
           hasChanged = true
-          const ring = ringThrough(to, arrivals)
-          if (ring !== undefined) return ring
+          const cycle = findCycleThrough(to, arrivals)
+          if (cycle !== undefined) return cycle
         }
       }
     }
@@ -70,11 +70,11 @@ function findNegativeCycle(
   return undefined
 }
 
-function ringThrough(member: number, arrivals: readonly (Move | undefined)[]): Move[] | undefined {
-  const ring: Move[] = []
+function findCycleThrough(member: number, arrivals: readonly (Move | undefined)[]): Move[] | undefined {
+  const cycle: Move[] = []
   for (let move = arrivals[member]; move !== undefined; move = arrivals[move.from]) {
-    ring.push(move)
-    if (move.from === member) return ring
+    cycle.push(move)
+    if (move.from === member) return cycle
   }
   return undefined
 }

@@ -107,7 +107,7 @@ export class LocalState {
       return found.map(({ store }) => store)
     }
     const requireComplete = (): void => {
-      if (!staleStores && partition === undefined && !this.#isComplete(name)) throw notHereYet(name)
+      if (!staleStores && partition === undefined && !this.#isComplete(name)) throw storeMovingError(name)
     }
     return localStore(name, { parts: stores, viewOf, requireComplete }) as S
   }
@@ -160,7 +160,7 @@ export class LocalState {
   #onUnprovenMiss(name: string, requireActive: boolean): void {
     const isStarting = !this.#hasRun || !this.#parts(name).some(({ isActive }) => isActive)
     const acceptsStale = !requireActive && (isStarting || this.#hasHadStandbys)
-    if (!acceptsStale) throw notHereYet(name)
+    if (!acceptsStale) throw storeMovingError(name)
     if (this.#hasWarned) return
 
     this.#hasWarned = true
@@ -218,7 +218,7 @@ export class LocalState {
   }
 }
 
-function notHereYet(name: string): Error {
+function storeMovingError(name: string): Error {
   return storeUnavailable(`A part of ${name} is being moved or restored: retry shortly`)
 }
 

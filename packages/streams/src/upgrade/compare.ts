@@ -62,7 +62,7 @@ export function compare(upgrade: Upgrade, facts: ClusterFacts): Comparison {
     loses = [],
     recreate = [],
     keep = []
-  } = Object.groupBy(conflicts, (conflict) => judge(conflict, upgrade, facts))
+  } = Object.groupBy(conflicts, (conflict) => classifyConflict(conflict, upgrade, facts))
 
   const dropped = new Set(
     [...recreate, ...loses.filter((each) => accepted.includes(conflictId(each)))].map(({ topic }) => topic)
@@ -84,7 +84,7 @@ export function compare(upgrade: Upgrade, facts: ClusterFacts): Comparison {
   }
 }
 
-function judge(
+function classifyConflict(
   conflict: Conflict,
   { previous, next }: Upgrade,
   facts: ClusterFacts

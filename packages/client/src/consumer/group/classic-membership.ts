@@ -266,7 +266,7 @@ export class ClassicMembership implements Membership {
   }
 
   async #finishJoin(joined: JoinGroupResponse, assignment: Buffer, signal: AbortSignal): Promise<Joined> {
-    if (this.#isLeader && joined.skipAssignment) await this.#watchAsBefore(joined, signal)
+    if (this.#isLeader && joined.skipAssignment) await this.#checkPreviousAssignment(joined, signal)
     if (this.#session.backgroundHeartbeat?.ready !== undefined) await this.#session.backgroundHeartbeat.ready
     // The subscription and the partitions may have changed during the join.
     this.#rejoinForNewTopics()
@@ -318,7 +318,7 @@ export class ClassicMembership implements Membership {
    * A static member that returns as the leader gets the previous assignment and computes none. That assignment shows
    * whether partitions were added meanwhile that no member reads; then it assigns again.
    */
-  async #watchAsBefore(joined: JoinGroupResponse, signal: AbortSignal): Promise<void> {
+  async #checkPreviousAssignment(joined: JoinGroupResponse, signal: AbortSignal): Promise<void> {
     const { cluster, groupId } = this.#options
     await this.#watch(decodeSubscriptions(joined), signal)
     const counts = new Map<string, number>()

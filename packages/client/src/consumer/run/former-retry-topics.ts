@@ -32,7 +32,7 @@ const BY_NAME = 12
  */
 export async function withFormerRetryTopics(running: Promise<void>, watch: Watch): Promise<void> {
   const stop = new AbortController()
-  void keepLooking(watch, stop.signal)
+  void discoverPeriodically(watch, stop.signal)
   try {
     await running
   } finally {
@@ -41,17 +41,17 @@ export async function withFormerRetryTopics(running: Promise<void>, watch: Watch
   }
 }
 
-async function keepLooking(watch: Watch, signal: AbortSignal): Promise<void> {
+async function discoverPeriodically(watch: Watch, signal: AbortSignal): Promise<void> {
   const ordinary = new Set<string>()
   while (!signal.aborted) {
     // A failed check, for example during an outage, is retried at the next interval.
-    if (watch.subscriber.isAutomatic) await look(watch, ordinary, signal).catch(() => {})
+    if (watch.subscriber.isAutomatic) await discoverTopics(watch, ordinary, signal).catch(() => {})
     await sleep(watch.cluster.world, CHECK_INTERVAL_MS, signal).catch(() => {})
   }
 }
 
 /** `ordinary` caches the topics that are known not to be retry topics. */
-async function look(watch: Watch, ordinary: Set<string>, signal: AbortSignal): Promise<void> {
+async function discoverTopics(watch: Watch, ordinary: Set<string>, signal: AbortSignal): Promise<void> {
   const { cluster, subscriber, retries } = watch
   const offsets = await watch.listGroupOffsets(signal)
 

@@ -43,7 +43,7 @@ export function createCooperativeStickyAssignor(): ConsumerAssignor {
     },
     assign(input) {
       const { assignment, transferring } = assignSticky(input, claimOfSubscription)
-      for (const [key, memberId] of new Map([...(transferring ?? []), ...changingHands(input, assignment)])) {
+      for (const [key, memberId] of new Map([...(transferring ?? []), ...findOwnershipChanges(input, assignment)])) {
         const mine = assignment.get(memberId) ?? []
         assignment.set(
           memberId,
@@ -127,7 +127,7 @@ function previousOwners(claims: ReadonlyMap<string, Claim>, maxGeneration: numbe
   return new Map([...previous].map(([key, { memberId }]) => [key, memberId]))
 }
 
-function changingHands(
+function findOwnershipChanges(
   { members }: AssignorInput,
   assignment: ReadonlyMap<string, readonly TopicPartition[]>
 ): Map<string, string> {
