@@ -76,8 +76,8 @@ export function requireNames(
 ): void {
   if (typeof given !== 'object' || given === null)
     throw invalidConfig(`${what} takes an object of options, not ${describeType(given)}`)
-  for (const [name, value] of Object.entries(given)) {
-    if (value === undefined || Object.hasOwn(known, name)) continue
+  for (const name of Object.keys(given)) {
+    if (Object.hasOwn(known, name) || Reflect.get(given, name) === undefined) continue
     const names = Object.keys(known)
     const meant = Object.hasOwn(hints, name) ? hints[name] : closest(name, names)
     throw invalidConfig(

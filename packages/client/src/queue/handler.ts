@@ -1,7 +1,7 @@
 // Translates the handler and the options of `work` into those of a share consumer's `run`, which is the worker's loop.
 import { errorText } from '@odradek/base'
 import type { World } from '@odradek/world'
-import type { ConsumerRecord } from '../consumer/record.ts'
+import { type ConsumerRecord, copyRecord } from '../consumer/record.ts'
 import { backoff } from '../consumer/run/run.ts'
 import { PermanentError } from '../failures/failures.ts'
 import { linked } from '../network/retry.ts'
@@ -41,14 +41,19 @@ interface Hooks {
   readonly queue: string
   /** False for a serde that loads schemas. It may read at the next attempt what it cannot read now. */
   readonly isReadingPure: boolean
-  readonly onJob: () => void
+  /** True for the built-in JSON serde, which neither changes nor returns the bytes that it reads. */
+  readonly isJson: boolean
+  readonly onFirstJob: () => void
   readonly markResolved: (id: string) => Promise<void>
 }
 
 /** The result of `handler` is dropped, because `run` would take the string 'reject' for a verdict. */
 export function toShareHandler<V>(handler: JobHandler<V>, hooks: Hooks): ShareHandler<string, V> {
+  let isFirstJob = true
   return async (record, context) => {
-    hooks.onJob()
+    if (isFirstJob) hooks.onFirstJob()
+    isFirstJob = false
+
     const hasCrashed = (record.deliveryCount ?? 1) > 1 || (readRetryState(record.headers)?.crashes ?? 0) > 0
     await handler(readJob(record, hooks), context)
     if (!hasCrashed) return
@@ -86,7 +91,10 @@ export function withTimeLimit<V>(world: World, handler: JobHandler<V>, timeoutMs
 }
 
 /** Throws a PermanentError for a record that is not a job of this queue. */
-function readJob<V>(record: ConsumerRecord<string, V>, { queue, isReadingPure }: Hooks): Job<V> {
+function readJob<V>(original: ConsumerRecord<string, V>, { queue, isReadingPure, isJson }: Hooks): Job<V> {
+  // A handler that writes to a buffer of its job must not change the retry or the dead letter.
+  const exposesBytes = !isJson || original.serializedKeySize >= 0 || original.headers.length > 0
+  const record = exposesBytes ? copyRecord(original) : original
   try {
     const { rawKey, value } = record
     const { timestamp } = readRetryState(record.headers) ?? record

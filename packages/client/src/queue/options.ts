@@ -87,7 +87,9 @@ export const jobHints = {
 const NO_OPTIONS = [Date, Map, Promise, AbortSignal, AbortController]
 
 export const requireOptions: typeof requireNames = (what, given, known, hints) => {
-  const kind = NO_OPTIONS.find((each) => given instanceof each)
+  // `addMany` checks every job, so plain objects skip the search.
+  const isPlain = given != null && Object.getPrototypeOf(given) === Object.prototype
+  const kind = isPlain ? undefined : NO_OPTIONS.find((each) => given instanceof each)
   if (kind !== undefined) throw invalidConfig(`${what} takes an object of options, not an instance of ${kind.name}`)
   requireNames(what, given, known, hints)
 }

@@ -25,6 +25,8 @@ export function toRetryHeaders(state: RetryState): RecordHeader[] {
 
 /** Undefined for the first record of a job. */
 export function readRetryState(headers: readonly RecordHeader[]): RetryState | undefined {
+  if (headers.length === 0) return undefined
+
   const at = headers.findLastIndex(({ key }) => key === RETRY_HEADER)
   if (at < 0 || headers.at(at + 1)?.key !== DELIVER_AT_HEADER) return undefined
 
@@ -44,5 +46,6 @@ export function withoutRetryHeader(headers: readonly RecordHeader[]): RecordHead
 
 /** The headers that the caller of `add` gave the job. */
 export function callerHeaders(headers: readonly RecordHeader[]): RecordHeader[] {
+  if (headers.length === 0) return []
   return headers.filter(({ key }) => key !== RETRY_HEADER && key !== DELIVER_AT_HEADER)
 }

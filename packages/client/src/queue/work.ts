@@ -5,6 +5,7 @@ import { toKafkaError } from '../errors.ts'
 import { linked } from '../network/retry.ts'
 import { describeType, invalidConfig } from '../options.ts'
 import type { Producer } from '../producer/producer.ts'
+import { jsonDetails } from '../serdes/json.ts'
 import type { ShareConsumer } from '../share/share-consumer.ts'
 import type { Topic } from '../topic.ts'
 import { hasErrorCode, permissionError, type QueueContext, warn } from './context.ts'
@@ -41,7 +42,8 @@ export async function runWorker<V>(host: WorkerHost<V>, handler: JobHandler<V>, 
   const shareHandler = toShareHandler(limited, {
     queue: context.layout.name,
     isReadingPure: host.topic.value.load === undefined,
-    onJob: firstJob.resolve,
+    isJson: jsonDetails(host.topic.value) !== undefined,
+    onFirstJob: firstJob.resolve,
     markResolved: (id) => markResolved(host, id)
   })
   host.closed.throwIfAborted()

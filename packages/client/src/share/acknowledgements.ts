@@ -39,13 +39,13 @@ export function isRenewal({ type }: AcknowledgementRun): boolean {
 
 /** Merges ranges without overlap to as few as possible. */
 export function mergeRuns(runs: readonly AcknowledgementRun[]): AcknowledgementRun[] {
-  const merged: AcknowledgementRun[] = []
+  const merged: (Omit<AcknowledgementRun, 'lastOffset'> & { lastOffset: number })[] = []
   for (const run of runs.toSorted((a, b) => a.firstOffset - b.firstOffset)) {
     const last = merged.at(-1)
     const isAlike = last?.type === run.type && last.isUnseen === run.isUnseen && last.isStored === run.isStored
     const continues = isAlike && last.lastOffset + 1 === run.firstOffset
-    if (last !== undefined && continues) merged[merged.length - 1] = { ...last, lastOffset: run.lastOffset }
-    else merged.push(run)
+    if (last !== undefined && continues) last.lastOffset = run.lastOffset
+    else merged.push({ ...run })
   }
   return merged
 }

@@ -154,3 +154,21 @@ scenario('an idle worker interrupts its long poll to stop', async (cluster, open
   await queue.close()
   assert.ok(cluster.sim.nowMs - startMs < 300)
 })
+
+scenario('a handler that overwrites its key, header or value does not change the dead letter', async (cluster) => {
+  const keyed = cluster.kafka.queue('keyed')
+  const traced = cluster.kafka.queue('traced')
+  const binary = cluster.kafka.queue('binary', { value: buffer() })
+  await keyed.add(1, { key: 'a' })
+  await traced.add(1, { headers: { trace: 'b' } })
+  await binary.add(Buffer.from('c'))
+
+  void keyed.work(({ rawKey }) => rawKey?.fill('x') && fail(), { attempts: 2 })
+  void traced.work(({ headers }) => headers[0].value?.fill('x') && fail(), { attempts: 2 })
+  void binary.work(({ value }) => value.fill('x') && fail(), { attempts: 2 })
+  await cluster.sleep(15_000)
+
+  assert.equal((await keyed.listFailed())[0].key, 'a')
+  assert.equal(String((await traced.listFailed())[0].headers[0].value), 'b')
+  assert.equal(String((await binary.listFailed())[0].value), 'c')
+})

@@ -14,10 +14,36 @@ export interface PastDelivery {
 
 const GENERATION_SIZE = 10_000
 const FAILED_JOBS_MAX = 50_000
+const PAGE_SIZE = 32
+
+/** Offsets are mostly consecutive, so they are stored in pages, which is cheaper than a map entry for each. */
+class Generation {
+  readonly #pagesByPartition = new Map<string, Map<number, (PastDelivery | undefined)[]>>()
+
+  get(partitionId: string, offset: number): PastDelivery | undefined {
+    return this.#pagesByPartition.get(partitionId)?.get(Math.floor(offset / PAGE_SIZE))?.[offset % PAGE_SIZE]
+  }
+
+  set(partitionId: string, offset: number, past: PastDelivery): void {
+    let pages = this.#pagesByPartition.get(partitionId)
+    if (pages === undefined) {
+      pages = new Map()
+      this.#pagesByPartition.set(partitionId, pages)
+    }
+
+    const index = Math.floor(offset / PAGE_SIZE)
+    let page = pages.get(index)
+    if (page === undefined) {
+      page = new Array(PAGE_SIZE)
+      pages.set(index, page)
+    }
+    page[offset % PAGE_SIZE] = past
+  }
+}
 
 export class WorkerHistory {
-  #newer = new Map<string, Map<number, PastDelivery>>()
-  #older = new Map<string, Map<number, PastDelivery>>()
+  #newer = new Generation()
+  #older = new Generation()
   #size = 0
   #last: PastDelivery | undefined
   #failedIds = [new Set<string>(), new Set<string>()]
@@ -26,7 +52,7 @@ export class WorkerHistory {
   remember({ lock, record }: Delivery, released?: PastDelivery['released']): void {
     if (++this.#size > GENERATION_SIZE) {
       this.#older = this.#newer
-      this.#newer = new Map()
+      this.#newer = new Generation()
       this.#size = 1
     }
 
@@ -41,14 +67,11 @@ export class WorkerHistory {
       last.released === released
     const past = isAlike ? last : { timestamp, leaderEpoch, deliveryCount, released }
     this.#last = past
-
-    const byOffset = this.#newer.get(lock.partitionId)
-    if (byOffset === undefined) this.#newer.set(lock.partitionId, new Map([[offset, past]]))
-    else byOffset.set(offset, past)
+    this.#newer.set(lock.partitionId, offset, past)
   }
 
   find(partitionId: string, offset: number): PastDelivery | undefined {
-    return this.#newer.get(partitionId)?.get(offset) ?? this.#older.get(partitionId)?.get(offset)
+    return this.#newer.get(partitionId, offset) ?? this.#older.get(partitionId, offset)
   }
 
   onSuccess(): void {

@@ -104,7 +104,8 @@ export class JobStore {
 
   /** The record for the program. In a plain run, an in-memory retry counts as a delivery, for handlers that check it. */
   present({ record, lock, runs, inheritedAttempts }: Delivery): AnyRecord {
-    const copy = copyRecord(record)
+    // A queue passes a job to the program instead of the record, and copies the bytes that the job exposes.
+    const copy = this.#queue === undefined ? copyRecord(record) : record
     const own = this.#retries?.withOriginalTimestamp(copy) ?? copy
     const retries = this.#queue === undefined ? inheritedAttempts + Math.max(0, runs - 1) : 0
     if (retries === 0 && lock.deliveryCount === 1) return own
