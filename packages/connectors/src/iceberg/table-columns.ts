@@ -12,12 +12,11 @@ import {
   type Settings,
   type SinkRecord
 } from '@odradek/connect'
-import { CarriedRules, type RuledFields } from './columns/carried-rules.ts'
-import { EarlierChanges } from './columns/earlier-changes.ts'
-import { fieldNames } from './columns/field-history.ts'
-import { describeIdleRenames, findDueRenames, renamesToFormerName } from './columns/given-renames.ts'
-import { columnsByPath } from './columns/matching.ts'
-import { OmittedFields } from './columns/omitted-fields.ts'
+import { columnsByPath, fieldNames } from './columns/bindings.ts'
+import { CarriedRules, type RuledFields } from './columns/headerless/carried-rules.ts'
+import { EarlierChanges } from './columns/headerless/earlier-changes.ts'
+import { describeIdleRenames, findDueRenames, renamesToFormerName } from './columns/headerless/given-renames.ts'
+import { OmittedFields } from './columns/headerless/omitted-fields.ts'
 import { type ColumnOptions, childPath, type SourceRow } from './columns/options.ts'
 import { type Plan, planSchema } from './columns/plan.ts'
 import { RowMaker } from './columns/record-columns.ts'

@@ -1,7 +1,7 @@
 // One place in a group of records, such as a field, with the values that the records have there.
 
 import { isObject, type Schema, type SchemaAndValue, withoutMark } from '@odradek/connect'
-import { NO_VERSION } from './field-history.ts'
+import { NO_VERSION } from './headerless/field-history.ts'
 import { entriesOf, itemsOf, membersOf } from './members.ts'
 import { childPath, type SourceRow } from './options.ts'
 

@@ -6,8 +6,8 @@ import { children } from '../data/schema.ts'
 import type { StructType, TableSchema, Type } from '../data/types.ts'
 import { Evolution, type EvolutionOptions, FIELDS_MAX, NEW } from './evolution.ts'
 import type { SourceRow } from './options.ts'
+import { Misfit } from './remediation.ts'
 import { RowConverter } from './rows.ts'
-import { Misfit } from './way-on.ts'
 
 export interface Plan {
   /** The given schema itself if nothing changes. */

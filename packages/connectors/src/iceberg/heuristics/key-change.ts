@@ -4,7 +4,7 @@
 
 import { ConfigError, isChangeEvent, type SinkRecord } from '@odradek/connect'
 import { findChangeTime } from '../changes.ts'
-import { findColumnAt } from '../columns/earlier-changes.ts'
+import { findColumnAt } from '../columns/headerless/earlier-changes.ts'
 import { newTableReason, REKEY_SETTING, RENAME_SETTING } from '../columns/rules.ts'
 import { tupleText } from '../data/primitives.ts'
 import { columnValue, hasAnyId, requireColumn } from '../data/schema.ts'

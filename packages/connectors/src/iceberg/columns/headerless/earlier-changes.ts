@@ -2,9 +2,10 @@
 // have the former name too, so only the time of a change tells which column a name means.
 
 import { copyFloatMarks, isObject, objectFromEntries, type Schema } from '@odradek/connect'
-import type { NestedField, Origin, TableSchema } from '../data/types.ts'
-import { fieldNames, renamedIn } from './field-history.ts'
-import type { SourceRow } from './options.ts'
+import type { NestedField, Origin, TableSchema } from '../../data/types.ts'
+import { fieldNames } from '../bindings.ts'
+import type { SourceRow } from '../options.ts'
+import { renamedIn } from './field-history.ts'
 
 /** A source repeats only a short time, so older names are forgotten. */
 const ENDED_NAMES_MAX = 10

@@ -2,10 +2,10 @@
 // on.
 
 import type { Field, Schema, Settings } from '@odradek/connect'
-import type { NumberSpan } from '../data/types.ts'
+import type { NumberSpan } from '../../data/types.ts'
+import { childPath } from '../options.ts'
+import { NO_RULE } from '../rules.ts'
 import { endSpan, extendSpan, fieldNumber, isNumberOf, isWithinSpan, NO_VERSION } from './field-history.ts'
-import { childPath } from './options.ts'
-import { NO_RULE } from './rules.ts'
 
 /** What a table remembers about the fields with rules. They may have no column that could remember it. */
 export interface RuledFields {

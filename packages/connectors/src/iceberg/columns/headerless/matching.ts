@@ -2,34 +2,17 @@
 // Avro.
 
 import { ConfigError, DataError, type Field, type Schema } from '@odradek/connect'
-import { UNION as ONEOF } from '../../converters/protobuf-schema.ts'
-import { children, isStruct } from '../data/schema.ts'
-import type { NestedField, TableSchema, Type } from '../data/types.ts'
-import { fieldNames, fieldNumber, findRename, isWithinSpan, renamedIn } from './field-history.ts'
-import { type ColumnOptions, childPath } from './options.ts'
-import { adviseSettings, RENAME_SETTING } from './rules.ts'
+import { UNION as ONEOF } from '../../../converters/protobuf-schema.ts'
+import type { NestedField } from '../../data/types.ts'
+import { fieldNames, takesField } from '../bindings.ts'
+import { type ColumnOptions, childPath } from '../options.ts'
+import { adviseSettings, RENAME_SETTING } from '../rules.ts'
+import { fieldNumber, findRename, isWithinSpan, renamedIn } from './field-history.ts'
 
 interface MappedField {
   readonly 'field-id'?: number
   readonly names: readonly string[]
   readonly fields?: readonly MappedField[]
-}
-
-/** Retired columns and that for further fields are reached only through other columns. */
-export const takesField = ({ origin }: NestedField): boolean => !origin?.isRetired && origin?.role !== 'overflow'
-
-/** All columns that take a field, by its path. */
-export function columnsByPath(schema: TableSchema | undefined): Map<string, NestedField> {
-  const columns = new Map<string, NestedField>()
-  const collect = (type: Type, prefix: string): void => {
-    for (const child of children(type).filter(takesField)) {
-      const path = isStruct(type) ? childPath(prefix, fieldNames(child)[0]) : prefix
-      if (isStruct(type)) columns.set(path, child)
-      collect(child.type, path)
-    }
-  }
-  if (schema !== undefined) collect(schema, '')
-  return columns
 }
 
 /** The field of a oneof is named after it and after its place among the oneofs, as in `payment_0`. */

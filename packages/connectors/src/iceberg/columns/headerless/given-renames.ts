@@ -1,9 +1,8 @@
 // Compares the renames that settings ask for with the columns of a table.
 
-import type { NestedField, TableSchema } from '../data/types.ts'
-import { fieldNames } from './field-history.ts'
-import { columnsByPath, takesField } from './matching.ts'
-import type { ColumnOptions } from './options.ts'
+import type { NestedField, TableSchema } from '../../data/types.ts'
+import { columnsByPath, fieldNames, takesField } from '../bindings.ts'
+import type { ColumnOptions } from '../options.ts'
 
 /** Whether a rename gives a column's former name back to it, or to a new field. */
 export function renamesToFormerName(

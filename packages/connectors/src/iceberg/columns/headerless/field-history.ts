@@ -2,14 +2,12 @@
 // name or a number may later be given to another field, while producers of the older versions still write.
 
 import type { Field, Schema } from '@odradek/connect'
-import { TAG } from '../../converters/protobuf-schema.ts'
-import type { NestedField, NumberSpan, Origin } from '../data/types.ts'
+import { TAG } from '../../../converters/protobuf-schema.ts'
+import type { NestedField, NumberSpan, Origin } from '../../data/types.ts'
+import { fieldNames } from '../bindings.ts'
 
 /** The version of a record whose converter names none. It has no order with any other. */
 export const NO_VERSION = 0
-
-/** The names that the column's field has had in records, the latest first. */
-export const fieldNames = ({ name, origin }: NestedField): readonly string[] => origin?.names ?? [name]
 
 // ---- Protobuf's numbers
 

@@ -7,14 +7,13 @@
 // nothing.
 
 import { ConfigError, type Field, type Schema, type Settings } from '@odradek/connect'
-import { TAG } from '../../converters/protobuf-schema.ts'
-import { children, isStruct } from '../data/schema.ts'
-import type { StructType, Type } from '../data/types.ts'
-import { fieldNames } from './field-history.ts'
-import { takesField } from './matching.ts'
-import { hasField } from './members.ts'
-import { childPath, type SourceRow } from './options.ts'
-import { type Advise, COLUMN_SETTING, NO_RULE } from './rules.ts'
+import { TAG } from '../../../converters/protobuf-schema.ts'
+import { children, isStruct } from '../../data/schema.ts'
+import type { StructType, Type } from '../../data/types.ts'
+import { fieldNames, takesField } from '../bindings.ts'
+import { hasField } from '../members.ts'
+import { childPath, type SourceRow } from '../options.ts'
+import { type Advise, COLUMN_SETTING, NO_RULE } from '../rules.ts'
 
 const NAMED_MAX = 10
 
