@@ -101,21 +101,22 @@ export function planTable(
   base = columns.schema
 ): Plan {
   const { record, change } = cause
+  if (change.action !== 'write' && columns.isNumbered(record)) return { schema: base as TableSchema, notes: [] }
   if (change.action !== 'write') return planDelete(columns, change, base as TableSchema)
 
   const sources = [{ change, row: columns.makeRow(record, change) }, ...laterRows(environment, columns, cause)]
   const rows = sources.map(({ row }) => row)
   const isNew = columns.schema === undefined
   const keyPaths = isNew && environment.settings.upserts ? columns.wantedKey(record) : []
-  const { schema, notes } = columns.plan(rows, { base, keyPaths })
+  const { schema, notes, backfill } = columns.plan(rows, { base, keyPaths })
 
   // In Connect a setting may be meant for another table.
   const changes = sources.map(({ change }) => change)
   columns.omitted.checkNewColumns(changes, {
-    before: columns.schema,
+    before: columns.baseline,
     after: schema,
     keyPaths,
-    expectsOne: isNew && environment.context.hasOneTable === true
+    expectsOne: columns.isNewTable && environment.context.hasOneTable === true
   })
 
   // A mistyped name would otherwise go unnoticed, and a field that should stay out would be written.
@@ -130,7 +131,11 @@ export function planTable(
   const unused = columns.newRules.filter((path) => rules.has(path) && !isUsed(path) && !isUsedInMap(path))
   const warnings = unused.map((path) => `None of the next records has the field ${path}, which a setting names`)
   const allNotes = [...notes, ...columns.ruleNotes, ...warnings]
-  return { schema: keyPaths.length > 0 ? withKey(schema, keyPaths, environment.advise) : schema, notes: allNotes }
+  return {
+    schema: keyPaths.length > 0 ? withKey(schema, keyPaths, environment.advise) : schema,
+    notes: allNotes,
+    backfill
+  }
 }
 
 /** A delete changes the table only if it is the first record with a renamed column of the key. */
@@ -157,6 +162,7 @@ function* laterRows(environment: SinkEnvironment, columns: TableColumns, { recor
       if (next?.action !== 'write') continue
 
       const hasOtherColumns = next.schema !== change.schema || !sameNames(firstNames, Object.keys(Object(next.value)))
+      if (columns.readShape(record) !== columns.readShape(first)) return
       if (change.isChange && hasOtherColumns) return
       if (settings.upserts && !sameNames(firstKey, recordKeyNames(record))) return
       yield { change: next, row: columns.makeRow(record, next) }

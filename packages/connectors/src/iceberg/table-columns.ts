@@ -17,13 +17,17 @@ import { CarriedRules, type RuledFields } from './columns/headerless/carried-rul
 import { EarlierChanges } from './columns/headerless/earlier-changes.ts'
 import { describeIdleRenames, findDueRenames, renamesToFormerName } from './columns/headerless/given-renames.ts'
 import { OmittedFields } from './columns/headerless/omitted-fields.ts'
+import { planGeneration } from './columns/numbered/generation.ts'
+import { alignColumns, planMigration } from './columns/numbered/migration.ts'
+import { ShapeTracker } from './columns/numbered/shape-tracker.ts'
+import { followName, followRules, isBoundPath, isSameTable, type SourceTable } from './columns/numbered/source-table.ts'
 import { type ColumnOptions, childPath, type SourceRow } from './columns/options.ts'
 import { type Plan, planSchema } from './columns/plan.ts'
 import { RowMaker } from './columns/record-columns.ts'
 import { RowConverter } from './columns/rows.ts'
 import { type Advise, effectiveRule, leafType, parseRules } from './columns/rules.ts'
-import { timeSources } from './data/partitions.ts'
-import { highestFieldId, isStruct, mapFields } from './data/schema.ts'
+import { isTimeTransform, timeSources } from './data/partitions.ts'
+import { findColumn, highestFieldId, isStruct, mapFields } from './data/schema.ts'
 import type { Origin, Row, StructType, TableSchema } from './data/types.ts'
 import type { IcebergSettings } from './settings.ts'
 import { currentSchema, type TableMetadata, type Update } from './table/metadata.ts'
@@ -44,6 +48,19 @@ interface Stored {
   readonly origins?: Record<number, Origin> | undefined
   /** The key after a change, since Iceberg's identifier fields would have to be required in all files. */
   readonly keyIds?: readonly number[] | undefined
+  readonly source?: SourceTable | undefined
+}
+
+interface Environment {
+  readonly settings: IcebergSettings
+  readonly advise: Advise
+}
+
+/** The key fields of each topic that has written to the table. source-watch.ts maintains the property. */
+function readTopicKeys(metadata: TableMetadata | undefined): Map<string, readonly string[]> {
+  const topics: Record<string, { key?: string[]; lostKey?: string[] }> =
+    JSON.parse(metadata?.properties['odradek.sources'] ?? '{}').topics ?? {}
+  return new Map(Object.entries(topics).map(([topic, { key, lostKey }]) => [topic, lostKey ?? key ?? []]))
 }
 
 function readStored(name: string, metadata: TableMetadata | undefined): Stored {
@@ -100,43 +117,55 @@ export class TableColumns {
   readonly #stored: Stored
   readonly #carried: CarriedRules
   readonly #earlierChanges: EarlierChanges
-  readonly #idColumns: readonly string[]
-  readonly #keyNames: (record: SinkRecord) => readonly string[]
+  readonly #environment: Environment
+  readonly #shapes: ShapeTracker
+  /** For a new generation, the schema that it replaces. After `plan` it has the new generation's field names. */
+  #replaced: TableSchema | undefined
+  readonly #previous: TableColumns | undefined
+  /** The key that a user has chosen, by the names that its columns had then. */
+  readonly #chosenKey: readonly string[]
+  #keyPaths: readonly string[]
   #maker: RowMaker
   /** The schemas of records that need no change of the table. */
   readonly #covered = new WeakSet<Schema>()
   /** Whether a setting is about a column's former name. A record without a schema that has it would fit unnoticed. */
   readonly #awaitsFormerName: boolean
-  #converter: RowConverter | undefined
+  /** By whether the rows are numbered. */
+  readonly #converters = new Map<boolean, RowConverter>()
 
-  constructor(
-    { settings, advise }: { settings: IcebergSettings; advise: Advise },
-    name: string,
-    metadata: TableMetadata | undefined
-  ) {
+  /** Only `nextGeneration` passes `previous`. */
+  constructor(environment: Environment, name: string, metadata: TableMetadata | undefined, previous?: TableColumns) {
+    const { settings, advise } = environment
+    this.#environment = environment
+    this.#previous = previous
     this.#name = name
     this.#metadata = metadata
     const stored = readStored(name, metadata)
-    this.#stored = stored
+    this.#stored = previous ? { ...stored, keyIds: undefined } : stored
+    this.#shapes = new ShapeTracker(stored.source, [...readTopicKeys(metadata).keys()])
     const { idColumns, partitionBy } = settings.forTable(name)
-    this.#idColumns = idColumns
+    this.#chosenKey = previous && idColumns.length === 0 ? previous.#findRememberedKey() : idColumns
 
     const withOrigin =
-      metadata && mapFields(currentSchema(metadata), (field) => ({ ...field, origin: stored.origins?.[field.id] }))
+      metadata && !previous
+        ? mapFields(currentSchema(metadata), (field) => ({ ...field, origin: stored.origins?.[field.id] }))
+        : undefined
     this.schema = withOrigin
     this.#earlierChanges = new EarlierChanges(withOrigin)
-    this.ownKeyIds = stored.keyIds ?? withOrigin?.['identifier-field-ids'] ?? []
+    this.ownKeyIds = this.#stored.keyIds ?? withOrigin?.['identifier-field-ids'] ?? []
 
     const rules = { ...stored.rules, ...settings.columnRules }
     this.#carried = new CarriedRules(rules, stored.ruledFields, settings.columnOptions.formerNames)
-    this.omitted = new OmittedFields(stored.omitted ?? [], this.#carried.rules, advise)
+    this.omitted = new OmittedFields(stored.omitted ?? [], this.#carried.rules, advise, (path) =>
+      isBoundPath(stored.source, path)
+    )
     this.newRules = Object.keys(settings.columnRules).filter((path) => rules[path] !== stored.rules?.[path])
     this.replacedRules = findReplacedRules(stored, { changedPaths: this.newRules, schema: withOrigin })
     this.omitted.expect(this.#newRulesWithColumns())
 
     const partitionFields = metadata?.['partition-specs'].flatMap(({ fields }) => fields) ?? []
     const ids = withOrigin && columnIds(withOrigin)
-    const givenKeyIds = settings.upserts ? idColumns.flatMap((path) => ids?.get(path) ?? []) : []
+    const givenKeyIds = settings.upserts ? this.#idColumns.flatMap((path) => ids?.get(path) ?? []) : []
     this.options = {
       ...settings.columnOptions,
       evolves: metadata === undefined || settings.columnOptions.evolves,
@@ -152,19 +181,74 @@ export class TableColumns {
 
     this.#awaitsFormerName = renamesToFormerName(withOrigin, this.options.formerNames)
 
-    const keyNames = settings.upserts ? this.#findKeyNames() : []
-    const takesRecordKey = settings.upserts && keyNames.length === 0
-    this.#keyNames = takesRecordKey ? recordKeyNames : () => keyNames
-    this.#maker = new RowMaker(this.options, this.#keyNames)
+    this.#keyPaths = this.#findKeyNames()
+    this.#maker = this.#createMaker()
+  }
+
+  /**
+   * The columns for a new generation, which get their schema from `plan`. A table whose schema belongs to its user
+   * keeps that schema.
+   */
+  nextGeneration(): TableColumns {
+    const isManaged = this.schema !== undefined && this.options.evolves && !this.options.isHandMade
+    return new TableColumns(this.#environment, this.#name, this.#metadata, isManaged ? this : undefined)
+  }
+
+  /** Maps the field ids of the replaced generation to those of the planned schema. */
+  successorIds(planned: TableSchema): Map<number, number> {
+    const ids = columnIds(planned)
+    const pairs = [...columnIds(this.#replaced ?? planned)].filter(([path]) => ids.has(path))
+    return new Map(pairs.map(([path, id]) => [id, ids.get(path) as number]))
+  }
+
+  /** The table's key, if it was chosen independently of the record keys. */
+  #findRememberedKey(): readonly string[] {
+    const columns = this.ownKeyIds.flatMap((id) => findColumn(this.schema as TableSchema, id)?.field ?? [])
+    const isOwnKey = (names: readonly string[]) =>
+      names.length === columns.length &&
+      columns.every((column) => fieldNames(column).some((each) => names.includes(each)))
+    const recordKeys = [...readTopicKeys(this.#metadata).values()]
+    return recordKeys.length === 0 || recordKeys.some(isOwnKey) ? [] : this.#findKeyNames()
+  }
+
+  get #idColumns(): readonly string[] {
+    return this.#chosenKey.map((name) => followName(name, this.#shapes.current))
+  }
+
+  get isNewTable(): boolean {
+    return this.#metadata === undefined
+  }
+
+  /** Whether the record's fields are identified by column number. */
+  isNumbered(record: SinkRecord): boolean {
+    return this.readShape(record) !== undefined
+  }
+
+  /** Records of one shape return the same object. An append-only table keeps its history, so it ignores shapes. */
+  readShape(record: SinkRecord): SourceTable | undefined {
+    return this.#environment.settings.upserts ? this.#shapes.read(record) : undefined
+  }
+
+  /** A key or a deleted row under the table's current field names. */
+  project<T extends SourceRow>(record: SinkRecord, given: T): T {
+    const shape = this.readShape(record)
+    return shape === undefined ? given : this.#shapes.project(shape, given, 'key')
+  }
+
+  /** The fields of the record's key, under the table's current field names. */
+  recordKeyNames(record: SinkRecord): string[] {
+    const { value } = this.project(record, { schema: null, value: record.key })
+    return isObject(value) ? Object.keys(value) : []
   }
 
   get hasUnstoredRules(): boolean {
-    return this.newRules.length > 0 || this.#carried.changes > 0 || this.omitted.needsPlan
+    const hasNewShape = this.#shapes.current !== this.#shapes.stored
+    return hasNewShape || this.newRules.length > 0 || this.#carried.changes > 0 || this.omitted.needsPlan
   }
 
   /** By path, the rules of the table and of the settings. */
   get rules(): Settings {
-    return this.#carried.rules
+    return followRules(this.#carried.rules, this.#shapes.current)
   }
 
   /** What a user should know of the rules that the table has not stored yet. */
@@ -185,8 +269,16 @@ export class TableColumns {
   }
 
   get converter(): RowConverter {
-    this.#converter ??= new RowConverter(this.schema as TableSchema, this.options)
-    return this.#converter
+    return this.#findConverter(false)
+  }
+
+  #findConverter(isNumbered: boolean): RowConverter {
+    let converter = this.#converters.get(isNumbered)
+    if (converter === undefined) {
+      converter = new RowConverter(this.schema as TableSchema, { ...this.options, isNumbered })
+      this.#converters.set(isNumbered, converter)
+    }
+    return converter
   }
 
   /** Why renames of the settings have no effect. */
@@ -195,34 +287,65 @@ export class TableColumns {
   }
 
   makeRow(record: SinkRecord, given: SourceRow): SourceRow {
-    const row = this.#earlierChanges.withPresentNames(given)
-    if (this.#carried.see(row.schema, { followsNumbers: !row.isChange && !isChangeEvent(row.value) })) {
-      this.options = { ...this.options, ...this.#readRules() }
-      this.#maker = new RowMaker(this.options, this.#keyNames)
-      this.#converter = undefined
-    }
+    const shape = this.readShape(record)
+    const row = shape === undefined ? this.#identifyByName(given) : this.#identifyByNumber(shape, given)
     this.omitted.see(row)
     return this.#maker.make(record, row)
+  }
+
+  #identifyByName(given: SourceRow): SourceRow {
+    const row = this.#earlierChanges.withPresentNames(given)
+    if (this.#carried.see(row.schema, { followsNumbers: !row.isChange && !isChangeEvent(row.value) }))
+      this.#reloadRules()
+    return row
+  }
+
+  #identifyByNumber(shape: SourceTable, given: SourceRow): SourceRow {
+    const shapes = this.#shapes
+    const bound = shapes.current
+    if (bound !== undefined && !isSameTable(bound, shape)) {
+      // A different table has taken the source table's name, so the rules can only continue by column name.
+      Object.assign(this.#carried.rules, this.rules)
+      this.omitted.unbind(bound.columns.map(({ name }) => name))
+    }
+    if (shapes.bind(shape, given, () => [...Object.keys(this.#carried.rules), ...this.#chosenKey])) {
+      this.#keyPaths = this.#findKeyNames()
+      this.#reloadRules()
+    }
+
+    const before = given.before && shapes.project(shape, given.before, 'key')
+    return { ...shapes.project(shape, given, 'row'), before, isNumbered: true }
+  }
+
+  #reloadRules(): void {
+    this.options = { ...this.options, ...this.#readRules() }
+    this.#maker = this.#createMaker()
+    this.#converters.clear()
+  }
+
+  #createMaker(): RowMaker {
+    return new RowMaker(this.options, (record) => this.keyNames(record))
   }
 
   /**
    * Undefined when the table must change first. A record that would not fit after the change either throws a DataError.
    */
   convert(source: SourceRow): Row | undefined {
-    const { schema } = source
+    const { schema, isNumbered = false } = source
     const isUnchecked =
-      this.hasUnstoredRules || (schema === null ? this.#mayRename(source) : !this.#covered.has(schema))
+      this.hasUnstoredRules || (schema === null ? !isNumbered && this.#mayRename(source) : !this.#covered.has(schema))
     if (isUnchecked && (this.#needsChange(source) || this.hasUnstoredRules)) return undefined
     if (isUnchecked && schema !== null) this.#covered.add(schema)
 
+    const converter = this.#findConverter(isNumbered)
     let row: Row
     try {
-      row = this.converter.convert(source)
+      row = converter.convert(source)
     } catch (error) {
-      if (this.options.retypes?.size && this.#needsChange(source)) return undefined
+      if ((isNumbered || this.options.retypes?.size) && this.#needsChange(source)) return undefined
       throw error
     }
-    if (!this.converter.wantsChange) return row
+    if (!converter.wantsChange) return row
     if (this.#needsChange(source)) return undefined
 
     // Only in Apache's way does a field wait for its first value.
@@ -234,11 +357,26 @@ export class TableColumns {
     rows: readonly SourceRow[],
     { base = this.schema, keyPaths = [] }: { base?: TableSchema; keyPaths?: readonly string[] } = {}
   ): Plan {
-    return planSchema(base, rows, {
-      ...this.options,
-      keyPaths,
-      lastColumnId: this.#metadata?.['last-column-id'] ?? 0
-    })
+    const { isNumbered = false } = rows[0]
+    const options = { ...this.options, isNumbered, keyPaths, lastColumnId: this.#metadata?.['last-column-id'] ?? 0 }
+    const { stored: from, current: to } = this.#shapes
+    const migration = isNumbered && to !== undefined ? { from, to, rows } : undefined
+
+    const previous = this.#previous?.schema
+    if (previous === undefined)
+      return base && migration ? planMigration(base, migration, options) : planSchema(base, rows, options)
+
+    this.#replaced = migration ? alignColumns(previous, migration, options).schema : previous
+    const partitionFields = this.#metadata?.['partition-specs'].flatMap(({ fields }) => fields) ?? []
+    const timeIds = partitionFields
+      .filter(({ transform }) => isTimeTransform(transform))
+      .map((each) => each['source-id'])
+    return planGeneration(this.#replaced, rows, { ...options, timeIds })
+  }
+
+  /** The schema against which a planned column counts as new. */
+  get baseline(): TableSchema | undefined {
+    return this.schema ?? this.#replaced
   }
 
   /** The paths of the key's fields: those of the settings, or else of the table. Empty if neither names one. */
@@ -249,7 +387,8 @@ export class TableColumns {
 
   /** The paths of the fields by which an upsert finds its row. */
   keyNames(record: SinkRecord): readonly string[] {
-    return this.#keyNames(record)
+    if (!this.#environment.settings.upserts) return []
+    return this.#keyPaths.length > 0 ? this.#keyPaths : this.recordKeyNames(record)
   }
 
   /** The key of upserts: that of the settings, or else of the table, or else of the record. */
@@ -276,7 +415,7 @@ export class TableColumns {
 
   /** The key that a new table would get. */
   wantedKey(record: SinkRecord): readonly string[] {
-    const names = this.#idColumns.length > 0 ? this.#idColumns : recordKeyNames(record)
+    const names = this.#idColumns.length > 0 ? this.#idColumns : this.recordKeyNames(record)
     if (names.length > 0) return names
     throw new ConfigError('Upserts need iceberg.tables.default-id-columns, or records whose keys have fields', {
       reason: 'UPSERT_KEY_MISSING',
@@ -295,7 +434,16 @@ export class TableColumns {
     const { rules, fields: ruledFields } = this.#carried
     const omitted = this.omitted.known.length > 0 ? this.omitted.known : undefined
     const replacedRules = this.replacedRules.size > 0 ? Object.fromEntries(this.replacedRules) : undefined
-    const stored: Stored = { version: VERSION, rules, replacedRules, ruledFields, omitted, origins, keyIds }
+    const stored: Stored = {
+      version: VERSION,
+      rules,
+      replacedRules,
+      ruledFields,
+      omitted,
+      origins,
+      keyIds,
+      source: this.#shapes.current
+    }
     const text = JSON.stringify(stored)
     const before = this.#metadata?.properties[PROPERTY] ?? JSON.stringify({ version: VERSION, rules: {}, origins: {} })
     return { schema: plain, properties: text === before ? {} : { [PROPERTY]: text } }
@@ -331,7 +479,7 @@ export class TableColumns {
   }
 
   #readRules(): Pick<ColumnOptions, 'rules' | 'decidedPaths'> {
-    const { rules } = this.#carried
+    const { rules } = this
     return { rules: parseRules(rules), decidedPaths: new Set(Object.keys(rules)) }
   }
 

@@ -15,6 +15,12 @@ export class ColumnPaths {
     for (const column of table === undefined ? [] : children(table)) this.add('', column)
   }
 
+  copy(): ColumnPaths {
+    const copy = new ColumnPaths(undefined, this.#partitionNames)
+    for (const path of this.#paths) copy.#paths.add(path)
+    return copy
+  }
+
   get size(): number {
     return this.#paths.size
   }

@@ -3,27 +3,23 @@
 //
 // Each method returns the type or column that it was given if nothing changes. New fields have the id NEW.
 
-import { ConfigError, DataError, type Field, isObject, type Schema, type SchemaAndValue } from '@odradek/connect'
+import { ConfigError, DataError, isObject, type Schema, type SchemaAndValue } from '@odradek/connect'
 import { children, hasAnyId, isStruct, typeText } from '../data/schema.ts'
 import type { ListType, MapType, NestedField, Origin, StructType, TableSchema, Type } from '../data/types.ts'
-import { fieldNames } from './bindings.ts'
+import { apply } from './apply.ts'
 import { ColumnPaths } from './column-paths.ts'
 import { findConversion } from './conversions.ts'
-import { withEndedName } from './headerless/earlier-changes.ts'
-import { fieldNumber, isNewestName, withAliases, withNewName, withNumber } from './headerless/field-history.ts'
-import { findDueRenames } from './headerless/given-renames.ts'
-import { ColumnMatcher, isOneof } from './headerless/matching.ts'
+import { NEW } from './field-ids.ts'
 import { entriesOf, isBlank } from './members.ts'
 import { candidateTypes, holdsAll, jsonType } from './new-columns.ts'
 import { type ColumnOptions, childPath, mayRetype } from './options.ts'
 import { itemPart, type MemberPart, memberParts, type Part, rootPart } from './parts.ts'
-import { adviseRetype, describeMovedKey } from './remediation.ts'
+import { adviseRetype } from './remediation.ts'
+import { createResolver, type FieldResolver } from './resolver.ts'
 import { type ColumnRule, isByRule, leafType } from './rules.ts'
 import { isTemporal, leafSchema, sourceName, sourceType } from './source-types.ts'
 
-export const NEW = -1
-export const DEPTH_MAX = 50
-export const FIELDS_MAX = 10_000
+const DEPTH_MAX = 50
 /** Limits for fields without a schema, whose names may be ids. Further fields are kept as JSON text. */
 const UNTYPED_FIELDS_MAX = 9000
 const OBJECT_FIELDS_MAX = 1000
@@ -44,8 +40,6 @@ export interface EvolutionOptions extends ColumnOptions {
   readonly lastColumnId: number
   /** The columns that give way to ones of another type. */
   readonly replacedIds?: ReadonlySet<number>
-  /** A converter numbers the columns of a database by their places, so there a number is no identity. */
-  readonly followsNumbers?: boolean
 }
 
 /** A struct while its members are merged. */
@@ -60,13 +54,13 @@ export class Evolution {
   readonly notes: string[] = []
   readonly #table: TableSchema | undefined
   readonly #options: EvolutionOptions
-  readonly #matcher: ColumnMatcher
+  readonly #resolver: FieldResolver
   #knownPaths: ColumnPaths | undefined
 
   constructor(table: TableSchema | undefined, options: EvolutionOptions) {
     this.#table = table
     this.#options = options
-    this.#matcher = new ColumnMatcher(options)
+    this.#resolver = createResolver(options)
   }
 
   /** Undefined while no field has a known type. */
@@ -86,20 +80,25 @@ export class Evolution {
   // ---- structs
 
   #struct(type: StructType | undefined, part: Part): StructType | undefined {
-    const draft: Draft = { columns: [...(type?.fields ?? [])], part, isNew: type === undefined }
-    const { columns } = draft
     const isAboutRecord = (member: Part) => Number(this.#rule(member)?.kind === 'record')
     const members = memberParts(part)
       .filter((member) => this.#rule(member)?.kind !== 'omit')
       .sort((a, b) => isAboutRecord(a) - isAboutRecord(b))
-    if (this.#options.evolves) this.#giveUpFormerNames(draft, members)
-    const positions = this.#findPositions(draft, members)
-    if (this.#options.evolves) this.#followRenames(draft, members, positions)
+    let columns = [...(type?.fields ?? [])]
+    const fields = members.map(({ field }) => field)
+    const { changes, positions } = this.#resolver.diff(columns, fields, part)
+    if (type !== undefined && changes.length > 0) {
+      const applied = apply(type, changes, { ...part, paths: this.#paths })
+      columns = applied.fields
+      this.#knownPaths = applied.paths
+      this.notes.push(...applied.notes)
+    }
+    const draft: Draft = { columns, part, isNew: type === undefined }
 
     // With caseless names, two new members may share a column.
     const added = new Map<string, number | undefined>()
     for (const [at, member] of members.entries()) {
-      const name = this.#matcher.normalize(member.name)
+      const name = this.#resolver.normalize(member.name)
       const position = positions[at] ?? added.get(name)
       if (position !== undefined) this.#updateColumn(draft, position, member)
       else if (this.#options.evolves) added.set(name, this.#addColumn(draft, member))
@@ -110,48 +109,11 @@ export class Evolution {
     for (const [position, column] of (type?.fields ?? []).entries()) {
       if (used.has(position)) continue
       const isDropped = declaresAll && this.#options.evolves && column.required && !this.#isIdentifier(column)
-      columns[position] = this.#withNumber(isDropped ? { ...column, required: false } : column, part, undefined)
+      columns[position] = this.#resolver.remember(isDropped ? { ...column, required: false } : column, undefined, part)
     }
 
     const isUnchanged = columns.every((column, position) => column === type?.fields[position])
     return isUnchanged ? type : { type: 'struct', fields: columns }
-  }
-
-  /** A setting that renames a field without a schema to its own name says that it is not the renamed one. */
-  #giveUpFormerNames({ columns }: Draft, members: readonly MemberPart[]): void {
-    for (const { name, path, index } of members) {
-      if (index !== undefined || this.#options.formerNames?.get(path) !== name) continue
-
-      const position = columns.findIndex((column) => fieldNames(column).indexOf(name) > 0)
-      if (position < 0) continue
-      const column = columns[position]
-      const names = fieldNames(column).filter((each) => each !== name)
-      columns[position] = { ...column, origin: { ...column.origin, names } }
-    }
-  }
-
-  #findPositions({ columns, part }: Draft, members: readonly MemberPart[]): (number | undefined)[] {
-    const byName = this.#matcher.positions(columns)
-    const { schema, path, version } = part
-    const declared = schema?.fields ? this.#matcher.match(columns, { schema, path, version }) : []
-    const find = (name: string | undefined) => (name === undefined ? name : byName.get(this.#matcher.normalize(name)))
-
-    const positions = members.map(({ name, index }) => (index === undefined ? find(name) : declared[index]))
-
-    // A migration may give the former name to another column at once. In a database only the setting can tell that.
-    const isRow = part.isChange && path === ''
-    const due = findDueRenames(columns, isRow ? members.map(({ name }) => name) : [], this.#options.formerNames)
-    const givenAway = new Set<number | undefined>(due.values())
-
-    return positions.map((position, at) => {
-      const isTaken = due.has(members[at].name) || givenAway.has(position)
-      if (isTaken) return due.get(members[at].name)
-
-      const renamed = find(this.#options.formerNames?.get(members[at].path))
-      // A database, or a record with a schema, may have the former name too, which is then another field.
-      const isFree = (members[at].index === undefined && !isRow) || !positions.includes(renamed)
-      return position ?? (isFree ? renamed : undefined)
-    })
   }
 
   /** Returns the position of the new column. */
@@ -167,7 +129,7 @@ export class Evolution {
 
     // The rows that a table has already lack the new field.
     const hasDefault = (member.schema?.default ?? null) !== null
-    if (hasDefault && !isNew && !part.isChange && this.#options.lastColumnId > 0)
+    if (hasDefault && !isNew && !part.isChange && !this.#options.isNumbered && this.#options.lastColumnId > 0)
       this.notes.push(`The column ${member.path} is new. Earlier rows have null there, and not the field's default`)
     return columns.push({ ...column, required: isNew && this.#isRequired(member.schema) }) - 1
   }
@@ -238,79 +200,12 @@ export class Evolution {
     columns[position] = this.#withSource(isUnchanged ? column : { ...column, type, required }, part, member)
   }
 
-  /** All old names are given up first, because one field may take that of another. */
-  #followRenames(
-    { columns, part }: Draft,
-    members: readonly MemberPart[],
-    positions: readonly (number | undefined)[]
-  ): void {
-    const renames: { position: number; wanted: string }[] = []
-    for (const [at, member] of members.entries()) {
-      const position = positions[at]
-      if (position === undefined || (member.schema !== null && isOneof(member.schema))) continue
-
-      const column = columns[position]
-      const { name } = member
-      if (this.#matcher.normalize(name) === this.#matcher.normalize(fieldNames(column)[0])) continue
-
-      // A record with a former name renames nothing, since old and new producers may take turns.
-      const isKnown = this.#matcher.knows(column, name)
-      const isNewest = isNewestName(column, { name, number: this.#number(part, member), version: part.version })
-      const isMapped = isKnown && !fieldNames(column).includes(name)
-      const isAsked = this.#options.formerNames?.get(member.path) === fieldNames(column)[0]
-      if (!isMapped && (isAsked || (isNewest ?? !isKnown))) renames.push({ position, wanted: name })
-      else if (!isKnown)
-        columns[position] = { ...column, origin: { ...column.origin, names: [...fieldNames(column), name] } }
-    }
-
-    for (const { position, wanted } of renames) {
-      const [former] = fieldNames(columns[position])
-      const isPassedOn = members.some(({ name }, at) => name === former && positions[at] !== position)
-      const leavesKey = hasAnyId(columns[position], this.#options.keyIds ?? []) && !part.keyFields.includes(wanted)
-      if (isPassedOn && leavesKey) throw describeMovedKey(former, wanted)
-    }
-
-    for (const { position } of renames) this.#paths.delete(part.columnPath, columns[position])
-    for (const { position, wanted } of renames) {
-      const column = columns[position]
-      const name = this.#paths.take(part.columnPath, wanted, column.id)
-      const origin = this.#renamedOrigin(column, wanted, part)
-      columns[position] = { ...column, name, origin }
-      this.#paths.add(part.columnPath, columns[position])
-      this.notes.push(`The column ${childPath(part.path, column.name)} is renamed to ${name}`)
-    }
-  }
-
-  /** A database has one version at a time, so there a later column of the former name is another one. */
-  #renamedOrigin(column: NestedField, name: string, { changedAtMs }: Part): Origin {
-    if (changedAtMs === undefined) return withNewName(column, name)
-
-    // The key of a record has no time, so it finds its columns by their former names.
-    const origin = withEndedName(column, changedAtMs)
-    const isKey = hasAnyId(column, this.#options.keyIds ?? [])
-    return isKey ? withNewName({ ...column, origin }, name) : { ...origin, names: [name] }
-  }
-
   /** Remembers the first declared type of the column's field, its aliases and its numbers. */
   #withSource(given: NestedField, parent: Part, member: MemberPart): NestedField {
     const leaf = leafSchema(member.schema)
-    const field = declaredField(parent, member)
-
-    let column = field && this.#options.evolves ? withAliases(given, field, parent.version) : given
-    if (leaf !== null && column.origin?.source === undefined)
-      column = { ...column, origin: { ...column.origin, source: sourceName(leaf) } }
-    return this.#withNumber(column, parent, this.#number(parent, member))
-  }
-
-  #withNumber(column: NestedField, { schema: struct, version }: Part, number: string | undefined): NestedField {
-    if (struct === null || !this.#options.followsNumbers) return column
-    const origin = withNumber(column.origin, { struct, number, version })
-    return origin === column.origin ? column : { ...column, origin }
-  }
-
-  #number(parent: Part, member: MemberPart): string | undefined {
-    const field = declaredField(parent, member)
-    return field && parent.schema && this.#options.followsNumbers ? fieldNumber(parent.schema, field) : undefined
+    const column = this.#resolver.remember(given, member.field, parent)
+    if (leaf === null || column.origin?.source !== undefined) return column
+    return { ...column, origin: { ...column.origin, source: sourceName(leaf) } }
   }
 
   #mustBeReplaced(column: NestedField, member: MemberPart): boolean {
@@ -480,6 +375,7 @@ export class Evolution {
 
   /** A key without a schema has the type of its first value, because `1` and `"1"` would become one key. */
   #mayBeText({ fallsBackToText, schema, path }: Part): boolean {
+    if (schema !== null && this.#options.isNumbered) return true
     return fallsBackToText && (schema !== null || !this.#options.keyPaths?.includes(path))
   }
 
@@ -495,9 +391,6 @@ export class Evolution {
     return hasAnyId(column, this.#table?.['identifier-field-ids'] ?? [])
   }
 }
-
-const declaredField = ({ schema }: Part, { index }: MemberPart): Field | undefined =>
-  index === undefined ? undefined : schema?.fields?.[index]
 
 const isOverflow = (column: NestedField): boolean => column.origin?.role === 'overflow'
 

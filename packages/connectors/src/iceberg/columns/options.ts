@@ -11,11 +11,19 @@ export interface SourceRow extends SchemaAndValue {
   readonly changedAtMs?: number | undefined
   /** The key of the record, for upserts. */
   readonly key?: ConnectValue
+  /** The row before an update. */
+  readonly before?: SchemaAndValue | undefined
+  /** Whether the fields were identified by column number, and have the table's current names. */
+  readonly isNumbered?: boolean
 }
 
 export interface ColumnOptions {
   /** Whether columns are added, widened and renamed. Otherwise fields without a column are left out. */
   readonly evolves?: boolean
+  /** Whether a column name disappears when the source drops or renames the column. */
+  readonly dropsColumns?: boolean
+  /** Whether the rows are numbered, so that no rename heuristic applies. */
+  readonly isNumbered?: boolean
   readonly forceOptional?: boolean
   readonly caseInsensitive?: boolean
   /** Whether null becomes the default of the field's schema even where null is allowed. */

@@ -1,9 +1,17 @@
 // One place in a group of records, such as a field, with the values that the records have there.
 
-import { isObject, type Schema, type SchemaAndValue, withoutMark } from '@odradek/connect'
-import { NO_VERSION } from './headerless/field-history.ts'
+import { isChangeEvent, isObject, type Schema, type SchemaAndValue, withoutMark } from '@odradek/connect'
+import { identifyDeclared, NO_VERSION, type SourceField } from './identify.ts'
 import { entriesOf, itemsOf, membersOf } from './members.ts'
 import { childPath, type SourceRow } from './options.ts'
+
+/** A struct of a record. */
+export interface DeclaredStruct {
+  readonly schema: Schema
+  readonly path: string
+  /** The version of the record's schema. */
+  readonly version: number
+}
 
 export interface Part {
   /** The path of the field, as rules name it. */
@@ -17,6 +25,8 @@ export interface Part {
   readonly ancestors: readonly Schema['fields'][]
   readonly fallsBackToText: boolean
   readonly isChange: boolean
+  /** False for database rows, because a converter derives their Protobuf numbers from the column order. */
+  readonly hasStableTags: boolean
   /** The time of the first record in its database. */
   readonly changedAtMs: number | undefined
   /** The fields of the first record's key. */
@@ -27,8 +37,7 @@ export interface Part {
 
 export interface MemberPart extends Part {
   readonly name: string
-  /** The place among the declared fields of its struct. */
-  readonly index: number | undefined
+  readonly field: SourceField
 }
 
 export function rootPart(schema: Schema | null, samples: readonly SourceRow[], fallsBackToText: boolean): Part {
@@ -43,6 +52,7 @@ export function rootPart(schema: Schema | null, samples: readonly SourceRow[], f
     ancestors: [],
     fallsBackToText,
     isChange,
+    hasStableTags: !isChange && !isChangeEvent(samples[0]?.value ?? null),
     changedAtMs: samples[0]?.changedAtMs,
     keyFields: isObject(key) ? Object.keys(key) : [],
     version
@@ -54,16 +64,17 @@ export function memberParts(parent: Part): MemberPart[] {
   const { schema: struct, path } = parent
   const ancestors = [...parent.ancestors, struct?.fields]
   const members = new Map<string, MemberPart & { samples: SchemaAndValue[] }>()
-  const add = (name: string, schema: Schema | null, index?: number) => {
-    const member = { ...parent, name, index, schema, samples: [], ancestors, path: childPath(path, name) }
+  const add = (field: SourceField, schema: Schema | null) => {
+    const { name } = field
+    const member = { ...parent, name, field, schema, samples: [], ancestors, path: childPath(path, name) }
     members.set(name, member)
     return member as MemberPart & { samples: SchemaAndValue[] }
   }
 
-  for (const [index, { name, schema }] of (struct?.fields ?? []).entries()) add(name, schema, index)
+  for (const field of identifyDeclared(struct)) add(field, field.declared?.schema ?? null)
   for (const sample of parent.samples) {
     for (const found of membersOf(struct, sample.value)) {
-      const member = members.get(found.name) ?? add(found.name, withoutMark(found.schema))
+      const member = members.get(found.name) ?? add({ name: found.name }, withoutMark(found.schema))
       if (found.value !== null && found.value !== undefined) member.samples.push(found)
     }
   }

@@ -1,10 +1,11 @@
 // Plans the next schema of a table: one that takes a record, and the records after it as far as they fit. Looking ahead
 // gives better types, and one change of the table where each record would need its own. A bad record changes nothing.
 
-import { DataError, describeKind, isChangeEvent } from '@odradek/connect'
-import { children } from '../data/schema.ts'
-import type { StructType, TableSchema, Type } from '../data/types.ts'
-import { Evolution, type EvolutionOptions, FIELDS_MAX, NEW } from './evolution.ts'
+import { DataError, describeKind } from '@odradek/connect'
+import { highestFieldId } from '../data/schema.ts'
+import type { Row, TableSchema } from '../data/types.ts'
+import { Evolution, type EvolutionOptions } from './evolution.ts'
+import { NEW, withIds } from './field-ids.ts'
 import type { SourceRow } from './options.ts'
 import { Misfit } from './remediation.ts'
 import { RowConverter } from './rows.ts'
@@ -13,6 +14,8 @@ export interface Plan {
   /** The given schema itself if nothing changes. */
   readonly schema: TableSchema
   readonly notes: readonly string[]
+  /** Maps a row of the earlier schema to this one. If set, all existing rows must be rewritten in the same commit. */
+  readonly backfill?: ((row: Row) => Row) | undefined
 }
 
 /** Throws a DataError if no schema takes the first row. */
@@ -82,14 +85,13 @@ function orUndefined<T>(attempt: () => T): T | undefined {
 
 function mergeRows(table: TableSchema | undefined, rows: readonly SourceRow[], options: EvolutionOptions): Plan {
   let draft = table
-  let lastId = options.lastColumnId
+  let lastId = Math.max(options.lastColumnId, table === undefined ? 0 : highestFieldId(table))
   const notes: string[] = []
 
   // The columns for a later schema must learn that an earlier one lacks their fields, so several are merged twice.
   const groups = [...Map.groupBy(rows, (row) => row.schema)]
   for (const [schema, group] of groups.length > 1 ? [...groups, ...groups] : groups) {
-    const followsNumbers = !group[0].isChange && !isChangeEvent(group[0].value)
-    const evolution = new Evolution(draft, { ...options, followsNumbers })
+    const evolution = new Evolution(draft, options)
     const merged = evolution.merge(schema, group)
     notes.push(...evolution.notes)
     if (merged === undefined || merged === draft) continue
@@ -105,27 +107,4 @@ function mergeRows(table: TableSchema | undefined, rows: readonly SourceRow[], o
   // A catalog numbers the columns of a new table itself, in this order.
   let count = 0
   return { schema: { ...draft, ...withIds(draft, () => ++count) }, notes }
-}
-
-/** Numbers the fields of each struct before those within them, and checks their names and their count. */
-function withIds(struct: StructType, nextId: (id: number) => number): StructType {
-  const paths = new Set<string>()
-  const visit = (type: Type, prefix: string): Type => {
-    if (typeof type === 'string') return type
-
-    const numbered = children(type).map((field) => ({ ...field, id: nextId(field.id) }))
-    const fields = numbered.map((field) => {
-      const path = prefix + field.name
-      if (paths.has(path)) throw new DataError(`Field "${path}" has an ambiguous name`)
-      if (paths.add(path).size > FIELDS_MAX)
-        throw new DataError(`With field ${path} the table would have more than ${FIELDS_MAX} fields`)
-      return { ...field, type: visit(field.type, `${path}.`) }
-    })
-
-    const [first, second] = fields
-    if (type.type === 'struct') return { type: 'struct', fields }
-    if (type.type === 'list') return { ...type, 'element-id': first.id, element: first.type }
-    return { ...type, 'key-id': first.id, key: first.type, 'value-id': second.id, value: second.type }
-  }
-  return visit(struct, '') as StructType
 }

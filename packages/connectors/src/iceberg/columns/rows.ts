@@ -19,11 +19,11 @@ import type { MapType, NestedField, Primitive, Row, StructType, TableSchema, Typ
 import { fieldNames } from './bindings.ts'
 import { createCast } from './casts.ts'
 import { findConversion } from './conversions.ts'
-import { NO_VERSION } from './headerless/field-history.ts'
-import { ColumnMatcher } from './headerless/matching.ts'
+import { NO_VERSION } from './identify.ts'
 import { chosenBranch, entriesOf, isBlank, type Member, membersOf, undeclaredMembers } from './members.ts'
 import { type ColumnOptions, childPath } from './options.ts'
 import { describeMisfit, describeSecondValue, Misfit } from './remediation.ts'
+import { createResolver, type FieldResolver } from './resolver.ts'
 import { isByRule } from './rules.ts'
 import { leafSchema, sourceName, sourceType } from './source-types.ts'
 import { toJson } from './text.ts'
@@ -46,7 +46,7 @@ const REFUSED: Convert = () => undefined
 export class RowConverter {
   readonly #schema: TableSchema
   readonly #options: ColumnOptions
-  readonly #matcher: ColumnMatcher
+  readonly #resolver: FieldResolver
   readonly #convertRow: Convert
   readonly #keyConverters = new Map<string, Convert>()
   #wantedChanges = 0
@@ -56,7 +56,7 @@ export class RowConverter {
   constructor(schema: TableSchema, options: ColumnOptions = {}) {
     this.#schema = schema
     this.#options = options
-    this.#matcher = new ColumnMatcher(options)
+    this.#resolver = createResolver(options)
     this.#convertRow = this.#struct(schema, '', undefined)
   }
 
@@ -101,7 +101,7 @@ export class RowConverter {
       return isOutsideKey ? () => null : this.#field(place.column, place)
     })
     const setters = places.map((_, position) => this.#setter(places, converters, position))
-    const positions = this.#matcher.positions(columns)
+    const positions = this.#resolver.positions(columns)
     const matches = new WeakMap<object, (number | undefined)[]>()
     const overflow = keyIds ? -1 : columns.findIndex(({ origin }) => origin?.role === 'overflow')
 
@@ -112,7 +112,7 @@ export class RowConverter {
       fields: NonNullable<Schema['fields']>
     ) => {
       const matched =
-        matches.get(fields) ?? this.#matcher.match(columns, { schema: struct, path, version: this.#version })
+        matches.get(fields) ?? this.#resolver.match(columns, { schema: struct, path, version: this.#version })
       matches.set(fields, matched)
       for (let at = 0; at < fields.length; at++) {
         const { name, schema } = fields[at]
@@ -124,7 +124,7 @@ export class RowConverter {
     }
 
     const setByName = (row: Value[], others: Member[], name: string, value: ConnectValue, schema: Schema | null) => {
-      const position = positions.get(this.#matcher.normalize(name))
+      const position = positions.get(this.#resolver.normalize(name))
       if (position !== undefined) setters[position](row, value, schema)
       else if (value !== null) others.push({ name, schema, value })
     }

@@ -60,6 +60,8 @@ export interface Origin {
   /** The columns that the field has had before, the latest first. They are retired. */
   readonly earlierIds?: readonly number[]
   readonly isRetired?: boolean
+  /** The source no longer has a column of this name. */
+  readonly isDropped?: boolean
 }
 
 export interface StructType {

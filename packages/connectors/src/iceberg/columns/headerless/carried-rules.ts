@@ -3,9 +3,10 @@
 
 import type { Field, Schema, Settings } from '@odradek/connect'
 import type { NumberSpan } from '../../data/types.ts'
+import { fieldTag, NO_VERSION } from '../identify.ts'
 import { childPath } from '../options.ts'
 import { NO_RULE } from '../rules.ts'
-import { endSpan, extendSpan, fieldNumber, isNumberOf, isWithinSpan, NO_VERSION } from './field-history.ts'
+import { endSpan, extendSpan, isNumberOf, isWithinSpan } from './field-history.ts'
 
 /** What a table remembers about the fields with rules. They may have no column that could remember it. */
 export interface RuledFields {
@@ -94,7 +95,7 @@ export class CarriedRules {
     for (const { name, schema } of followsNumbers ? fields : []) {
       const path = childPath(parent, name)
       const hasRules = Object.keys(this.rules).some((each) => isWithin(each, path))
-      if (!hasRules || fieldNumber(struct, { name, schema }) !== undefined) continue
+      if (!hasRules || fieldTag(struct, { name, schema }) !== undefined) continue
 
       const known = this.#aliasHolders(path)
       const holders = fields.filter(({ aliases }) => aliases?.includes(name)).map((field) => field.name)
@@ -110,13 +111,13 @@ export class CarriedRules {
   }
 
   #formerByNumber({ struct, version, followsNumbers }: Place, field: Field): readonly string[] {
-    const known = followsNumbers ? this.#fields.numbers[fieldNumber(struct, field) ?? ''] : undefined
+    const known = followsNumbers ? this.#fields.numbers[fieldTag(struct, field) ?? ''] : undefined
     const isSameField = known !== undefined && (version === NO_VERSION || isWithinSpan(known, version))
     return isSameField ? known.names : []
   }
 
   #rememberNumber(place: Place, field: Field): void {
-    const number = place.followsNumbers ? fieldNumber(place.struct, field) : undefined
+    const number = place.followsNumbers ? fieldTag(place.struct, field) : undefined
     if (number === undefined) return
 
     const known = this.#fields.numbers[number]
@@ -132,7 +133,7 @@ export class CarriedRules {
   /** Without versions a struct that lacks a number may be an older one, so the rules still follow the number. */
   #endNumbers({ struct, version, followsNumbers }: Place): void {
     if (version === NO_VERSION || !followsNumbers || struct.fields === undefined) return
-    const present = new Set(struct.fields.map((field) => fieldNumber(struct, field)))
+    const present = new Set(struct.fields.map((field) => fieldTag(struct, field)))
 
     for (const [number, known] of Object.entries(this.#fields.numbers)) {
       const span = isNumberOf(struct, number) && !present.has(number) ? endSpan(known, version) : known

@@ -2,20 +2,11 @@
 // name or a number may later be given to another field, while producers of the older versions still write.
 
 import type { Field, Schema } from '@odradek/connect'
-import { TAG } from '../../../converters/protobuf-schema.ts'
 import type { NestedField, NumberSpan, Origin } from '../../data/types.ts'
 import { fieldNames } from '../bindings.ts'
-
-/** The version of a record whose converter names none. It has no order with any other. */
-export const NO_VERSION = 0
+import { NO_VERSION } from '../identify.ts'
 
 // ---- Protobuf's numbers
-
-/** Such as `Order#3`. The message is a part of it, because one topic may have several. */
-export function fieldNumber(struct: Schema, { schema }: Field): string | undefined {
-  const tag = schema.parameters?.[TAG]
-  return tag === undefined ? undefined : `${struct.name}#${tag}`
-}
 
 export const isNumberOf = (struct: Schema, number: string): boolean => number.startsWith(`${struct.name}#`)
 

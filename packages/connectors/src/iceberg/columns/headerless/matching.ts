@@ -1,80 +1,34 @@
 // Decides which column of a struct takes a field of a record: by its name, its number in Protobuf, or its aliases in
 // Avro.
 
-import { ConfigError, DataError, type Field, type Schema } from '@odradek/connect'
+import { DataError, type Field, type Schema } from '@odradek/connect'
 import { UNION as ONEOF } from '../../../converters/protobuf-schema.ts'
 import type { NestedField } from '../../data/types.ts'
-import { fieldNames, takesField } from '../bindings.ts'
+import { fieldNames, NameIndex, takesField } from '../bindings.ts'
+import { fieldTag } from '../identify.ts'
 import { type ColumnOptions, childPath } from '../options.ts'
+import type { DeclaredStruct } from '../parts.ts'
 import { adviseSettings, RENAME_SETTING } from '../rules.ts'
-import { fieldNumber, findRename, isWithinSpan, renamedIn } from './field-history.ts'
-
-interface MappedField {
-  readonly 'field-id'?: number
-  readonly names: readonly string[]
-  readonly fields?: readonly MappedField[]
-}
+import { findRename, isWithinSpan, renamedIn } from './field-history.ts'
 
 /** The field of a oneof is named after it and after its place among the oneofs, as in `payment_0`. */
 export const isOneof = ({ name }: Schema): boolean => name?.startsWith(ONEOF) === true
 const withoutPlace = (name: string): string => name.replace(/_\d+$/, '')
 
-/** A struct of a record. */
-export interface DeclaredStruct {
-  readonly schema: Schema
-  readonly path: string
-  /** The version of the record's schema. */
-  readonly version: number
-}
-
 /** The positions of the columns that some evidence names for a field, the best first. */
 type Evidence = (field: Field) => readonly (number | undefined)[]
 
-export class ColumnMatcher {
-  readonly #mappedNames = new Map<number | undefined, readonly string[]>()
-  readonly #isCaseless: boolean
+export class ColumnMatcher extends NameIndex {
   readonly #options: ColumnOptions
 
   constructor(options: ColumnOptions) {
-    const { caseInsensitive = false, nameMapping = '[]' } = options
+    super(options)
     this.#options = options
-    this.#isCaseless = caseInsensitive
-    try {
-      const fields: MappedField[] = JSON.parse(nameMapping)
-      for (const field of fields) {
-        this.#mappedNames.set(field['field-id'], field.names.map(String))
-        fields.push(...(field.fields ?? []))
-      }
-    } catch (cause) {
-      throw new ConfigError("The table's property schema.name-mapping.default is not a name mapping", { cause })
-    }
-  }
-
-  normalize(name: string): string {
-    return this.#isCaseless ? name.toLowerCase() : name
-  }
-
-  /**
-   * The positions of the columns by normalized name. A mapped name wins over a present one, and that over a former one.
-   */
-  positions(columns: readonly NestedField[], { withFormer = true } = {}): Map<string, number> {
-    const positions = new Map<string, number>()
-    const add = (names: (column: NestedField) => readonly string[]): void => {
-      for (const [position, column] of columns.entries()) {
-        if (!takesField(column)) continue
-        for (const name of names(column)) positions.set(this.normalize(name), position)
-      }
-    }
-
-    if (withFormer) add(fieldNames)
-    add((column) => fieldNames(column).slice(0, 1))
-    add(({ id }) => this.#mappedNames.get(id) ?? [])
-    return positions
   }
 
   /** Whether the column has this name, or has had it. */
   knows(column: NestedField, name: string): boolean {
-    const names = [...fieldNames(column), ...(this.#mappedNames.get(column.id) ?? [])]
+    const names = this.knownNames(column)
     return names.some((each) => this.normalize(each) === this.normalize(name))
   }
 
@@ -97,7 +51,7 @@ export class ColumnMatcher {
     const unlessNew =
       (evidence: Evidence): Evidence =>
       (field) =>
-        this.#givenFormerName(struct, field.name) === field.name ? [] : evidence(field)
+        this.givenFormerName(struct, field.name) === field.name ? [] : evidence(field)
 
     choose(numbers.withName)
     choose(unlessNew(numbers.withNamePassedOn))
@@ -117,7 +71,7 @@ export class ColumnMatcher {
     const present = this.positions(columns, { withFormer: false })
     const all = new Map<string, number[]>()
     for (const [position, column] of columns.entries()) {
-      const known = takesField(column) ? [...fieldNames(column), ...(this.#mappedNames.get(column.id) ?? [])] : []
+      const known = takesField(column) ? this.knownNames(column) : []
       for (const name of known.map((each) => this.normalize(each))) all.set(name, [...(all.get(name) ?? []), position])
     }
 
@@ -135,7 +89,7 @@ export class ColumnMatcher {
         byNumber.set(number, [...(byNumber.get(number) ?? []), { position, isSameField: isWithinSpan(span, version) }])
     }
 
-    const holders = (field: Field) => byNumber.get(fieldNumber(schema, field)) ?? []
+    const holders = (field: Field) => byNumber.get(fieldTag(schema, field)) ?? []
     const alone = (field: Field): number[] => holders(field).flatMap((one) => (one.isSameField ? [one.position] : []))
     const withName: Evidence = (field) =>
       [...alone(field), ...holders(field).map(({ position }) => position)].filter((position) =>
@@ -206,11 +160,11 @@ export class ColumnMatcher {
   #isRenamedLater(column: NestedField, name: string, struct: DeclaredStruct): boolean {
     const rename = findRename(column, name, struct.version)
     return (
-      rename === 'later' || (rename === 'unordered' && this.#givenFormerName(struct, fieldNames(column)[0]) === name)
+      rename === 'later' || (rename === 'unordered' && this.givenFormerName(struct, fieldNames(column)[0]) === name)
     )
   }
 
-  #givenFormerName({ path }: DeclaredStruct, name: string): string | undefined {
+  givenFormerName({ path }: { path: string }, name: string): string | undefined {
     return this.#options.formerNames?.get(childPath(path, name))
   }
 
@@ -227,7 +181,7 @@ export class ColumnMatcher {
 
     for (const [at, { name, aliases = [] }] of (struct.schema.fields ?? []).entries()) {
       const other = renamed.find((column) => findRename(column, name, struct.version) === 'unordered')
-      const isDecided = aliases.length > 0 || this.#givenFormerName(struct, name) === name
+      const isDecided = aliases.length > 0 || this.givenFormerName(struct, name) === name
       if (other === undefined || found[at] === undefined || isDecided) continue
 
       const { advise = adviseSettings } = this.#options
@@ -251,6 +205,6 @@ interface Names {
 
 /** Whether a field that has a former name of the column is known to be another one. */
 function isOtherField(column: NestedField, field: Field, { schema, version }: DeclaredStruct): boolean {
-  const hasOtherNumber = fieldNumber(schema, field) !== undefined && column.origin?.numbers !== undefined
+  const hasOtherNumber = fieldTag(schema, field) !== undefined && column.origin?.numbers !== undefined
   return hasOtherNumber || findRename(column, field.name, version) === 'earlier'
 }

@@ -34,18 +34,26 @@ export class OmittedFields {
   readonly #rules: Settings
   readonly #advise: Advise
   #lastSchema: Schema | undefined
+  #isBound: (path: string) => boolean
 
-  /** `rules` may grow. */
-  constructor(known: readonly string[], rules: Settings, advise: Advise) {
-    this.known = known.filter((path) => rules[path] === 'omit')
+  /** `rules` may grow. An exclusion that is bound to a column number needs no guard. */
+  constructor(known: readonly string[], rules: Settings, advise: Advise, isBound: (path: string) => boolean) {
+    this.known = known.filter((path) => rules[path] === 'omit' && !isBound(path))
+    this.#isBound = isBound
     this.#rules = rules
     this.#advise = advise
   }
 
   /** For new rules whose fields have columns, since no record may come before their rename. */
   expect(paths: readonly string[]): void {
-    const added = paths.filter((path) => this.#rules[path] === 'omit' && !this.known.includes(path))
+    const added = paths.filter((path) => this.#paths().includes(path) && !this.known.includes(path))
     if (added.length > 0) this.#remember([...this.known, ...added])
+  }
+
+  /** Guards these paths by name again, because their column numbers no longer apply. */
+  unbind(paths: readonly string[]): void {
+    this.#isBound = () => false
+    this.expect(paths)
   }
 
   see(row: SourceRow): void {
@@ -102,7 +110,7 @@ export class OmittedFields {
   }
 
   #paths(): string[] {
-    return Object.keys(this.#rules).filter((path) => this.#rules[path] === 'omit')
+    return Object.keys(this.#rules).filter((path) => this.#rules[path] === 'omit' && !this.#isBound(path))
   }
 
   #remember(paths: readonly string[]): void {
