@@ -3,20 +3,9 @@
 //
 //   odradek.columns = {"version":1,"rules":{"at":"timestamptz"},"origins":{"7":{"source":"long"}},"keyIds":[1,7]}
 
-import {
-  ConfigError,
-  DataError,
-  isChangeEvent,
-  isObject,
-  type Schema,
-  type Settings,
-  type SinkRecord
-} from '@odradek/connect'
+import { ConfigError, DataError, isObject, type Schema, type Settings, type SinkRecord } from '@odradek/connect'
 import { columnsByPath, fieldNames } from './columns/bindings.ts'
-import { CarriedRules, type RuledFields } from './columns/headerless/carried-rules.ts'
-import { EarlierChanges } from './columns/headerless/earlier-changes.ts'
-import { describeIdleRenames, findDueRenames, renamesToFormerName } from './columns/headerless/given-renames.ts'
-import { OmittedFields } from './columns/headerless/omitted-fields.ts'
+import { Heuristics, type StoredHeuristics } from './columns/headerless/heuristics.ts'
 import { planGeneration } from './columns/numbered/generation.ts'
 import { alignColumns, planMigration } from './columns/numbered/migration.ts'
 import { ShapeTracker } from './columns/numbered/shape-tracker.ts'
@@ -38,13 +27,10 @@ export const POSITION_DELETES_PROPERTY = 'odradek.position-deletes'
 const PROPERTY = 'odradek.columns'
 const VERSION = 1
 
-interface Stored {
+interface Stored extends StoredHeuristics {
   readonly version: number
-  readonly rules?: Settings | undefined
   /** By path, the rules that later ones have replaced. The topic may still have the records of their time. */
   readonly replacedRules?: Record<string, readonly string[]> | undefined
-  readonly ruledFields?: RuledFields | undefined
-  readonly omitted?: readonly string[] | undefined
   readonly origins?: Record<number, Origin> | undefined
   /** The key after a change, since Iceberg's identifier fields would have to be required in all files. */
   readonly keyIds?: readonly number[] | undefined
@@ -110,13 +96,12 @@ export class TableColumns {
   /** The paths of the rules that the table has not stored yet. */
   readonly newRules: readonly string[]
   readonly replacedRules: ReadonlyMap<string, readonly string[]>
-  readonly omitted: OmittedFields
+  readonly omitted: Heuristics['omitted']
 
   readonly #name: string
   readonly #metadata: TableMetadata | undefined
   readonly #stored: Stored
-  readonly #carried: CarriedRules
-  readonly #earlierChanges: EarlierChanges
+  readonly #heuristics: Heuristics
   readonly #environment: Environment
   readonly #shapes: ShapeTracker
   /** For a new generation, the schema that it replaces. After `plan` it has the new generation's field names. */
@@ -128,8 +113,6 @@ export class TableColumns {
   #maker: RowMaker
   /** The schemas of records that need no change of the table. */
   readonly #covered = new WeakSet<Schema>()
-  /** Whether a setting is about a column's former name. A record without a schema that has it would fit unnoticed. */
-  readonly #awaitsFormerName: boolean
   /** By whether the rows are numbered. */
   readonly #converters = new Map<boolean, RowConverter>()
 
@@ -151,14 +134,13 @@ export class TableColumns {
         ? mapFields(currentSchema(metadata), (field) => ({ ...field, origin: stored.origins?.[field.id] }))
         : undefined
     this.schema = withOrigin
-    this.#earlierChanges = new EarlierChanges(withOrigin)
     this.ownKeyIds = this.#stored.keyIds ?? withOrigin?.['identifier-field-ids'] ?? []
 
     const rules = { ...stored.rules, ...settings.columnRules }
-    this.#carried = new CarriedRules(rules, stored.ruledFields, settings.columnOptions.formerNames)
-    this.omitted = new OmittedFields(stored.omitted ?? [], this.#carried.rules, advise, (path) =>
-      isBoundPath(stored.source, path)
-    )
+    const isBound = (path: string) => isBoundPath(stored.source, path)
+    const { formerNames } = settings.columnOptions
+    this.#heuristics = new Heuristics(withOrigin, { ...stored, rules }, { formerNames, advise, isBound })
+    this.omitted = this.#heuristics.omitted
     this.newRules = Object.keys(settings.columnRules).filter((path) => rules[path] !== stored.rules?.[path])
     this.replacedRules = findReplacedRules(stored, { changedPaths: this.newRules, schema: withOrigin })
     this.omitted.expect(this.#newRulesWithColumns())
@@ -178,8 +160,6 @@ export class TableColumns {
       partitionNames: new Map(partitionFields.map((field) => [field.name, field['source-id']])),
       timePaths: metadata === undefined ? timeSources(partitionBy) : []
     }
-
-    this.#awaitsFormerName = renamesToFormerName(withOrigin, this.options.formerNames)
 
     this.#keyPaths = this.#findKeyNames()
     this.#maker = this.#createMaker()
@@ -207,7 +187,8 @@ export class TableColumns {
     const isOwnKey = (names: readonly string[]) =>
       names.length === columns.length &&
       columns.every((column) => fieldNames(column).some((each) => names.includes(each)))
-    const recordKeys = [...readTopicKeys(this.#metadata).values()]
+    const sourceKey = this.#shapes.stored?.key
+    const recordKeys = sourceKey ? [sourceKey] : [...readTopicKeys(this.#metadata).values()]
     return recordKeys.length === 0 || recordKeys.some(isOwnKey) ? [] : this.#findKeyNames()
   }
 
@@ -243,19 +224,19 @@ export class TableColumns {
 
   get hasUnstoredRules(): boolean {
     const hasNewShape = this.#shapes.current !== this.#shapes.stored
-    return hasNewShape || this.newRules.length > 0 || this.#carried.changes > 0 || this.omitted.needsPlan
+    return hasNewShape || this.newRules.length > 0 || this.#heuristics.hasUnstoredState
   }
 
   /** By path, the rules of the table and of the settings. */
   get rules(): Settings {
-    return followRules(this.#carried.rules, this.#shapes.current)
+    return followRules(this.#heuristics.rules, this.#shapes.current)
   }
 
   /** What a user should know of the rules that the table has not stored yet. */
   get ruleNotes(): string[] {
     const late = this.#newRulesWithColumns().filter((path) => this.options.rules?.get(path)?.kind === 'omit')
     const notes = late.map((path) => `The field ${path} is left out from here on. Earlier rows keep their values`)
-    return [...notes, ...this.#carried.notes]
+    return [...notes, ...this.#heuristics.ruleNotes]
   }
 
   #newRulesWithColumns(): string[] {
@@ -283,32 +264,27 @@ export class TableColumns {
 
   /** Why renames of the settings have no effect. */
   get renameNotes(): string[] {
-    return describeIdleRenames(this.schema, this.options.formerNames)
+    return this.#heuristics.renameNotes
   }
 
   makeRow(record: SinkRecord, given: SourceRow): SourceRow {
     const shape = this.readShape(record)
-    const row = shape === undefined ? this.#identifyByName(given) : this.#identifyByNumber(shape, given)
+    const row =
+      shape === undefined
+        ? this.#heuristics.see(given, () => this.#reloadRules())
+        : this.#identifyByNumber(shape, given)
     this.omitted.see(row)
     return this.#maker.make(record, row)
-  }
-
-  #identifyByName(given: SourceRow): SourceRow {
-    const row = this.#earlierChanges.withPresentNames(given)
-    if (this.#carried.see(row.schema, { followsNumbers: !row.isChange && !isChangeEvent(row.value) }))
-      this.#reloadRules()
-    return row
   }
 
   #identifyByNumber(shape: SourceTable, given: SourceRow): SourceRow {
     const shapes = this.#shapes
     const bound = shapes.current
     if (bound !== undefined && !isSameTable(bound, shape)) {
-      // A different table has taken the source table's name, so the rules can only continue by column name.
-      Object.assign(this.#carried.rules, this.rules)
-      this.omitted.unbind(bound.columns.map(({ name }) => name))
+      const names = bound.columns.map(({ name }) => name)
+      this.#heuristics.takeOver(this.rules, names)
     }
-    if (shapes.bind(shape, given, () => [...Object.keys(this.#carried.rules), ...this.#chosenKey])) {
+    if (shapes.bind(shape, given, () => [...Object.keys(this.#heuristics.rules), ...this.#chosenKey])) {
       this.#keyPaths = this.#findKeyNames()
       this.#reloadRules()
     }
@@ -333,7 +309,8 @@ export class TableColumns {
   convert(source: SourceRow): Row | undefined {
     const { schema, isNumbered = false } = source
     const isUnchecked =
-      this.hasUnstoredRules || (schema === null ? !isNumbered && this.#mayRename(source) : !this.#covered.has(schema))
+      this.hasUnstoredRules ||
+      (schema === null ? !isNumbered && this.#heuristics.mayRename(source) : !this.#covered.has(schema))
     if (isUnchecked && (this.#needsChange(source) || this.hasUnstoredRules)) return undefined
     if (isUnchecked && schema !== null) this.#covered.add(schema)
 
@@ -431,8 +408,7 @@ export class TableColumns {
       return field
     })
 
-    const { rules, fields: ruledFields } = this.#carried
-    const omitted = this.omitted.known.length > 0 ? this.omitted.known : undefined
+    const { rules, ruledFields, omitted } = this.#heuristics.stored
     const replacedRules = this.replacedRules.size > 0 ? Object.fromEntries(this.replacedRules) : undefined
     const stored: Stored = {
       version: VERSION,
@@ -469,13 +445,6 @@ export class TableColumns {
       { action: 'set-current-schema', 'schema-id': -1 },
       ...setProperties
     ]
-  }
-
-  /** For a record without a schema, which might fit the table as it is, or lack the required former name. */
-  #mayRename({ value }: SourceRow): boolean {
-    const { formerNames } = this.options
-    if (!formerNames?.size || !isObject(value)) return false
-    return this.#awaitsFormerName || findDueRenames(this.schema?.fields ?? [], Object.keys(value), formerNames).size > 0
   }
 
   #readRules(): Pick<ColumnOptions, 'rules' | 'decidedPaths'> {

@@ -1,6 +1,6 @@
 // The error for a value that its column cannot hold, and the advice on how to go on without a loss.
 
-import type { ReasonOptions } from '@odradek/base'
+import { hasReason, type ReasonOptions } from '@odradek/base'
 import {
   ConfigError,
   DataError,
@@ -21,16 +21,52 @@ import { unitOf } from './times.ts'
 import { findUnit, formatUnits, PLAIN_UNIT } from './units.ts'
 
 /** How to recover, and the reason for the error that reports it. */
-type Advice = { readonly text: string } & ReasonOptions
+type Advice = { readonly text: string; readonly retypePath?: string } & ReasonOptions
 
+interface MisfitFacts {
+  readonly problem: string
+  readonly advice: Advice | undefined
+  readonly replaceableId?: number | undefined
+}
+
+/** A value does not fit its column. */
 export class Misfit extends DataError {
+  readonly problem: string
+  /** The field, if retyping it is all the advice. */
+  readonly retypePath: string | undefined
   /** The column that must be replaced for the value to fit, if the settings allow that. */
   readonly replaceableId: number | undefined
 
-  constructor(message: string, replaceableId?: number, options?: ReasonOptions) {
-    super(message, options)
+  constructor({ problem, advice, replaceableId }: MisfitFacts) {
+    super(advice === undefined ? problem : `${problem}. ${advice.text}`, advice)
+    this.problem = problem
+    this.retypePath = advice?.retypePath
     this.replaceableId = replaceableId
   }
+}
+
+/** One error for all columns of a record, so that one restart is enough. `first` is the misfit that stopped the row. */
+export function combineMisfits(
+  first: Misfit,
+  found: readonly Misfit[],
+  { advise = adviseSettings }: ColumnOptions
+): Misfit {
+  const unresolved = [first, ...found].filter(({ replaceableId }) => replaceableId === undefined)
+  const misfits = [...new Map(unresolved.map((each) => [each.retypePath ?? each.problem, each])).values()]
+  if (misfits.length < 2) return first
+
+  const retypes = misfits.flatMap(({ retypePath }) =>
+    retypePath === undefined ? [] : [[RETYPE_SETTING + retypePath, 'true'] as const]
+  )
+  const sentences = misfits.map((each) => (each.retypePath === undefined ? each.message : each.problem))
+  if (retypes.length > 0)
+    sentences.push(`To keep the old values in separate columns and continue in new ones, ${advise(...retypes)}`)
+
+  const newTables = misfits.flatMap((each: unknown) =>
+    hasReason(each, 'NEW_TABLE_ADVISED') ? [each.details.retypedFields] : []
+  )
+  const reason = newTables.length > 0 ? newTableReason(...newTables.flat()) : {}
+  return new Misfit({ problem: sentences[0], advice: { text: sentences.slice(1).join('. '), ...reason } })
 }
 
 /** `type` is that of the column, or that of its items. */
@@ -50,7 +86,7 @@ export function describeMisfit(
   const isFree = !hasAnyId(column, options.fixedIds ?? []) && !options.rules?.has(path)
   const replaceableId = isFree && mayRetype(options, path) ? column.id : undefined
   const advice = adviseOnValue({ column, path, type }, given, options)
-  return new Misfit(advice === undefined ? problem : `${problem}. ${advice.text}`, replaceableId, advice)
+  return new Misfit({ problem, advice, replaceableId })
 }
 
 /** For a record with two fields that both belong to the column. */
@@ -112,7 +148,7 @@ function adviseOnValue(
   const rounding =
     isLongFraction && Number.isFinite(value.toNumber()) ? `To round such numbers, ${advise(declare(type))}. ` : ''
   const advice = adviseRetype(column, path, options)
-  return { ...advice, text: rounding + advice.text }
+  return rounding === '' ? advice : { text: rounding + advice.text }
 }
 
 function adviseOnTime(
@@ -144,7 +180,8 @@ export function adviseRetype(column: NestedField, path: string, options: ColumnO
   const { advise = adviseSettings, fixedIds = [] } = options
   if (!hasAnyId(column, fixedIds))
     return {
-      text: `To keep the old values in a column of their own, and go on in a new one, ${advise([RETYPE_SETTING + path, 'true'])}`
+      retypePath: path,
+      text: `To keep the old values in a separate column and continue in a new one, ${advise([RETYPE_SETTING + path, 'true'])}`
     }
 
   return adviseNewTable(options, options.rules?.has(path) ? [] : [path])

@@ -22,7 +22,7 @@ import { findConversion } from './conversions.ts'
 import { NO_VERSION } from './identify.ts'
 import { chosenBranch, entriesOf, isBlank, type Member, membersOf, undeclaredMembers } from './members.ts'
 import { type ColumnOptions, childPath } from './options.ts'
-import { describeMisfit, describeSecondValue, Misfit } from './remediation.ts'
+import { combineMisfits, describeMisfit, describeSecondValue, Misfit } from './remediation.ts'
 import { createResolver, type FieldResolver } from './resolver.ts'
 import { isByRule } from './rules.ts'
 import { leafSchema, sourceName, sourceType } from './source-types.ts'
@@ -41,6 +41,7 @@ interface Place {
   readonly keyIds: readonly number[] | undefined
 }
 
+const MISFITS_MAX = 100
 const REFUSED: Convert = () => undefined
 
 export class RowConverter {
@@ -50,6 +51,8 @@ export class RowConverter {
   readonly #convertRow: Convert
   readonly #keyConverters = new Map<string, Convert>()
   #wantedChanges = 0
+  /** Set while a rejected row is converted again to find all its misfits. */
+  #misfits: Misfit[] | undefined
   /** The version of the schema of the record that is being converted. */
   #version = NO_VERSION
 
@@ -68,9 +71,38 @@ export class RowConverter {
   convert({ schema, value }: SchemaAndValue): Row {
     this.#wantedChanges = 0
     this.#version = schema?.version ?? NO_VERSION
-    const row = this.#convertRow(value, schema)
+    let row: Value | undefined
+    try {
+      row = this.#convertRow(value, schema)
+    } catch (error) {
+      if (!(error instanceof Misfit) || error.replaceableId !== undefined) throw error
+      throw combineMisfits(error, this.#findMisfits({ schema, value }), this.#options)
+    }
     if (row === undefined) throw new DataError(`A row needs a value with fields, not ${describeKind(value)}`)
     return row as Row
+  }
+
+  #findMisfits({ schema, value }: SchemaAndValue): Misfit[] {
+    const found: Misfit[] = []
+    this.#misfits = found
+    try {
+      this.#convertRow(value, schema)
+    } catch (error) {
+      // A different kind of error ends the search, and is reported once the misfits are resolved.
+      if (!(error instanceof DataError)) throw error
+    } finally {
+      this.#misfits = undefined
+    }
+    return found
+  }
+
+  /** A null fits any column, but its declared type shows whether the next value will. */
+  #checkDeclaredType(place: Place, schema: Schema | null): void {
+    const { type, origin } = place.column
+    const hasOwnRules = this.#options.rules?.has(place.path) || origin?.role || origin?.earlierIds
+    if (schema === null || typeof type !== 'string' || hasOwnRules || sourceType(schema) === 'union') return
+    if (findConversion(schema, type, { firstSource: origin?.source, isDeclared: false }) === 'refused')
+      throw describeMisfit({ ...place, type }, { schema, value: null }, this.#options)
   }
 
   /** A row in which only the key columns have values. A key of one column may be a primitive. */
@@ -191,10 +223,20 @@ export class RowConverter {
         if (value === null) return
         throw describeSecondValue(places[position], this.#options)
       }
+      // A nested misfit must reach this column if an earlier column may take the value.
+      const misfits = this.#misfits
+      if (earlier.length > 0) this.#misfits = undefined
       try {
+        if (misfits !== undefined && value === null) this.#checkDeclaredType(places[position], schema)
         row[position] = convert(value, schema)
       } catch (error) {
-        if (!(error instanceof Misfit) || !earlier.some((at) => setEarlier(row, at, value, schema))) throw error
+        if (!(error instanceof Misfit)) throw error
+        if (earlier.some((at) => setEarlier(row, at, value, schema))) return
+        if (misfits === undefined || misfits.length === MISFITS_MAX) throw error
+        misfits.push(error)
+        row[position] = null
+      } finally {
+        this.#misfits = misfits
       }
     }
   }

@@ -245,3 +245,19 @@ test('numeric(65,30) keeps all digits when a value outgrows decimal(38, 30)', ()
     )
   }
 })
+
+test('one error lists every retyped column, even one that is null, and its advice resolves them all', () => {
+  const migrate = (settings: Settings) => {
+    const target = new Target(settings)
+    target.write({ id: [1, 1], a: [2, 1], b: [3, 1], c: [4, 1] }, 'headerless')
+    target.write({ id: [1, 2], a: [2, 'x'], b: [3, null], c: [4, 'z'] }, 'headerless')
+    target.write({ id: [1, 3], a: [2, 'x'], b: [3, 'y'], c: [4, 'z'] }, 'headerless')
+    return target.rows[2]
+  }
+  const advised = Object.fromEntries(['a', 'b', 'c'].map((name) => [`iceberg.tables.retype.${name}`, 'true']))
+  assert.throws(
+    () => migrate({}),
+    (error: Error) => error.message.endsWith(adviseSettings(...Object.entries(advised)))
+  )
+  assert.partialDeepStrictEqual(migrate(advised), { a: 'x', b: 'y', c: 'z' })
+})

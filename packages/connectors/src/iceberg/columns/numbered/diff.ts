@@ -61,9 +61,9 @@ export function diff(bindings: readonly Binding[], fields: readonly SourceField[
       return number === undefined ? [] : [{ kind: 'rebind', position, origin: { ...origin, isDropped: true } }]
     }
 
-    // A different source column has taken the name. A new one can reuse this column, after a backfill.
+    // A different source column has taken the name. If this column must stay, a new source column reuses it.
     if (successor.number === undefined) return []
-    if (canDrop && (isDropped || (origin?.source !== undefined && isBound(successor))))
+    if (canDrop && (isDropped || (origin?.source !== undefined && !options.isHandMade)))
       return [{ kind: 'drop', position }]
     if (!isBound(successor)) return origin?.isDropped ? [{ kind: 'rebind', position, origin: {} }] : []
 

@@ -1,6 +1,6 @@
 // Reads the columns header of each record, keeps the newest shape, and projects rows and keys to that shape.
 
-import { readGeneration, readShape, type SchemaAndValue, type Shape, type SinkRecord } from '@odradek/connect'
+import { isObject, readGeneration, readShape, type SchemaAndValue, type Shape, type SinkRecord } from '@odradek/connect'
 import { identify } from '../identify.ts'
 import { Projection } from './projection.ts'
 import { bindShape, isNewer, isSameTable, type SourceTable } from './source-table.ts'
@@ -30,7 +30,7 @@ export class ShapeTracker {
     const generation = readGeneration(record)?.id ?? 0
     let seen = this.#headers.get(shape)
     if (seen?.generation !== generation || seen.topic !== topic) {
-      seen = { ...shape, topic, generation }
+      seen = { ...shape, topic, generation, key: isObject(record.key) ? Object.keys(record.key) : [] }
       this.#headers.set(shape, seen)
     }
     return this.current === undefined || isSameTable(this.current, seen) || isNewer(seen, this.current)

@@ -13,6 +13,8 @@ export interface BoundColumn extends ShapeColumn {
 export interface SourceTable extends Shape {
   readonly topic: string
   readonly generation: number
+  /** The fields of the record keys. */
+  readonly key: readonly string[]
   readonly columns: readonly BoundColumn[]
 }
 
