@@ -60,7 +60,7 @@ async function stream(
 ): Promise<SourceRecord[]> {
   const start = { ...START, ...position }
   const objects = async (query: string) =>
-    query.includes('uniqueKey') ? [{ ...RELATION, uniqueKey: ['a', 'b'] }] : TYPES
+    query.includes('droppedBy') ? [] : query.includes('uniqueKey') ? [{ ...RELATION, uniqueKey: ['a', 'b'] }] : TYPES
   const session = partial<Session>({
     world,
     settings: readSourceSettings({ ...SETTINGS, ...settings }, start.format),

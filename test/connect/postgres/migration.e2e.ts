@@ -299,13 +299,13 @@ for (const mode of ['no_data', 'initial'])
       const offset = await reader.stop()
       await database.sql('DELETE FROM items WHERE id = 5; INSERT INTO items VALUES (7)')
       reader = new Reader({ ...settings, 'tombstones.on.delete': 'false' }, offset)
-      assert.deepEqual(await rows(5), ['dundefined', 'c7', 'r4 incremental', 'r6 incremental', 'r7 incremental'])
+      assert.deepEqual(await rows(4), ['dundefined', 'c7', 'r4 incremental', 'r6 incremental'])
 
       await database.sql(`${signal({})} ${signal({}, 'stop-snapshot')} ${signal({ limit: 1 })} ${signal({}, 'pause-snapshot')}
       ${signal(where('true); COMMIT; SELECT (1'))} ${signal(where('absent = 1'))} ${signal({ type: 'BLOCKING', ...where('id < 3') })}`)
       assert.deepEqual(await rows(2), ['r1 first', 'r2 last'])
       assert.equal(
-        reader.warnings.filter((text) => /is ignored|is given up/.test(text)).length,
+        reader.warnings.filter((text) => /is ignored|is cancelled/.test(text)).length,
         4,
         `${reader.warnings}`
       )

@@ -5,6 +5,9 @@ import { postgresTest, type TestDatabase } from './server.ts'
 
 const COPIES = { 'skipped.operations': 'none', 'unlogged.changes': 'snapshot', 'tombstones.on.delete': 'false' }
 
+/** The only row of a generation is sent as loading, and again as complete. */
+const twice = (record: string): string[] => [record, record]
+
 /** Each call runs a statement while the source is stopped, and returns the records and warnings that follow it. */
 async function follow(database: TestDatabase, settings: Record<string, string>) {
   await database.sql('CREATE TABLE zz (id serial PRIMARY KEY)')
@@ -19,14 +22,15 @@ async function follow(database: TestDatabase, settings: Record<string, string>) 
       return record.topic
     }
 
-    // A row of the table zz shows that the stream has passed the statement.
-    await database.sql('INSERT INTO zz DEFAULT VALUES')
-    while (!(await take())?.endsWith('zz'));
-    while (reader.offset?.requests !== undefined) await take()
+    // A row of the table zz shows that the stream has passed the statement, and later ones the polls after it.
+    for (let quiet = 0; quiet < 4; quiet = reader.offset?.requests === undefined ? quiet + 1 : 0) {
+      await database.sql('INSERT INTO zz DEFAULT VALUES')
+      while (!(await take())?.endsWith('zz'));
+    }
     offset = reader.offset
     return {
       records,
-      warnings: reader.warnings.filter((text) => !/schema.exclude.list|it is copied again/.test(text)).join()
+      warnings: reader.warnings.filter((text) => !/schema.exclude.list/.test(text)).join()
     }
   }
 }
@@ -38,13 +42,13 @@ postgresTest('a table is copied again when partitions take rows away or bring so
     ${[1, 2, 3].map(partition).join(';')}; INSERT INTO t VALUES (1), (2), (3)`)
 
   assert.deepEqual(await after(`${partition(4)}; ANALYZE t`), { records: [], warnings: '' })
-  assert.deepEqual((await after('TRUNCATE p1')).records, ['r 2 - 2', 't - - -', 'r 2 - 2', 'r 3 - 3'])
-  assert.deepEqual((await after('DROP TABLE p2')).records, ['r 3 - 3', 't - - -', 'r 3 - 3'])
+  assert.deepEqual((await after('TRUNCATE p1')).records, ['t - - -', 'r 2 - 2', 'r 3 - 3'])
+  assert.deepEqual((await after('DROP TABLE p2')).records, ['t - - -', 'r 3 - 3'])
   await database.sql('CREATE TABLE p5 (LIKE t); INSERT INTO p5 VALUES (5)')
   assert.deepEqual((await after('ALTER TABLE t ATTACH PARTITION p5 FOR VALUES IN (5)')).records, ['r 3 - 3', 'r 5 - 5'])
   await database.sql('CREATE TABLE p6 (LIKE t)')
   assert.deepEqual((await after('ALTER TABLE t ATTACH PARTITION p6 FOR VALUES IN (6)')).records, [])
-  assert.deepEqual((await after('ALTER TABLE t ADD n int DEFAULT 7')).records, ['r 3 - 3|7', 'r 5 - 5|7'])
+  assert.deepEqual((await after('ALTER TABLE t ADD n int DEFAULT 7')).records, ['r 3 - 3|7'])
 })
 
 postgresTest('only a statement that changes rows has a table copied again', async (database) => {
@@ -56,15 +60,11 @@ postgresTest('only a statement that changes rows has a table copied again', asyn
   for (const harmless of [
     'VACUUM FULL t',
     "ALTER TYPE state ADD VALUE 'open'",
-    'ALTER TABLE t ALTER note TYPE text, ALTER note SET NOT NULL, ADD UNIQUE (note), ADD more int'
+    'ALTER TABLE t ALTER note TYPE text, ALTER note SET NOT NULL, ADD UNIQUE (note)'
   ])
     assert.deepEqual(await after(harmless), { records: [], warnings: '' }, harmless)
-  assert.deepEqual((await after("ALTER TYPE state RENAME VALUE 'payed' TO 'paid'")).records, ['r 1 - 1|paid|a|'])
-  assert.deepEqual((await after('ALTER TABLE t ALTER id TYPE int USING id + 1')).records, [
-    'r 2 - 2|paid|a|',
-    't - - -',
-    'r 2 - 2|paid|a|'
-  ])
+  assert.deepEqual((await after("ALTER TYPE state RENAME VALUE 'payed' TO 'paid'")).records, twice('r 1 - 1|paid|a'))
+  assert.deepEqual((await after('ALTER TABLE t ALTER id TYPE int USING id + 1')).records, ['t - - -', 'r 2 - 2|paid|a'])
 })
 
 postgresTest(
@@ -72,7 +72,7 @@ postgresTest(
   async (database) => {
     const after = await follow(database, COPIES)
     await after('CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1)')
-    assert.deepEqual((await after('ALTER TABLE t RENAME id TO number')).records, ['r 1 - 1'])
+    assert.deepEqual((await after('ALTER TABLE t RENAME id TO number')).records, twice('r 1 - 1'))
     assert.deepEqual((await after('ALTER TABLE t ADD id int')).records, ['r 1 - 1|'])
   }
 )
@@ -85,13 +85,13 @@ postgresTest('a table is copied again for changes within its types, and for thos
   const copied = async (statement: string) =>
     (await after(statement)).records.filter((record) => record.startsWith('r'))
 
-  assert.deepEqual(await copied("ALTER TYPE e RENAME VALUE 'x' TO 'z'"), ['r 1 - 1|z|(1,2)'])
-  assert.deepEqual(await copied('ALTER TYPE pair DROP ATTRIBUTE a, ADD ATTRIBUTE c int'), ['r 1 - 1|z|(2,)'])
-  assert.deepEqual(await copied('ALTER TABLE t ALTER twice DROP EXPRESSION'), ['r 1 - 1|z|(2,)|2'])
+  assert.deepEqual(await copied("ALTER TYPE e RENAME VALUE 'x' TO 'z'"), twice('r 1 - 1|z|(1,2)'))
+  assert.deepEqual(await copied('ALTER TYPE pair DROP ATTRIBUTE a, ADD ATTRIBUTE c int'), twice('r 1 - 1|z|(2,)'))
+  assert.deepEqual(await copied('ALTER TABLE t ALTER twice DROP EXPRESSION'), twice('r 1 - 1|z|(2,)|2'))
   const renamedBack = await copied(
     'ALTER TABLE t RENAME twice TO n; UPDATE t SET n = 3; ALTER TABLE t RENAME n TO twice'
   )
-  assert.deepEqual([...renamedBack, ...(await copied('SELECT'))], ['r 1 - 1|z|(2,)|3'])
+  assert.deepEqual([...renamedBack, ...(await copied('SELECT'))], [])
 })
 
 postgresTest('a generated column that takes the name of an ordinary one removes its values', async (database) => {
@@ -102,9 +102,9 @@ postgresTest('a generated column that takes the name of an ordinary one removes 
   assert.deepEqual(added.records, [])
 
   const renamed = await after('ALTER TABLE t DROP v; ALTER TABLE t RENAME next TO v')
-  assert.deepEqual(renamed.records, ['r 1 - 1|3', 't - - -', 'r 1 - 1|3'])
+  assert.deepEqual(renamed.records, ['t - - -', 'r 1 - 1|3'])
   await after('ALTER TABLE t DROP w')
-  assert.deepEqual((await after(`ALTER TABLE t ${generated('w')}`)).records, ['r 1 - 1', 't - - -', 'r 1 - 1'])
+  assert.deepEqual((await after(`ALTER TABLE t ${generated('w')}`)).records, ['t - - -', 'r 1 - 1'])
   assert.match(added.warnings, /no values of the generated column public\.t\.next/)
 })
 
@@ -138,17 +138,18 @@ postgresTest('other settings put off a copy that has been asked for', async (dat
   const expect = async (settings: object, ...summaries: string[]): Promise<string> => {
     await using reader = new Reader({ ...database.source, ...COPIES, ...settings }, offset)
     await reader.expect(...summaries)
+    while ('unlogged.changes' in settings && reader.offset?.requests !== undefined) await reader.next()
     offset = reader.offset
     return reader.warnings.join()
   }
   await expect({}, 'r 1 - 1')
   await database.sql('ALTER TABLE t ALTER id TYPE bigint')
-  await expect({}, 'r 1 - 1', 't - - -')
+  await expect({}, 't - - -')
 
   await database.sql('INSERT INTO t VALUES (2)')
   assert.match(await expect({ 'unlogged.changes': 'warn' }, 'c 2 - 2'), /t has changes that its topic lacks/)
   assert.equal(offset?.requests, undefined)
-  await expect({}, 'r 1 - 1', 't - - -', 'r 1 - 1', 'r 2 - 2')
+  await expect({}, 't - - -', 'r 1 - 1', 'r 2 - 2')
 })
 
 postgresTest('a source that skips truncates warns, and makes up for them when it may', async (database) => {
@@ -158,11 +159,11 @@ postgresTest('a source that skips truncates warns, and makes up for them when it
 
   assert.match((await after('TRUNCATE t; INSERT INTO t VALUES (2)')).warnings, /t was truncated.*operations=none/)
   assert.deepEqual(await after('SELECT'), { records: [], warnings: '' })
-  assert.deepEqual((await after('SELECT', COPIES)).records, ['r 2 - 2', 't - - -', 'r 2 - 2'])
+  assert.deepEqual((await after('SELECT', COPIES)).records, ['t - - -', 'r 2 - 2'])
 
   assert.match((await after('DROP TABLE t')).warnings, /was dropped/)
   assert.match((await after(`${create}; INSERT INTO t VALUES (3)`)).warnings, /t was replaced.*operations=none/)
-  assert.deepEqual((await after('SELECT', COPIES)).records, ['r 3 - 3', 't - - -', 'r 3 - 3'])
+  assert.deepEqual((await after('SELECT', COPIES)).records, ['t - - -', 'r 3 - 3'])
 })
 
 postgresTest('tables whose names give one topic are refused, and get no common truncate', async (database) => {
@@ -172,7 +173,7 @@ postgresTest('tables whose names give one topic are refused, and get no common t
   const second = 'CREATE TABLE "ö" (id int PRIMARY KEY); INSERT INTO "ö" VALUES (2)'
   await assert.rejects(after(second), /would share the topic shop.public._\. Set topic.escape.enabled=true/)
   const escaped = { 'topic.escape.enabled': 'true' }
-  assert.deepEqual((await after('SELECT', escaped)).records, ['r 2 - 2', 'r 1 - 1', 't - - -', 'r 1 - 1'])
+  assert.deepEqual((await after('SELECT', escaped)).records, ['t - - -', 'r 2 - 2', 'r 1 - 1'])
 
   const joined = {
     ...escaped,
@@ -183,7 +184,7 @@ postgresTest('tables whose names give one topic are refused, and get no common t
   }
   const { records, warnings } = await after('ALTER TABLE "ü" ALTER id TYPE bigint', joined)
   assert.deepEqual(records, [])
-  assert.match(warnings, /A truncate would empty the copy of all tables/)
+  assert.match(warnings, /A truncate would remove the rows of all tables/)
 })
 
 /** The rows of a copy by key that has `rows`, after these records. */

@@ -55,6 +55,22 @@ export interface PublishedTable extends TableName {
 export const TABLE_NAME = `c.oid::int8 AS id, n.nspname AS schema, c.relname AS name, c.relkind = 'p' AS "isPartitioned"`
 export const TABLES = 'pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace'
 
+export type TableKeys = Pick<CatalogTable, 'key' | 'uniqueKey' | 'hasDeferrablePrimaryKey'>
+export const TABLE_KEYS = `
+       EXISTS (SELECT FROM pg_index WHERE indrelid = c.oid AND indisprimary AND NOT indimmediate) AS "hasDeferrablePrimaryKey",
+       ARRAY(SELECT attname FROM (SELECT indkey, indnkeyatts FROM pg_index JOIN pg_class i ON i.oid = indexrelid
+                                  WHERE indrelid = c.oid AND indisunique AND indexprs IS NULL
+                                  ORDER BY NOT indisprimary, i.relname LIMIT 1) chosen,
+               unnest(indkey) WITH ORDINALITY k (number, place), pg_attribute
+             WHERE place <= indnkeyatts AND attrelid = c.oid AND attnum = number ORDER BY place) AS "uniqueKey",
+       ARRAY(SELECT attname FROM pg_index, unnest(indkey) WITH ORDINALITY k (number, place), pg_attribute
+             WHERE indrelid = c.oid AND indimmediate AND CASE c.relreplident WHEN 'i' THEN indisreplident ELSE indisprimary END
+               AND place <= indnkeyatts AND attrelid = c.oid AND attnum = number ORDER BY place) AS key`
+
+/** An SQL condition on the name that statements resolve now. `column` is SQL for the table's id and the column's number. */
+export const hasColumnName = (column: string, name: string): string =>
+  `((pg_identify_object_as_address('pg_class'::regclass, ${column})).object_names[3] IS NOT DISTINCT FROM ${name}::text)`
+
 /** Tables that inherit have their own topics; partitions do not. */
 export const sqlName = ({ schema, name, isPartitioned }: TableName): string =>
   `${isPartitioned ? '' : 'ONLY '}${quoteName(schema)}.${quoteName(name)}`
@@ -88,7 +104,6 @@ export async function describeTable({ database, settings }: Session, id: number)
              WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped ORDER BY attnum) AS columns,
        false AS "isKeyPrimary", c.relfilenode::int8 AS file,
        ARRAY(SELECT xmin FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0 ORDER BY attnum)::text AS "alteredBy",
-       EXISTS (SELECT FROM pg_index WHERE indrelid = c.oid AND indisprimary AND NOT indimmediate) AS "hasDeferrablePrimaryKey",
        ARRAY(SELECT (SELECT json_agg(attname ORDER BY attnum) FROM pg_attribute WHERE attrelid = c.oid AND attnum = ANY (conkey))
              FROM pg_constraint WHERE conrelid = c.oid AND condeferrable AND contype IN ('p', 'u')) AS "deferrableKeys",
        ARRAY(SELECT (SELECT json_agg(attname ORDER BY attnum) FROM pg_attribute
@@ -97,14 +112,7 @@ export async function describeTable({ database, settings }: Session, id: number)
              WHERE indrelid = c.oid AND indisunique AND indexprs IS NULL AND slot_name = $2 AND age(i.xmin) BETWEEN 0 AND age(catalog_xmin)
                AND creation.attrelid = c.oid AND creation.attname = 'ctid' AND NOT creation.xmin = i.xmin) AS "youngKeys",
        (CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_insert_lsn() END - '0/0')::text AS "describedLsn",
-       ARRAY(SELECT attname FROM (SELECT indkey, indnkeyatts FROM pg_index JOIN pg_class i ON i.oid = indexrelid
-                                  WHERE indrelid = c.oid AND indisunique AND indexprs IS NULL
-                                  ORDER BY NOT indisprimary, i.relname LIMIT 1) chosen,
-               unnest(indkey) WITH ORDINALITY k (number, place), pg_attribute
-             WHERE place <= indnkeyatts AND attrelid = c.oid AND attnum = number ORDER BY place) AS "uniqueKey",
-       ARRAY(SELECT attname FROM pg_index, unnest(indkey) WITH ORDINALITY k (number, place), pg_attribute
-             WHERE indrelid = c.oid AND indimmediate AND CASE c.relreplident WHEN 'i' THEN indisreplident ELSE indisprimary END
-               AND place <= indnkeyatts AND attrelid = c.oid AND attnum = number ORDER BY place) AS key
+       ${TABLE_KEYS}
      FROM ${TABLES} WHERE c.oid = $1`,
     [String(id), settings.slot]
   )

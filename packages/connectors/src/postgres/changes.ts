@@ -3,8 +3,8 @@
 // an outbox has events, but no rows.
 
 import { RetriableError, type SourceRecord, sleep } from '@odradek/connect'
-import { type CatalogTable, capturedTables, describeTable, sqlName } from './catalog.ts'
-import { renamedKey } from './columns/record-key.ts'
+import { type CatalogTable, capturedTables, describeTable, hasColumnName, sqlName } from './catalog.ts'
+import { recordKey, renamedKey } from './columns/record-key.ts'
 import { parameters, quoteName, quoteNames, SqlError, type Text } from './database.ts'
 import { DeferredKeys, type DoubtedKey, deferrableKeys, hasYoungKey } from './deferred-keys.ts'
 import { type Change, Envelopes } from './envelopes.ts'
@@ -14,9 +14,12 @@ import { copiedMarks, endingAt, type Position, toOffset } from './position.ts'
 import type { Origin } from './record-source.ts'
 import type { Session } from './session.ts'
 import { followSignal } from './signals.ts'
-import type { Snapshot } from './snapshot.ts'
-import { Drift } from './unlogged/table-versions.ts'
-import { findWaiting, isThoughtTrue, isUnderOtherName, withOwed } from './unlogged/table-watch.ts'
+import type { Snapshot } from './snapshots/blocking.ts'
+import { readFacts } from './tables/facts.ts'
+import { applyDescription, applyTableName } from './tables/logged.ts'
+import { Drift, type TableShape } from './tables/shape.ts'
+import { qualifiedName } from './tables/state.ts'
+import { findState, withOwed } from './tables/transitions.ts'
 
 const VISIBILITY_CHECKS_MAX = 100
 const VISIBILITY_CHECK_MS = 50
@@ -27,6 +30,10 @@ interface Table {
   readonly envelopes: Envelopes
   /** The table in the catalog, unless it is dropped. */
   readonly present: CatalogTable | undefined
+  /** The number of each logged column, if it is certain. */
+  readonly numbers: readonly (number | undefined)[]
+  /** The stored shape with which the numbers were found. */
+  readonly shape: TableShape | undefined
   /** Its last description, which outlasts the table. */
   readonly known: CatalogTable | undefined
   /** The columns of old rows; none for whole rows. */
@@ -43,17 +50,12 @@ interface Table {
   readonly hasSignals: boolean
 }
 
-/**
- * The name that a column of the log has in the table today. A renamed one is known by its place, unless a column before
- * it was dropped.
- */
-function presentName({ columns }: Relation, index: number, present: CatalogTable): string | undefined {
-  const { name, typeId, modifier } = columns[index]
-  const inPlace = present.columns[index]
-  const isRenamed =
-    inPlace?.number === index + 1 && !inPlace.isGenerated && !columns.some((column) => column.name === inPlace.name)
-  const found = present.columns.find((column) => column.name === name) ?? (isRenamed ? inPlace : undefined)
-  return found?.typeId === typeId && found.modifier === modifier ? found.name : undefined
+/** The current name of each logged column, unless the column was dropped, retyped or not identified. */
+function presentNames({ envelopes, present, numbers }: Table): (string | undefined)[] {
+  return envelopes.relation.columns.map(({ typeId, modifier }, i) => {
+    const found = present?.columns.find(({ number }) => number === numbers[i])
+    return found?.typeId === typeId && found.modifier === modifier ? found.name : undefined
+  })
 }
 
 /** The row after a change, with the unchanged large values that its old row has. */
@@ -86,6 +88,10 @@ export class Changes {
     this.#copied = new Set([...copiedMarks(position)].map((mark) => Number.parseInt(mark, 10)))
   }
 
+  get isBetweenTransactions(): boolean {
+    return this.#transaction === undefined && this.position.changes === 0
+  }
+
   async toRecords(message: Message): Promise<SourceRecord[]> {
     switch (message.kind) {
       case 'begin':
@@ -111,6 +117,10 @@ export class Changes {
         if (!message.isTransactional) return this.#onLoneMessage(message)
     }
     if (this.#transaction === undefined) throw new Error('pgoutput sent a change outside of a transaction')
+    // A poll may have identified columns that were hidden because their identity was in doubt.
+    const cached = message.kind === 'row' ? this.#tables.get(message.tableId) : undefined
+    if (cached !== undefined && cached.shape !== findState(this.position, cached.envelopes.relation)?.shape)
+      await this.#describe({ ...cached.envelopes.relation, key: cached.identity }, cached)
     const doubts = message.kind === 'row' ? this.#watchKeys(message, this.#transaction) : []
     const isDelivered = ++this.#count <= this.position.changes
     // The orders and counts of a transaction include its delivered changes.
@@ -123,6 +133,7 @@ export class Changes {
       for (const tableId of message.kind === 'row' ? [message.tableId] : message.tableIds) {
         const table = this.#tables.get(tableId)
         if (table === undefined) continue
+        table.envelopes.setState(findState(this.position, table.envelopes.relation))
         if (table.hasSignals && message.kind === 'row' && !isDelivered) await this.#followSignal(message)
         for (const change of message.kind === 'row'
           ? await this.#rowChanges(table, message)
@@ -192,7 +203,7 @@ export class Changes {
 
     const { envelopes, present } = table
     const { relation } = envelopes
-    const names = relation.columns.map((_, i) => presentName(relation, i, present))
+    const names = presentNames(table)
     const hasKeyColumns = doubts.every(({ columns }) => columns.every((i) => names[i] !== undefined))
     if (!hasKeyColumns) return this.#giveUpRows(relation)
 
@@ -206,6 +217,7 @@ export class Changes {
     const isWanted = (i: number): boolean => envelopes.keyColumns.includes(i) || envelopes.valueColumns.includes(i)
     const selected = names.map((name, i) => (name !== undefined && isWanted(i) ? quoteName(name) : 'NULL'))
     const rows = await this.#select(
+      present,
       `SELECT ${selected.join()} FROM ${sqlName(present)} WHERE (${published?.rowFilter ?? 'true'}) AND (${conditions.join(' OR ')})`,
       doubts.flatMap(({ values }) => values)
     )
@@ -215,6 +227,7 @@ export class Changes {
       isWanted(i) && names[i] === undefined && present.columns.some((column) => column.name === name)
     if (rows.length > 0 && relation.columns.some(isRetyped)) return this.#giveUpRows(relation)
 
+    envelopes.setState(findState(this.position, relation))
     const records: SourceRecord[] = []
     for (const row of rows) {
       if (await this.#isCopied(relation, row))
@@ -226,7 +239,7 @@ export class Changes {
   /** For keys in doubt whose columns have changed since. Only another copy of the table mends them. */
   #giveUpRows({ id, schema, name }: Relation): [] {
     this.position = withOwed(this.position, Drift.VALUES, id)
-    if (!this.#session.settings.copiesAgain)
+    if (!this.#session.settings.resnapshots)
       this.#session.warn(
         `rows of ${schema}.${name} may have shared their keys, so copies may lack some. To copy the table again, restart the source with unlogged.changes=snapshot`
       )
@@ -260,19 +273,24 @@ export class Changes {
 
   async #describe(relation: Relation, earlier: Table | undefined): Promise<void> {
     this.#tables.delete(relation.id)
-    this.#reportOtherName(relation)
+    const isReplayed = this.#count < this.position.changes
+    if (!isReplayed) this.position = applyTableName(this.position, relation, this.position.lsn)
     if (!this.#session.settings.isCaptured(relation)) return
     await this.#awaitDefinition(relation)
     const present = await describeTable(this.#session, relation.id)
-    if (present !== undefined) this.#reportFormerColumn(relation, present)
     const known = present ?? earlier?.known
     const stored = present && { ...present, columns: present.columns.filter(({ isGenerated }) => !isGenerated) }
     const key = relation.key.length > 0 ? relation.key : renamedKey(relation, stored ?? earlier?.envelopes.relation)
-    const envelopes = await Envelopes.create(this.#session, { ...relation, key }, known)
+    const [facts] = await readFacts(this.#session, [relation.id])
+    const keyColumns = recordKey({ ...relation, key }, known, this.#session.settings)
+    const description = { relation, keyColumns, present: facts, transaction: this.#transaction, isReplayed }
+    const { position, numbers, aliases } = applyDescription(this.#session, this.position, description)
+    this.position = position
+    const envelopes = await Envelopes.create(this.#session, { ...relation, key }, known, aliases)
     const hasSignals = this.#session.settings.isSignalTable(relation)
     const isInOldRow = (i: number): boolean =>
       relation.key.length === 0 || relation.key.includes(relation.columns[i].name)
-    const sharedKeys = deferrableKeys(envelopes, stored, this.#session.settings.copiesAgain).filter((columns) =>
+    const sharedKeys = deferrableKeys(envelopes, stored, this.#session.settings.resnapshots).filter((columns) =>
       columns.every(isInOldRow)
     )
     const before = earlier?.present
@@ -282,33 +300,8 @@ export class Changes {
     const identity = relation.key
     const isKeyInDoubt = identity.length === 0 && hasYoungKey(envelopes, stored)
     const keyKnownLsn = isKeyInDoubt ? BigInt(present?.describedLsn ?? 0) : 0n
-    const table = { present, known, identity, envelopes, sharedKeys, keyKnownLsn, isRewritten, hasSignals }
-    this.#tables.set(relation.id, table)
-  }
-
-  #reportOtherName(relation: Relation): void {
-    if (!isUnderOtherName(this.#session.settings, this.position, relation)) return
-
-    this.#session.warn(
-      `a captured table has changes under its other name ${relation.schema}.${relation.name}, which its topic lacks: see unlogged.changes`
-    )
-    this.position = withOwed(this.position, Drift.ROWS, relation.id)
-  }
-
-  /** A column may get another name and its own back between two looks at the catalog. Only the log shows that. */
-  #reportFormerColumn(relation: Relation, present: CatalogTable): void {
-    const { settings, warn } = this.#session
-    const table = `${relation.schema}.${relation.name}`
-    const isFormer = ({ name }: Column): boolean =>
-      settings.hasColumn(`${table}.${name}`) && !present.columns.some((column) => column.name === name)
-    const former = relation.columns.find(isFormer)
-    if (former === undefined || !isThoughtTrue(settings, this.position, relation)) return
-
-    this.position = withOwed(this.position, Drift.VALUES, relation.id)
-    if (!settings.copiesAgain)
-      warn(
-        `${table} has changes in its former column ${former.name}, so copies may keep old values. To copy the table again, restart the source with unlogged.changes=snapshot`
-      )
+    const table = { present, known, numbers, identity, envelopes, sharedKeys, keyKnownLsn, isRewritten, hasSignals }
+    this.#tables.set(relation.id, { ...table, shape: findState(position, relation)?.shape })
   }
 
   #isWhollyCopied(relation: Relation): boolean {
@@ -343,6 +336,9 @@ export class Changes {
       )
       this.position = withOwed(this.position, Drift.ROWS, relation.id)
     }
+    // Sinks take the truncate of a loading generation for its opening one, so that generation must not complete.
+    if (findState(this.position, relation)?.generation?.isComplete === false)
+      this.position = withOwed(this.position, Drift.VALUES, relation.id)
     return this.#isWhollyCopied(relation) || this.position.partial?.tableId === relation.id || this.#hasStrayRows
       ? [{ op: 't' }]
       : []
@@ -375,15 +371,19 @@ export class Changes {
    * Reads unchanged TOAST values from the table where a placeholder would not do: consumers have no earlier value under
    * a new key.
    */
-  async #completed({ envelopes, present, isRewritten }: Table, row: Tuple, isNewKey: boolean): Promise<Tuple> {
+  async #completed(table: Table, row: Tuple, isNewKey: boolean): Promise<Tuple> {
+    const { envelopes, present, isRewritten } = table
     const { valueColumns, relation } = envelopes
     // A key of message.key.columns need not be unique.
     const keyColumns = [...relation.columns.keys()].filter((i) => relation.key.includes(relation.columns[i].name))
     if (!row.includes(undefined) || present === undefined || keyColumns.length === 0) return row
     const { settings } = this.#session
-    const presentNames = relation.columns.map((_, i) => presentName(relation, i, present))
-    const exists = (i: number): boolean => presentNames[i] !== undefined
-    const isCopyOutdated = isRewritten || findWaiting(this.position, relation.id) !== Drift.NONE
+    const current = presentNames(table)
+    const exists = (i: number): boolean => current[i] !== undefined
+    const isCopyOutdated =
+      isRewritten ||
+      findState(this.position, relation)?.generation?.isComplete === false ||
+      this.position.requests.some(({ tableId, carries }) => tableId === relation.id && !carries)
     const isWanted = (i: number): boolean =>
       isNewKey || isCopyOutdated || settings.isReselecting || !envelopes.canHoldPlaceholder(i)
     const missing = valueColumns.filter((i) => row[i] === undefined && isWanted(i) && exists(i))
@@ -396,21 +396,31 @@ export class Changes {
       )
     if (missing.length === 0 || !keyColumns.every(exists)) return row
     await this.#awaitVisibility()
-    const names = (places: readonly number[]): string => quoteNames(places.map((i) => String(presentNames[i])))
+    const names = (places: readonly number[]): string => quoteNames(places.map((i) => String(current[i])))
     const statement = `SELECT ${names(missing)} FROM ${sqlName(present)} WHERE (${names(keyColumns)}) = (${parameters(keyColumns.length)})`
     const key = keyColumns.map((i) => row[i] ?? null)
-    const [found = []] = await this.#select(statement, key)
+    const [found = []] = await this.#select(present, statement, key)
     for (const value of found) this.reselectedBytes += value?.length ?? 0
     return row.map((value, i) => (missing.includes(i) ? found[missing.indexOf(i)] : value))
   }
 
-  #select(statement: string, values: readonly Text[]): Promise<Text[][]> {
-    return this.#session.database.query(statement, values).catch((error) => {
+  async #select(table: CatalogTable, statement: string, values: readonly Text[]): Promise<Text[][]> {
+    const { database } = this.#session
+    const rows = await database.query(statement, values).catch((error) => {
       // The next session reads the catalog again, and finds the table or the column gone.
       throw error instanceof SqlError && ['42P01', '42703'].includes(error.state)
         ? new RetriableError(error.message)
         : error
     })
+
+    // After a rename, a name in the statement may refer to another column, such as an excluded one.
+    const renamed = await database.query(
+      `SELECT 1 FROM json_to_recordset($1) described (number int, name text) WHERE NOT ${hasColumnName(`${table.id}, number`, 'name')}`,
+      [JSON.stringify(table.columns.map(({ number, name }) => ({ number, name })))]
+    )
+    if (renamed.length > 0)
+      throw new RetriableError(`the columns of ${qualifiedName(table)} changed while a row was read`)
+    return rows
   }
 
   /** A commit reaches the stream before other connections see it; with a synchronous standby it does so long before. */

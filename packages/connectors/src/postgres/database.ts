@@ -66,12 +66,13 @@ export interface Access {
 const CONNECT_MS = 30_000
 const CLOSE_MS = 1000
 /**
- * SQLSTATEs: connections, deadlocks, resources, shutdowns, disks, locks, slots in use, and a primary that became a
+ * SQLSTATEs: connections, deadlocks, resources, shutdowns, disks, slots in use, and a primary that became a
  * standby.
  */
-const TEMPORARY = /^(?:08(?!P01)|40|53|57|58030|55P03|55006|25006|25P03)/
+const TEMPORARY = /^(?:08(?!P01)|40|53|57|58030|55006|25006|25P03)/
 /** A query of the catalog met a table that was being dropped. The server has no SQLSTATE for that. */
 const DROPPED = /^(?:could not open relation with OID|cache lookup failed)/
+const LOCK_NOT_AVAILABLE = '55P03'
 const TLS_FAILURE = /SSL|TLS|CERT|SIGNATURE|SASL/
 
 /** The server refused a statement. */
@@ -84,6 +85,9 @@ export class SqlError extends Error {
     this.state = state
   }
 }
+
+/** A statement conflicted with another transaction. The connection is still usable. */
+export class ContentionError extends RetriableError {}
 
 export async function loadDriver(): Promise<Driver> {
   return (await importOptional<{ default: Driver }>(PG)).default
@@ -193,6 +197,7 @@ export class Database {
     const { code = '', severity, hint } = error
     const message = `PostgreSQL at ${host}:${port}: ${error.message || code}${hint === undefined ? '' : ` (${hint})`}`
     if (severity === undefined) return isTemporary ? new RetriableError(message) : new Error(message)
+    if (code === LOCK_NOT_AVAILABLE) return new ContentionError(message)
     // Foreign text: PostgreSQL reports a concurrently dropped table as a generic internal error.
     return TEMPORARY.test(code) || DROPPED.test(error.message)
       ? new RetriableError(message)

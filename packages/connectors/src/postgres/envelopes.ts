@@ -4,7 +4,10 @@ import {
   type ConnectHeader,
   type ConnectObject,
   type ConnectValue,
+  columnsHeader,
   DataError,
+  encodeInitialValue,
+  generationHeader,
   isObject,
   objectFromEntries,
   type Schema,
@@ -16,6 +19,7 @@ import { recordKey } from './columns/record-key.ts'
 import type { Relation, Tuple } from './pgoutput.ts'
 import { field, type Origin, SOURCE_SCHEMAS, sourceValue, TRANSACTION } from './record-source.ts'
 import type { Session, Source } from './session.ts'
+import type { TableState } from './tables/state.ts'
 import { claimTopic } from './topics.ts'
 
 export interface Change {
@@ -25,6 +29,9 @@ export interface Change {
   /** For the halves of an update of the key: the row of the other half. */
   readonly otherRow?: Tuple | undefined
 }
+
+/** For each column, the other qualified names whose exclusions and masks apply to it. */
+type Aliases = readonly (readonly string[])[]
 
 export class Envelopes {
   readonly relation: Relation
@@ -36,29 +43,38 @@ export class Envelopes {
   readonly #topic: string
   readonly #keySchema: Schema
   readonly #valueSchema: Schema
+  #headers: readonly ConnectHeader[]
+  #state: TableState | undefined
 
-  static async create(session: Session, relation: Relation, table: CatalogTable | undefined): Promise<Envelopes> {
-    return new Envelopes(session, relation, { table, types: await describeTypes(session, relation.columns) })
+  static async create(
+    session: Session,
+    relation: Relation,
+    table: CatalogTable | undefined,
+    aliases: Aliases
+  ): Promise<Envelopes> {
+    return new Envelopes(session, relation, { table, aliases, types: await describeTypes(session, relation.columns) })
   }
 
   constructor(
     source: Source,
     relation: Relation,
-    catalog: { table: CatalogTable | undefined; types: readonly CatalogType[] }
+    catalog: { table: CatalogTable | undefined; types: readonly CatalogType[]; aliases: Aliases }
   ) {
     const { schema, name, columns } = relation
     const { settings } = source
     const { format, schemaName } = settings
     this.relation = relation
     this.#source = source
+    this.#headers = source.headers
     for (const [i, column] of columns.entries()) {
-      const found = columnField(source, relation, column, catalog)
+      const found = columnField(source, relation, column, catalog, catalog.aliases[i])
       if (found !== undefined) this.#fields[i] = found
     }
     this.#topic = claimTopic(source, relation)
     this.keyColumns = recordKey(relation, catalog.table, settings)
     this.valueColumns = [...columns.keys()].filter(
-      (i) => i in this.#fields && settings.hasColumn(`${schema}.${name}.${columns[i].name}`)
+      (i) =>
+        i in this.#fields && [`${schema}.${name}.${columns[i].name}`, ...catalog.aliases[i]].every(settings.hasColumn)
     )
     for (const i of this.keyColumns) {
       if (!(i in this.#fields)) {
@@ -87,6 +103,37 @@ export class Envelopes {
     ]
     const version = format === 'debezium' ? 2 : 1
     this.#valueSchema = { type: 'STRUCT', name: schemaName(`${this.#topic}.Envelope`), version, fields }
+  }
+
+  get headers(): readonly ConnectHeader[] {
+    return this.#headers
+  }
+
+  /** Gives later records the generation and the column numbers of this state. */
+  setState(state: TableState | undefined): void {
+    if (state === this.#state) return
+    this.#state = state
+    this.#headers = [
+      ...this.#source.headers,
+      ...(state?.generation ? [generationHeader(state.generation)] : []),
+      ...(state?.describesColumns ? [this.#describeColumns(state)] : [])
+    ]
+  }
+
+  #describeColumns({ shape, version }: TableState): ConnectHeader {
+    const columns = this.valueColumns.flatMap((i) => {
+      const column = shape.columns.find(({ name }) => name === this.relation.columns[i].name)
+      if (column === undefined) return []
+
+      const { name, schema, mask } = this.#fields[i]
+      const value = this.#value(i, column.initial ?? null, this.#source.settings.isStrict)
+      return {
+        number: column.number,
+        name,
+        initial: encodeInitialValue({ schema, value: mask ? mask.apply(value) : value })
+      }
+    })
+    return columnsHeader({ version, tableId: shape.id, columns })
   }
 
   canHoldPlaceholder(column: number): boolean {
@@ -119,7 +166,7 @@ export class Envelopes {
       key,
       valueSchema: this.#valueSchema,
       value,
-      headers: isDebezium && otherRow !== undefined ? this.#keyChangeHeaders(op, otherRow) : this.#source.headers,
+      headers: isDebezium && otherRow !== undefined ? this.#keyChangeHeaders(op, otherRow) : this.#headers,
       partition,
       offset: origin.offset
     }
@@ -130,7 +177,7 @@ export class Envelopes {
 
   #keyChangeHeaders(op: Change['op'], otherRow: Tuple): ConnectHeader[] {
     const name = op === 'd' ? '__debezium.newkey' : '__debezium.oldkey'
-    return [{ name, schema: this.#keySchema, value: this.#key(otherRow) }, ...this.#source.headers]
+    return [{ name, schema: this.#keySchema, value: this.#key(otherRow) }, ...this.#headers]
   }
 
   #key(row: Tuple | undefined): ConnectObject | null {

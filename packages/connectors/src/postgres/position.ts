@@ -2,6 +2,7 @@
 // log.
 
 import type { ConnectObject, SourceRecord } from '@odradek/connect'
+import { decodeRegistry, encodeRegistry, type Registry } from './tables/state.ts'
 
 /** The schemas and values of records: those of Debezium, or Odradek's own. */
 export type Format = 'debezium' | 'odradek'
@@ -25,19 +26,28 @@ export interface Position {
   readonly requests: readonly SnapshotRequest[]
   /** The next record in the topic of signals, as TOPIC:OFFSET. */
   readonly nextSignal?: string
-  /** The tables as the source has last seen them in the catalog (unlogged/table-versions.ts). */
+  readonly registry?: Registry
+  /** The table fingerprints of release 0.5, until they are migrated to `registry`. */
   readonly versions?: string
 }
 
 export interface SnapshotRequest {
   readonly tableId: number
+  /** Whether its records have `source.snapshot=incremental`. */
   readonly isIncremental: boolean
   /** A condition in SQL. */
-  readonly filter: string | undefined
+  readonly filter?: string | undefined
   /** Whether a truncate comes before the rows. */
   readonly truncates?: boolean
-  /** Whether a change outside of the log is its cause. */
-  readonly isUnlogged?: boolean
+  readonly hasTruncated?: boolean
+  /** Present for a snapshot of the whole table, which completes its generation: what caused it. */
+  readonly reload?: 'first' | 'automatic' | 'manual'
+  /** Present if one row is repeated only for its headers. */
+  readonly carries?: 'shape' | 'completion'
+  /** Whether it is read in chunks while the stream continues. */
+  readonly isChunked?: boolean
+  /** The key of the last published chunk, and the table's highest key at the first chunk. */
+  readonly cursor?: (Omit<PartialCopy, 'tableId'> & { readonly end: PartialCopy['last'] }) | undefined
 }
 
 /** The end of the `order` of a copy that a signal has asked for. */
@@ -54,6 +64,8 @@ export interface PartialCopy {
 export interface Batch {
   readonly records: SourceRecord[]
   readonly position: Position
+  /** Whether Kafka must acknowledge all records so far before the source continues. */
+  readonly isBarrier?: boolean
 }
 
 export function parseLsn(text: string): bigint {
@@ -80,6 +92,7 @@ export function toOffset(position: Position): ConnectObject {
     partial: partial === undefined ? null : JSON.stringify(partial),
     ...(requests.length > 0 && { requests: JSON.stringify(requests) }),
     ...(nextSignal !== undefined && { nextSignal }),
+    ...(position.registry && { registry: encodeRegistry(position.registry) }),
     ...(versions && { versions })
   }
 }
@@ -110,8 +123,9 @@ export function fromOffset(offset: ConnectObject): Position {
     changes: Number(changes),
     tables: tables?.toString(),
     partial: typeof partial === 'string' ? JSON.parse(partial) : undefined,
-    requests: typeof requests === 'string' ? JSON.parse(requests) : [],
+    requests: typeof requests === 'string' ? JSON.parse(requests).map(migrateRequest) : [],
     ...(typeof nextSignal === 'string' && /^[\w.-]+:\d+$/.test(nextSignal) && { nextSignal }),
+    ...(typeof offset.registry === 'string' && { registry: decodeRegistry(offset.registry) }),
     ...(typeof versions === 'string' && { versions })
   }
 }
@@ -120,4 +134,9 @@ export function fromOffset(offset: ConnectObject): Position {
 export function endingAt(records: SourceRecord[], position: Position): SourceRecord[] {
   const last = records.at(-1)
   return last === undefined ? records : records.with(-1, { ...last, offset: toOffset(position) })
+}
+
+/** Release 0.5 marked an automatic snapshot with `isUnlogged`. */
+function migrateRequest({ isUnlogged, ...request }: SnapshotRequest & { isUnlogged?: boolean }): SnapshotRequest {
+  return isUnlogged ? { ...request, reload: 'automatic' } : request
 }

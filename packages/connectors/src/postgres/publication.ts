@@ -81,7 +81,10 @@ export async function publishTables(session: Session, isFirstStart: boolean): Pr
       continue
     }
     if (!table.hasIdentity) {
-      const message = `${refusal}: PostgreSQL would refuse its updates and deletes. Give it a primary key or REPLICA IDENTITY FULL`
+      const remedy = table.identityIndex
+        ? `Give it a primary key, or run ALTER TABLE ${sqlName(table)} REPLICA IDENTITY USING INDEX ${quoteName(table.identityIndex)}`
+        : 'Give it a primary key or REPLICA IDENTITY FULL'
+      const message = `${refusal}: PostgreSQL would refuse its updates and deletes. ${remedy}`
       if (isFirstStart && settings.hasTableList) throw new Error(message)
       warn(message)
       continue
@@ -101,9 +104,12 @@ export async function publishTables(session: Session, isFirstStart: boolean): Pr
 function unpublishedTables({
   database,
   settings
-}: Session): Promise<(TableName & { hasIdentity: boolean; isViaRoot: boolean })[]> {
+}: Session): Promise<(TableName & { hasIdentity: boolean; isViaRoot: boolean; identityIndex: string | null })[]> {
   return database.objects(
-    `SELECT ${TABLE_NAME}, ${HAS_IDENTITY} AS "hasIdentity", pubviaroot AS "isViaRoot"
+    `SELECT ${TABLE_NAME}, ${HAS_IDENTITY} AS "hasIdentity", pubviaroot AS "isViaRoot",
+       (SELECT min(i.relname::text) FROM pg_index JOIN pg_class i ON i.oid = indexrelid
+        WHERE indrelid = c.oid AND c.relkind = 'r' AND indisunique AND indimmediate AND indisvalid AND indexprs IS NULL AND indpred IS NULL
+          AND NOT EXISTS (SELECT FROM pg_attribute WHERE attrelid = c.oid AND attnum = ANY (indkey) AND NOT attnotnull)) AS "identityIndex"
      FROM ${TABLES} JOIN pg_publication p ON p.pubname = $1 AND NOT p.puballtables
      WHERE ${IS_PUBLISHABLE} AND NOT (c.relispartition AND pubviaroot)
        AND c.oid NOT IN (SELECT prrelid FROM pg_publication_rel WHERE prpubid = p.oid)

@@ -59,8 +59,8 @@ export class ReplicationStream {
   }
 
   /** The messages that have arrived. Waits for at most one tick, and may return none. */
-  async take(): Promise<Message[]> {
-    if (this.#queue.length === 0 && this.#failure === undefined)
+  async take({ waits }: { waits: boolean } = { waits: true }): Promise<Message[]> {
+    if (waits && this.#queue.length === 0 && this.#failure === undefined)
       await new Promise<void>((resolve) => {
         this.#wake = resolve
       })

@@ -20,11 +20,9 @@ export interface Source extends Access {
 }
 
 export interface Session extends Source {
-  /**
-   * The only connection for SQL: a second one could wait behind an ALTER TABLE that waits for the locks of the
-   * snapshot.
-   */
+  /** The only connection that reads tables. A second one could queue behind DDL that waits for a snapshot. */
   readonly database: Database
+  readonly guard: { arm(): Promise<void>; disarm(): Promise<void> }
   /** As 150004 for 15.4. */
   readonly serverVersion: number
 }

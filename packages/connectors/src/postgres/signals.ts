@@ -7,6 +7,7 @@ import { namePatterns } from './name-patterns.ts'
 import type { Tuple } from './pgoutput.ts'
 import { type Position, REQUESTED, type SnapshotRequest } from './position.ts'
 import type { Session } from './session.ts'
+import { listTables } from './tables/state.ts'
 
 const REQUESTS_MAX = 1000
 const FILTER_LENGTH_MAX = 10_000
@@ -45,10 +46,16 @@ export async function followSignal(session: Session, position: Position, [id, ty
   if (type === 'stop-snapshot') {
     const isStopped = ({ tableId }: { tableId: number }): boolean => tables.some((table) => table.tableId === tableId)
     const { requests, partial } = position
+    // An unfinished generation would hide all later changes from the sinks.
+    const loading = listTables(position.registry).filter(([, { generation }]) => generation?.isComplete === false)
+    const isEssential = ({ tableId, reload, carries }: SnapshotRequest): boolean =>
+      carries !== undefined ||
+      reload === 'first' ||
+      (reload !== undefined && loading.some(([, { shape }]) => shape.id === tableId))
     const isDropped = partial?.order.endsWith(REQUESTED) && isStopped(partial)
     return {
       ...position,
-      requests: requests.filter((one) => !isStopped(one)),
+      requests: requests.filter((one) => !isStopped(one) || isEssential(one)),
       partial: isDropped ? undefined : partial
     }
   }
@@ -59,7 +66,12 @@ export async function followSignal(session: Session, position: Position, [id, ty
   }
   const { isIncremental } = signal
   const added = tables.map(
-    ({ tableId, name }): SnapshotRequest => ({ tableId, isIncremental, filter: signal.filter(name) })
+    ({ tableId, name }): SnapshotRequest => ({
+      tableId,
+      isIncremental,
+      isChunked: isIncremental,
+      filter: signal.filter(name)
+    })
   )
   return { ...position, requests: [...position.requests, ...added] }
 }

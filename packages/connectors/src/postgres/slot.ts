@@ -6,8 +6,8 @@ import { quoteName } from './database.ts'
 import { formatLsn, fromOffset, isDebeziumOffset, type Position, parseLsn } from './position.ts'
 import { createPublication, hasPublication, publishTables } from './publication.ts'
 import { connect, type Session, type Source, withReplication } from './session.ts'
-import { Drift } from './unlogged/table-versions.ts'
-import { withOwed } from './unlogged/table-watch.ts'
+import { Drift } from './tables/shape.ts'
+import { withOwed } from './tables/transitions.ts'
 
 const RELEASE_CHECKS_MAX = 30
 const RELEASE_CHECK_MS = 100
@@ -76,7 +76,7 @@ export async function findStart(session: Session, reached: Position | undefined)
     scope: undefined,
     requests: [],
     ...(known?.nextSignal !== undefined && { nextSignal: known.nextSignal }),
-    ...(known?.versions !== undefined && { versions: known.versions }),
+    ...(known?.registry !== undefined && { registry: known.registry }),
     lsn,
     changes: 0,
     tables: settings.hasSnapshots ? '' : undefined,

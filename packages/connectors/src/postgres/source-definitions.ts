@@ -61,9 +61,9 @@ export const sourceSettings = defineSettings(
       ...setting.matching(
         setting.string('debezium'),
         /^[a-z0-9_]{1,63}$/,
-        'at most 63 small letters, digits and underscores'
+        'at most 63 lowercase letters, digits and underscores'
       ),
-      doc: 'The replication slot. Each connector needs its own. A snapshot needs a further free slot at its start.'
+      doc: 'The replication slot. Each connector needs its own. A blocking snapshot briefly needs a second slot.'
     },
     'slot.failover': {
       ...setting.boolean(false),
@@ -123,7 +123,11 @@ export const sourceSettings = defineSettings(
     },
     'unlogged.changes': {
       ...setting.oneOf(['warn', 'snapshot'], 'warn'),
-      doc: 'Whether a table is copied again when its rows change outside of the log, as by ALTER TABLE.'
+      doc: 'Whether the source warns or updates the topic when rows change without being logged, as with ALTER TABLE.'
+    },
+    'resnapshot.tables': {
+      ...setting.matching(setting.stringOrEmpty(), /^(?:[^&=]+=[^&=]+(?:&|$))*$/, 'SCHEMA.TABLE=TOKEN, separated by &'),
+      doc: 'Set by odradek resnapshot: SCHEMA.TABLE=TOKEN, separated by &. A table gets one new snapshot whenever its token changes.'
     },
     'topic.escape.enabled': {
       ...setting.boolean(false),
@@ -228,7 +232,7 @@ export const sourceSettings = defineSettings(
     },
     'max.batch.size': {
       ...setting.int(2048, { min: 1, max: INT_MAX }),
-      doc: 'The number of records that ends a batch.'
+      doc: 'The number of records in a batch, and of rows in a snapshot chunk.'
     },
     'heartbeat.interval.ms': {
       ...setting.int(0, { min: 0, max: INT_MAX }),

@@ -63,7 +63,8 @@ export function readSourceSettings(settings: Settings, begun?: Format, mayHaveRu
     snapshotsAtEachStart: snapshotMode === 'always',
     canStartAnew: snapshotMode === 'when_needed' || snapshotMode === 'always' || read.get('slot.drop.on.stop'),
     skipped: new Set(list(skipped)),
-    copiesAgain: read.get('unlogged.changes') === 'snapshot',
+    resnapshots: read.get('unlogged.changes') === 'snapshot',
+    resnapshotTokens: new Map(new URLSearchParams(read.get('resnapshot.tables'))),
     routedTopic: readRouters(settings),
     skipsUnchanged: read.get('skip.messages.without.change'),
     hasTombstones: read.get('tombstones.on.delete'),
@@ -139,7 +140,7 @@ function readAddress(read: Reader) {
  * What the routers among the transforms make of a topic, to tell which tables share one. Their predicates are taken as
  * true.
  */
-function readRouters(settings: Settings): (topic: string) => string {
+export function readRouters(settings: Settings): (topic: string) => string {
   const routers = list(settings.transforms ?? '').flatMap((alias) => {
     const own = withPrefix(settings, `transforms.${alias}.`)
     const prefix = own['topic.regex'] === undefined ? '' : 'topic.'
@@ -195,7 +196,7 @@ function readFilters(read: Reader) {
     const has = (name: string): boolean =>
       (included.length === 0 || included.some(({ matches }) => matches(name))) &&
       !excluded.some(({ matches }) => matches(name))
-    return { included, all: [...included, ...excluded], has }
+    return { included, excluded, all: [...included, ...excluded], has }
   }
   const [schemas, tables, columns] = [filter('schema'), filter('table'), filter('column')]
   const snapshotted = patterns('snapshot.include.collection.list')
@@ -203,7 +204,12 @@ function readFilters(read: Reader) {
   const isSignalTable = ({ schema, name }: Table): boolean => `${schema}.${name}` === signalTable
   const tableFilters = [...schemas.all, ...tables.all].map(({ setting, text }) => [setting, text])
   return {
-    patterns: { schemas: schemas.all, tables: [...tables.all, ...snapshotted], columns: columns.all },
+    patterns: {
+      schemas: schemas.all,
+      tables: [...tables.all, ...snapshotted],
+      columns: columns.all,
+      excludedColumns: columns.excluded
+    },
     filterHash: hash('sha256', JSON.stringify(tableFilters)).slice(0, 12),
     hasTableList: tables.included.length > 0,
     /** Snapshots follow the order of the list of tables. */

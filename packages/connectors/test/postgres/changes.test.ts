@@ -215,7 +215,7 @@ test('a large value is not read from a table that has changed since, and a failu
     ({ server }) => delete server.tables.a,
     ({ server, logged }) => [server.tables.a.key.pop(), logged.key.pop()],
     ({ server }) => Object.assign(server.tables.a.columns[0], { typeId: 1 }),
-    ({ server }) => Object.assign(server.tables.a.columns[1], { name: 'other' }),
+    ({ server }) => Object.assign(server.tables.a.columns[1], { typeId: 0 }),
     ({ server }) => Object.assign(server.tables.a.columns[1], { modifier: 9 })
   ]
   for (const change of changes) {
@@ -307,10 +307,10 @@ test('the copied part of one table says nothing about the rows of another', asyn
 test('each of two omitted values gets its own column, unless a part of the key has left the table', async () => {
   const { server, logged, send, relation } = await open(RESELECTS)
   for (const { columns } of [logged, server.tables.a])
-    columns.push(...['part', 'more'].map((name) => ({ ...columns[1], name })))
+    columns.push(...['part', 'more'].map((name, i) => ({ ...columns[1], name, number: 3 + i })))
   server.intercept = (text, key) => text.startsWith('SELECT "note"') && [[`note ${key}`, `more ${key}`]]
   const messages = [begin(), relation({ key: ['id', 'part'] }), update(undefined, ['1', undefined, 'p', undefined])]
   assert.deepEqual(fields((await send(...messages))[0]).after, { id: 1, note: 'note 1,p', part: 'p', more: 'more 1,p' })
-  server.tables.a.columns[2].name = 'renamed'
+  server.tables.a.columns.splice(2, 1)
   assert.equal(fields((await send(...messages.slice(1)))[0]).after.note, PLACEHOLDER)
 })

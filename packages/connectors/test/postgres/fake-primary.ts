@@ -24,7 +24,13 @@ export const UNCHANGED = 'unchanged'
 export const TYPES = ['int4', 'text'].map((name, id) => ({ id, name, isBuiltIn: true, kind: 'b', labels: null }))
 
 function createTable(id: number, name: string, names: string[]) {
-  const columns = names.map((name, at) => ({ name, typeId: Math.min(at, 1), modifier: -1, isGenerated: false }))
+  const columns = names.map((name, at) => ({
+    name,
+    typeId: Math.min(at, 1),
+    modifier: -1,
+    isGenerated: false,
+    number: at + 1
+  }))
   const keys = { key: ['id'], uniqueKey: ['id'], hasIdentity: true, code: 'd' }
   const publication = { mark: String(id), isPublished: false, isViaRoot: true, columnNames: null, rowFilter: null }
   return { id, schema: 'public', name, columns, rows: new Map<number, Text[]>(), ...keys, ...publication }
@@ -41,6 +47,16 @@ const tuple = (row: Text[]) => [
   int(2, row.length),
   ...row.flatMap((value) => (value === null ? ['n'] : value === UNCHANGED ? ['u'] : ['t', int(4, value.length), value]))
 ]
+
+function toFacts(table: Table) {
+  const columns = table.columns.map((column) => ({
+    ...column,
+    isLogged: !column.isGenerated,
+    labels: [],
+    alteredBy: '1'
+  }))
+  return { ...table, columns, file: 1, lastColumn: columns.at(-1)?.number, droppedBy: {}, partitions: [] }
+}
 
 function relationFrame({ id, name, columns }: Table): Buffer {
   const parts = columns.flatMap(({ name, typeId }) => [
@@ -132,10 +148,12 @@ export class FakePrimary extends FakeServer {
   }
 
   #replicate(text: string, client: FakeClient): Response {
+    if (text.includes('AS watermark')) return [[formatLsn(this.lsn)]]
+    if (text.includes('pg_current_snapshot')) return [[`0:${this.#log.length}:`]]
+    if (text.includes('pg_backend_pid')) return [['9']]
     if (client.options.replication === undefined) return undefined
     if (text === 'IDENTIFY_SYSTEM') return [[this.system, this.timeline, formatLsn(this.lsn)]]
     if (text.startsWith('TIMELINE_HISTORY')) return this.timeline === '1' ? refusal('58P01') : [['', this.history]]
-    if (text.includes('pg_backend_pid')) return [['9']]
     if (text.startsWith('CREATE_REPLICATION_SLOT')) {
       if (text.includes('TEMPORARY')) this.#exported = structuredClone(this.tables)
       else if (this.slot !== undefined) return refusal('42710')
@@ -161,19 +179,24 @@ export class FakePrimary extends FakeServer {
   }
 
   #copy(text: string, values: readonly Text[], client: FakeClient): Response {
-    if (/^BEGIN ISOLATION LEVEL REPEATABLE READ.*SNAPSHOT 'exported'/.test(text)) {
+    if (text.startsWith('BEGIN ISOLATION LEVEL REPEATABLE READ')) {
+      if (!text.includes("SNAPSHOT 'exported'")) this.#exported = structuredClone(this.tables)
       this.#reader = client
       this.#cursor = undefined
     }
-    if (text === 'COMMIT') this.#reader = undefined
+    if (text === 'COMMIT' || text === 'ROLLBACK') this.#reader = undefined
     if (/^(CLOSE|ROLLBACK)/.test(text)) this.#cursor = undefined
     if (text.startsWith('FETCH')) return this.#cursor?.splice(0, Number(text.split(' ')[1])) ?? refusal('34000')
     if (text.startsWith('SELECT ("id") <= ($2)')) return [[Number(values[0]) <= Number(values[1]) ? 't' : 'f']]
     const rows = () => [...this.#exported[/"public"\."(\w+)"/.exec(text)?.[1] ?? ''].rows].sort(([a], [b]) => a - b)
     if (/^SELECT FROM .* LIMIT 1$/.test(text)) return rows().slice(0, 1)
+    if (text.endsWith('DESC LIMIT 1'))
+      return rows()
+        .slice(-1)
+        .map(([id]) => [String(id)])
     if (!text.startsWith('DECLARE')) return undefined
     if (client !== this.#reader || this.#cursor !== undefined) return refusal('42P03')
-    const last = text.includes(') > ($1)') ? Number(values[0]) : 0
+    const last = /\) > \(\$\d\)/.test(text) ? Number(values.at(-1)) : 0
     const limit = Number(/\(id < (\d+)\)/.exec(text)?.[1] ?? Infinity)
     this.#cursor = rows().flatMap(([, row]) =>
       Number(row[0]) > last && Number(row[0]) < limit ? [[...row, row[0]]] : []
@@ -190,6 +213,8 @@ export class FakePrimary extends FakeServer {
     if (has('AND active')) return slot?.process !== undefined && [[]]
     if (has('SELECT 1 FROM pg_publication')) return publication && [['1']]
     if (has('SELECT oid FROM pg_publication')) return publication === 'all' && [['77']]
+    if (has('virtualtransaction')) return []
+    if (has('"droppedBy"')) return tables.filter(({ id }) => values[0]?.split(/\D/).includes(String(id))).map(toFacts)
     if (has('SELECT DISTINCT')) return tables.filter((table) => this.#isPublished(table))
     if (has('"hasIdentity"')) return publication && tables.filter((table) => !this.#isPublished(table))
     if (has('AND NOT (NOT EXISTS')) return tables.filter(({ hasIdentity }) => !hasIdentity)

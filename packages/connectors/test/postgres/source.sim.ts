@@ -207,7 +207,7 @@ test('the slot follows the stored offsets, which advance without changes too', a
   assert.equal(server.slot?.lsn, server.lsn)
   assert.deepEqual(
     task.batches.map(({ length }) => length - 1),
-    [0, 2, 1, 0]
+    [0, 0, 2, 1, 0]
   )
 })
 
@@ -277,7 +277,7 @@ test('a task waits for the slot of an earlier task, and continues at the offset 
     server.slot = { lsn: server.lsn, process: 4 }
     server.commit(['a', 1, 'x'])
     await task.pass(1000)
-    server.offsets.set(PARTITION, { ...task.batches[0][0].offset, lsn: formatLsn(server.lsn), ...change })
+    server.offsets.set(PARTITION, { ...task.batches[1][0].offset, lsn: formatLsn(server.lsn), ...change })
     server.slot.process = undefined
     server.commit(['a', 2, 'x'])
     await task.pass(250)
@@ -477,7 +477,7 @@ async function withSignals(t: TestContext, settings = {}) {
     .create('a', [1, 2, 3])
     .create('b', [1])
     .create('signals', [], ['id', 'type', 'data'])
-  const all = { ...SIGNALS, ...DEBEZIUM, ...settings }
+  const all = { ...SIGNALS, ...DEBEZIUM, 'max.batch.size': '1', ...settings }
   await server.run(all)
   const signal = (type: string, tables: string[], data = {}) => {
     const text = JSON.stringify({ 'data-collections': tables.map((name) => `public.${name}`), ...data })
@@ -524,7 +524,7 @@ test('a signal stops the requested snapshots of its tables, or all, and a new re
 
 test('a request is given up for its wrong filter or its dropped table, but not for another failure', async (t) => {
   const { server, signal, run, start } = await withSignals(t)
-  signal('execute', ['a', 'b'], { 'additional-condition': 'true' })
+  signal('execute', ['a', 'b'], { type: 'blocking', 'additional-condition': 'true' })
   server.once(/^FETCH/, () => refusal('22012'))
   assert.deepEqual([await run(), await run()], [read('b1'), []])
   assert.deepEqual(server.matching(/requested/).slice(0, 2), ['SAVEPOINT requested', 'ROLLBACK TO requested'])
@@ -593,7 +593,7 @@ test('large values that are read from the table end a batch early', async (t) =>
   await task.pass()
   assert.deepEqual(
     task.batches.map(({ length }) => length - 1),
-    [0, 1, 2]
+    [0, 0, 1, 2]
   )
 })
 
@@ -601,7 +601,7 @@ test('the locks of a snapshot end before its last batch, and no default of the r
   const server = new FakePrimary(t).create('a')
   const task = await server.start()
   const atCommit: string[][] = []
-  server.create('b', [1]).once(/^COMMIT/, () => void atCommit.push(task.events()))
+  server.create('b', [1]).once(/^ROLLBACK/, () => void atCommit.push(task.events()))
   await task.pass(1000)
   assert.deepEqual([atCommit, task.events()], [[[]], read('b1')])
   const fixed = { row_security: 'off', DateStyle: 'ISO', TimeZone: 'UTC', bytea_output: 'hex', extra_float_digits: 3 }
@@ -652,12 +652,12 @@ test('the batches of a snapshot grow for small rows and shrink for large ones, a
   ]
   server.intercept = (text) => text.startsWith('FETCH') && responses.shift()
   const { batches } = await server.start({ 'max.batch.size': '1000' })
-  assertFields(batches[0][0].offset, { tables: '', partial: null })
+  assertFields(batches[1][0].offset, { tables: '', partial: null })
   assert.deepEqual(
     server.matching(/^FETCH/).map((text) => text.split(' ')[1]),
     ['16', '64', '4', '16']
   )
-  assert.equal(batches.length, 2)
+  assert.equal(batches.length, 3)
 })
 
 test('a snapshot continues in the order of a key of two columns, and begins again when that order changes', async (t) => {

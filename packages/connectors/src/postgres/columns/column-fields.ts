@@ -32,7 +32,8 @@ export function columnField(
   { settings, warn }: Pick<Source, 'settings' | 'warn'>,
   relation: Relation,
   column: Column,
-  { table, types }: Catalog
+  { table, types }: Catalog,
+  aliases: readonly string[]
 ): ColumnField | undefined {
   const fullName = `${relation.schema}.${relation.name}.${column.name}`
   const base = baseType(column, types)
@@ -55,11 +56,13 @@ export function columnField(
       ? parseDefault(expression, { ...base, isEnum: base.kind === 'e' }, mapping)
       : undefined
   const schema = { ...mapping.schema, optional: known?.isRequired !== true, default: byDefault }
-  const wanted = settings.masks.find(({ patterns }) => patterns.some(({ matches }) => matches(fullName)))
+  const wanted = settings.masks.find(({ patterns }) =>
+    patterns.some(({ matches }) => [fullName, ...aliases].some(matches))
+  )
   const hasLength = base !== undefined && ['varchar', 'bpchar'].includes(base.name) && base.modifier >= 0
   const mask = wanted?.fit(schema, hasLength ? base.modifier - 4 : Number.POSITIVE_INFINITY)
   if (wanted !== undefined && mask === undefined)
-    warn(`${wanted.patterns[0].setting} has no effect on the column ${fullName}, which is no text`)
+    warn(`${wanted.patterns[0].setting} has no effect on the column ${fullName}, which is not a string`)
   const parameters = { ...schema.parameters, ...mask?.parameters }
   return {
     name: settings.fieldName(column.name),

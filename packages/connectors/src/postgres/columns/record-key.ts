@@ -1,6 +1,6 @@
 // Chooses the columns of the keys of a table's records.
 
-import type { CatalogTable } from '../catalog.ts'
+import type { TableKeys } from '../catalog.ts'
 import type { Relation } from '../pgoutput.ts'
 import type { SourceSettings } from '../source-settings.ts'
 
@@ -8,7 +8,11 @@ import type { SourceSettings } from '../source-settings.ts'
  * The indexes of the columns, in the order of the key. `known` is the table in the catalog, which may be newer than
  * `relation`.
  */
-export function recordKey(relation: Relation, known: CatalogTable | undefined, settings: SourceSettings): number[] {
+export function recordKey(
+  relation: Relation,
+  known: (Relation & TableKeys) | undefined,
+  settings: SourceSettings
+): number[] {
   const names = relation.columns.map(({ name }) => name)
   const indexes = [...names.keys()]
   const custom = settings.customKeys.flatMap(({ matches }) =>

@@ -1,12 +1,12 @@
-// Copies tables as they were at one place in the log. Rows are read in the order of their key, so that an offset can
-// name the copied part of a table. A later snapshot continues there, after the stream has brought the copied part up to
-// the new place (changes.ts).
+// A consistent snapshot at one log position, during which the stream pauses. It serves the initial snapshot, tables
+// without a key, and blocking signals. Rows are read in key order, so an offset can identify the copied part of a table.
+// After an interruption, the stream brings that part up to the position of a new snapshot, which reads the rest.
 
-import { RetriableError, type SourceRecord } from '@odradek/connect'
-import { type CatalogTable, capturedTables, describeTable, type PublishedTable, sqlName } from './catalog.ts'
-import { parameters, quoteName, quoteNames, SqlError, type Text } from './database.ts'
-import { Envelopes, markSnapshot } from './envelopes.ts'
-import type { Relation, Tuple } from './pgoutput.ts'
+import type { SourceRecord } from '@odradek/connect'
+import { sqlName } from '../catalog.ts'
+import { parameters, quoteName, quoteNames, SqlError, type Text } from '../database.ts'
+import { type Envelopes, markSnapshot } from '../envelopes.ts'
+import type { Relation, Tuple } from '../pgoutput.ts'
 import {
   type Batch,
   copiedMarks,
@@ -17,15 +17,25 @@ import {
   REQUESTED,
   type SnapshotRequest,
   toOffset
-} from './position.ts'
-import { captureScope } from './publication.ts'
-import { type Session, withReplication } from './session.ts'
+} from '../position.ts'
+import type { Origin } from '../record-source.ts'
+import { type Session, withReplication } from '../session.ts'
+import { applyPoll, type CatalogPoll, readCatalog } from '../tables/poll.ts'
+import { qualifiedName } from '../tables/state.ts'
+import {
+  completeGeneration,
+  findReload,
+  findState,
+  startGeneration,
+  withCarrier,
+  withState
+} from '../tables/transitions.ts'
+import { createEnvelopes, FETCH_BYTES, type OpenTable, openTable, selectColumns } from './table-reading.ts'
 
-const FETCH_BYTES = 4 << 20
 /** No offset lies between equal rows of a table without a key, so they share a batch up to this number. */
 const EQUAL_ROWS_MAX = 100_000
 
-interface SortedTable extends CatalogTable, PublishedTable {
+interface SortedTable extends OpenTable {
   /** The expressions that sort the rows, and the columns in them. */
   readonly sortedBy: readonly string[]
   readonly sortColumns: readonly string[]
@@ -42,7 +52,7 @@ export class Snapshot {
   /** The copied tables that are still captured. */
   readonly #keptMarks: readonly string[]
   readonly #tables: readonly SortedTable[]
-  readonly #scope: string
+  readonly #poll: CatalogPoll
   /** The requests for tables that were dropped, or are no longer captured. */
   readonly #stale: readonly SnapshotRequest[]
 
@@ -50,18 +60,20 @@ export class Snapshot {
    * Opens a transaction on the session's connection. A temporary slot is the only way to learn the exact place of a
    * snapshot.
    */
-  static async begin(session: Session, position: Position): Promise<Snapshot> {
+  static async begin(session: Session, position: Position, lockTimeoutMs = 0): Promise<Snapshot> {
     const { database, settings } = session
     const lsn = await withReplication(session, async (exporter) => {
       const [[id]] = await exporter.query('SELECT pg_backend_pid()')
+      await exporter.query(`SET lock_timeout = ${lockTimeoutMs}`)
       const [[, place, name]] = await exporter.query(
         `CREATE_REPLICATION_SLOT odradek_${id} TEMPORARY LOGICAL pgoutput EXPORT_SNAPSHOT`
       )
       await database.query(`BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; SET TRANSACTION SNAPSHOT '${name}'`)
       return parseLsn(String(place))
     })
-    const captured = await capturedTables(session)
-    captured.sort(
+    await session.guard.arm()
+    const poll = await readCatalog(session, position, lsn)
+    const captured = poll.captured.toSorted(
       (a, b) =>
         settings.listIndex(a) - settings.listIndex(b) || (`${a.schema}.${a.name}` < `${b.schema}.${b.name}` ? -1 : 1)
     )
@@ -71,35 +83,30 @@ export class Snapshot {
     }
     const tables: SortedTable[] = []
     for (const published of captured) {
-      const { id, mark, columnNames } = published
-      // A request with a truncate also serves as the first copy of its table.
+      const { id, mark } = published
+      // A request for the whole table also serves as its first snapshot.
       const request = position.requests.find(
-        ({ tableId, truncates }) => tableId === id && (copied.has(mark) || truncates)
+        ({ tableId, reload, isChunked }) => tableId === id && !isChunked && (copied.has(mark) || reload)
       )
-      const table = copied.has(mark) && request === undefined ? undefined : await describeTable(session, id)
+      const table = copied.has(mark) && request === undefined ? undefined : await openTable(session, published)
       if (table === undefined) continue
-      const stored = table.columns.filter(({ isGenerated }) => !isGenerated)
-      const listed = stored.filter(({ name }) => columnNames?.includes(name) ?? true)
-      // Debezium's snapshots have generated columns, which might reveal a column that the publication hides.
-      const columns = settings.format === 'debezium' && listed.length === stored.length ? table.columns : listed
-      await lock(session, table)
       // An offset has room for one partial table, so that table is finished first.
-      tables[id === position.partial?.tableId ? 'unshift' : 'push'](
-        sorted({ ...published, ...table, columns }, request)
-      )
+      tables[id === position.partial?.tableId ? 'unshift' : 'push'](sorted(table, request))
     }
     const kept = captured.map(({ mark }) => mark).filter((mark) => copied.has(mark))
-    const stale = position.requests.filter(({ tableId }) => !tables.some(({ id }) => id === tableId))
-    return new Snapshot(session, lsn, { kept, tables, stale }, await captureScope(session))
+    const stale = position.requests.filter(
+      ({ tableId, isChunked }) => !isChunked && !tables.some(({ id }) => id === tableId)
+    )
+    return new Snapshot(session, lsn, { kept, tables, stale }, poll)
   }
 
   private constructor(
     session: Session,
     lsn: bigint,
     { kept, tables, stale }: { kept: string[]; tables: SortedTable[]; stale: SnapshotRequest[] },
-    scope: string
+    poll: CatalogPoll
   ) {
-    this.#scope = scope
+    this.#poll = poll
     this.#session = session
     this.lsn = lsn
     this.#timeUs = session.world.clock.now() * 1000
@@ -126,39 +133,88 @@ export class Snapshot {
   }
 
   /** Ends the transaction, and returns the position for the stream. */
-  async *copy(start: Position): AsyncGenerator<Batch, Position> {
-    const { database, context, settings } = this.#session
+  async *copy(reached: Position): AsyncGenerator<Batch, Position> {
+    const { database, context, settings, guard } = this.#session
+    const start = applyPoll(this.#session, reached, this.#poll)
     const marks = [...this.#keptMarks]
     const copied = (): string | undefined => (settings.hasSnapshots ? marks.join() : undefined)
     const requests = start.requests.filter((request) => !this.#stale.includes(request))
     const partial = start.partial && continues(this.#tables[0], start.partial) ? start.partial : undefined
     let position: Position = { ...start, lsn: this.lsn, changes: 0, tables: copied(), partial, requests }
+    // Restrictions are stored before the first row, in case a column is renamed after a crash.
+    if (start.registry !== reached.registry) yield { records: [], position }
+
     let records: SourceRecord[] = []
     const lastTable = await this.#lastTableWithRows()
     let isFirst = partial === undefined
-    for (const table of this.#tables) {
-      const { request } = table
-      // A signal may have stopped the request while the stream came up to this snapshot.
-      if (request !== undefined && !requests.includes(request)) continue
+    for (const planned of this.#tables) {
+      const isSignalled = planned.request !== undefined && planned.request.reload === undefined
+      const request = isSignalled ? planned.request : findReload(position, planned.id)
+      // The request may have been cancelled while the stream caught up with this snapshot.
+      if (planned.request !== undefined && (request === undefined || !requests.includes(request))) continue
       if (records.length > 0) yield { records: endingAt(records, position), position }
-      context.log(
-        `the snapshot of ${table.schema}.${table.name} ${position.partial === undefined ? 'begins' : 'continues'}`
-      )
-      records = yield* request === undefined
-        ? this.#copyTable(table, position, isFirst)
-        : this.#copyAgain(table, position, isFirst)
+
+      const table = { ...planned, request }
+      const envelopes = await createEnvelopes(this.#session, position, table)
+      if (!isSignalled) position = yield* this.#open(table, envelopes, position)
+      context.log(`the snapshot of ${qualifiedName(table)} ${position.partial === undefined ? 'begins' : 'continues'}`)
+      const tail = yield* request === undefined
+        ? this.#copyTable(table, envelopes, position, isFirst)
+        : this.#copyRequested(table, envelopes, position, isFirst)
       if (!request?.isIncremental)
-        markSnapshot(this.#session, records.at(-1), table === lastTable ? 'last' : 'last_in_data_collection')
-      isFirst &&= records.length === 0
+        markSnapshot(this.#session, tail.records.at(-1), planned === lastTable ? 'last' : 'last_in_data_collection')
+      isFirst &&= tail.records.length === 0
+
+      const end = isSignalled ? tail : yield* this.#complete(table, envelopes, tail)
       if (!this.#keptMarks.includes(table.mark)) marks.push(table.mark)
-      const waiting = position.requests.filter((other) => other !== request)
-      position = { ...position, tables: copied(), partial: undefined, requests: waiting }
+      const waiting = end.position.requests.filter((other) => other !== request)
+      records = end.records
+      position = { ...end.position, tables: copied(), partial: undefined, requests: waiting }
     }
-    position = { ...position, scope: settings.hasSnapshots ? this.#scope : position.scope }
-    // The locks end before the last batch, which a paused worker may hold for long.
+    position = { ...position, scope: settings.hasSnapshots ? this.#poll.scope : position.scope }
+    // The locks end before the last batch, which a paused worker may hold for a long time.
+    await guard.disarm()
     await database.query('COMMIT')
     yield { records: endingAt(records, position), position }
     return position
+  }
+
+  /**
+   * Rows without a key do not overwrite what the stream or an interrupted attempt has delivered. They therefore get a
+   * generation of their own, unless they continue the initial snapshot, which filters the stream.
+   */
+  *#open(table: SortedTable, envelopes: Envelopes, start: Position): Generator<Batch, Position> {
+    let position = start
+    const state = findState(start, table)
+    const startsOver = start.partial === undefined || (table.request !== undefined && envelopes.keyColumns.length === 0)
+    if (table.key.length === 0 && state?.generation?.isComplete === false && startsOver) {
+      const next = startGeneration(state, this.#session.world.clock.now())
+      position = withState({ ...start, partial: undefined }, qualifiedName(table), next)
+      envelopes.setState(next)
+      yield { records: [], position }
+    }
+    if (table.request?.truncates && position.partial === undefined)
+      yield { records: envelopes.toRecords({ op: 't' }, this.#origin(position)), position, isBarrier: true }
+    return position
+  }
+
+  /** Returns the record that completes the generation, after Kafka has acknowledged all earlier ones. */
+  *#complete(table: SortedTable, envelopes: Envelopes, tail: Batch): Generator<Batch, Batch> {
+    if (findState(tail.position, table)?.generation?.isComplete !== false) return tail
+
+    yield { records: tail.records.slice(0, -1), position: tail.position, isBarrier: true }
+    const position = completeGeneration(tail.position, table)
+    envelopes.setState(findState(position, table))
+    const last = tail.records.at(-1)
+    if (last !== undefined) return { records: [{ ...last, headers: envelopes.headers }], position }
+    if (position.partial !== undefined) return { records: [], position: withCarrier(position, table.id, 'completion') }
+
+    const replacesRows = (table.request?.reload ?? 'first') !== 'first' && !this.#session.settings.skipped.has('t')
+    return { records: replacesRows ? envelopes.toRecords({ op: 't' }, this.#origin(position)) : [], position }
+  }
+
+  #origin(position: Position): Origin {
+    return { lsn: this.lsn, timeUs: this.#timeUs, transactionId: null, offset: toOffset(position) }
   }
 
   async #lastTableWithRows(): Promise<SortedTable | undefined> {
@@ -174,41 +230,42 @@ export class Snapshot {
   }
 
   /** The filter of a signal may be wrong, and would fail again after each restart. */
-  async *#copyAgain(table: SortedTable, start: Position, isFirst: boolean): AsyncGenerator<Batch, SourceRecord[]> {
+  async *#copyRequested(
+    table: SortedTable,
+    envelopes: Envelopes,
+    start: Position,
+    isFirst: boolean
+  ): AsyncGenerator<Batch, Batch> {
     const { database, context } = this.#session
     await database.query('SAVEPOINT requested')
     try {
-      return yield* this.#copyTable(table, start, isFirst)
+      return yield* this.#copyTable(table, envelopes, start, isFirst)
     } catch (error) {
       if (!(error instanceof SqlError) || table.request?.filter === undefined) throw error
       await database.query('ROLLBACK TO requested')
-      context.log(`the requested snapshot of ${table.schema}.${table.name} is given up: ${error.message}`, 'WARN')
-      return []
+      context.log(`the requested snapshot of ${table.schema}.${table.name} is cancelled: ${error.message}`, 'WARN')
+      return { records: [], position: start }
     }
   }
 
   /** Returns the last records, whose batch completes the table. */
-  async *#copyTable(table: SortedTable, start: Position, isFirst: boolean): AsyncGenerator<Batch, SourceRecord[]> {
+  async *#copyTable(
+    table: SortedTable,
+    envelopes: Envelopes,
+    start: Position,
+    isFirst: boolean
+  ): AsyncGenerator<Batch, Batch> {
     const { database, settings } = this.#session
-    const envelopes = await Envelopes.create(this.#session, table, table)
     await database.query(
       `DECLARE copied NO SCROLL CURSOR FOR ${selection(table, envelopes, start)}`,
       start.partial?.last
     )
     let position = start
-    let origin = { lsn: this.lsn, timeUs: this.#timeUs, transactionId: null, offset: toOffset(position) }
+    let origin = this.#origin(position)
     let last: Text[] | undefined
-    let needsTruncate = table.request?.truncates === true && start.partial === undefined
     let records: SourceRecord[] = []
     for (let count = Math.min(16, settings.batchSize); ; ) {
       const rows = await database.query(`FETCH ${count} FROM copied`)
-      if (needsTruncate) {
-        // One row comes first, so that a copy which cannot take its key or types stops before it is emptied.
-        const sample = rows.slice(0, 1).flatMap((after) => envelopes.toRecords({ op: 'r', after }, origin))
-        yield { records: [...sample, ...envelopes.toRecords({ op: 't' }, origin)], position }
-        needsTruncate = false
-      }
-
       let bytes = 1
       let whole = 0
       for (const row of rows) {
@@ -233,25 +290,23 @@ export class Snapshot {
       count = Math.min(settings.batchSize, count * 4, Math.ceil((count * FETCH_BYTES) / bytes))
     }
     await database.query('CLOSE copied')
-    return records
+    return { records, position }
   }
 }
 
 const continues = (table: SortedTable | undefined, { tableId, order }: PartialCopy): boolean =>
   table?.id === tableId && table.order === order
 
-function selection(table: SortedTable, { keyColumns, valueColumns }: Envelopes, { partial }: Position): string {
+function selection(table: SortedTable, envelopes: Envelopes, { partial }: Position): string {
   const { columns, sortedBy, rowFilter, request } = table
-  const wanted = columns.map(({ name }, i) =>
-    keyColumns.includes(i) || valueColumns.includes(i) ? quoteName(name) : 'NULL'
-  )
+  const wanted = selectColumns(envelopes)
   const rest = partial === undefined ? 'true' : `(${sortedBy.join()}) > (${parameters(sortedBy.length)})`
   const order = sortedBy.map((_, i) => columns.length + i + 1)
   return `SELECT ${[...wanted, ...sortedBy].join()} FROM ${sqlName(table)} WHERE (${rowFilter ?? 'true'}) AND (${request?.filter ?? 'true'}) AND ${rest} ORDER BY ${order.join()}`
 }
 
 /** A table without a key is sorted by a hash of its rows. */
-function sorted(table: CatalogTable & PublishedTable, request: SnapshotRequest | undefined): SortedTable {
+function sorted(table: OpenTable, request: SnapshotRequest | undefined): SortedTable {
   const { key, columns } = table
   const sortColumns = key.length > 0 ? key : columns.filter(({ isGenerated }) => !isGenerated).map(({ name }) => name)
   const sortedBy =
@@ -259,21 +314,4 @@ function sorted(table: CatalogTable & PublishedTable, request: SnapshotRequest |
   const types = columns.filter(({ name }) => sortColumns.includes(name)).map(({ typeId }) => typeId)
   const order = [table.mark, ...sortedBy, ...types, ...(request === undefined ? [] : [REQUESTED])].join()
   return { ...table, sortColumns, sortedBy, order, request }
-}
-
-/**
- * A table that is rewritten after the start of a snapshot looks empty in it. The lock prevents that from now on; the
- * file numbers show the past.
- */
-async function lock({ database }: Session, table: CatalogTable): Promise<void> {
-  const changed = new RetriableError(`the table ${table.schema}.${table.name} was altered at the start of the snapshot`)
-  await database.query(`SELECT FROM ${sqlName(table)} LIMIT 0`).catch((error) => {
-    throw error instanceof SqlError && error.state === '42P01' ? changed : error
-  })
-  const rewritten = await database.query(
-    `SELECT 1 FROM pg_class WHERE oid = ANY ($1::oid || ARRAY(SELECT relid::oid FROM pg_partition_tree($1::oid)))
-       AND (relfilenode <> pg_relation_filenode(oid) OR to_regclass($2) <> $1::oid)`,
-    [String(table.id), `${quoteName(table.schema)}.${quoteName(table.name)}`]
-  )
-  if (rewritten.length > 0) throw changed
 }

@@ -1,0 +1,249 @@
+// Interleaves snapshot chunks with the stream. In Debezium: read-only incremental snapshots.
+//
+// A published row has its value at the stream's position, because:
+// - a chunk is used only if its transaction saw every change of the table that the stream has delivered;
+// - it is held until the stream passes a watermark that was read afterwards, and patched with the changes it missed.
+//
+// One chunk is in memory at a time. Tables take turns, and a table that is locked is skipped.
+
+import { type SourceRecord, sleep } from '@odradek/connect'
+import { ContentionError, SqlError } from '../database.ts'
+import { markSnapshot } from '../envelopes.ts'
+import type { Message, Relation } from '../pgoutput.ts'
+import { type Batch, endingAt, type Position, type SnapshotRequest, toOffset } from '../position.ts'
+import type { Origin } from '../record-source.ts'
+import type { Session } from '../session.ts'
+import { Drift, decideChange } from '../tables/shape.ts'
+import { listTables, qualifiedName, type Registry } from '../tables/state.ts'
+import { completeGeneration, findState, toShape, withCarrier } from '../tables/transitions.ts'
+import { type Chunk, patchChunk, readChunk } from './chunk.ts'
+import { readWatermark } from './watermark.ts'
+
+const RETRY_MS = 250
+const VISIBILITY_WAITS_MS = [0, 20, 200]
+const TRANSACTIONS_MAX = 100_000
+const WRITERS_REPORT_MS = 30_000
+/** A writer keeps its table lock until its commit is visible. */
+const WRITERS = `WITH RECURSIVE tree (id) AS (SELECT $1::oid UNION SELECT inhrelid FROM pg_inherits JOIN tree ON inhparent = id)
+  SELECT DISTINCT virtualtransaction, pid FROM pg_locks JOIN tree ON relation = id
+  WHERE mode = 'RowExclusiveLock' AND granted AND database = (SELECT oid FROM pg_database WHERE datname = current_database())`
+
+interface Progress {
+  /** The transactions that were writing the table when tracking began. Their changes may never reach this stream. */
+  writers: ReadonlySet<string | null> | undefined
+  /** The transactions whose changes were delivered since the last chunk was read. */
+  readonly delivered: Set<number>
+  readonly startMs: number
+  dueMs: number
+}
+
+interface Window {
+  readonly request: SnapshotRequest
+  readonly chunk: Chunk
+  readonly lsn: bigint
+  /** The restrictions with which the chunk was read. */
+  readonly restricted: Registry['restricted'] | undefined
+  hasMissedChanges: boolean
+}
+
+export class IncrementalSnapshots {
+  /** Set when a chunk shows a shape that the table's state lacks. */
+  needsPoll: boolean = false
+  readonly #session: Session
+  readonly #progress = new Map<number, Progress>()
+  readonly #relations = new Map<number, Relation>()
+  #window: Window | undefined
+  #transactionId = 0
+
+  constructor(session: Session) {
+    this.#session = session
+  }
+
+  /** Takes every message of the stream. */
+  observe(message: Message): void {
+    if (message.kind === 'begin') this.#transactionId = message.id
+    if (message.kind === 'relation') this.#relations.set(message.relation.id, message.relation)
+    if (message.kind !== 'row' && message.kind !== 'truncate') return
+
+    for (const id of message.kind === 'row' ? [message.tableId] : message.tableIds) {
+      const delivered = this.#progress.get(id)?.delivered.add(this.#transactionId)
+      if (delivered?.size === TRANSACTIONS_MAX) this.#progress.delete(id)
+
+      const window = this.#window
+      if (window?.request.tableId !== id || window.chunk.isVisible(this.#transactionId)) continue
+      const relation = this.#relations.get(id)
+      window.hasMissedChanges = true
+      if (message.kind !== 'row' || relation === undefined || !patchChunk(window.chunk, relation, message))
+        this.#window = undefined
+    }
+  }
+
+  /** Whether `step` has work that needs no further message. */
+  isDue(position: Position): boolean {
+    return this.#window === undefined ? this.#findNext(position) !== undefined : position.lsn >= this.#window.lsn
+  }
+
+  /** Publishes the chunk whose watermark has passed, or reads the next one. Call it between transactions. */
+  async *step(position: Position): AsyncGenerator<Batch, Position> {
+    const window = this.#window
+    if (window === undefined) return await this.#read(position)
+
+    this.#window = undefined
+    if (!position.requests.includes(window.request) || position.registry?.restricted !== window.restricted)
+      return position
+    if (this.#fitsState(position, window.chunk)) return yield* this.#publish(position, window)
+
+    this.needsPoll = true
+    this.#track(window.request.tableId).dueMs = this.#session.world.clock.monotonicMs() + RETRY_MS
+    return position
+  }
+
+  #findNext({ requests }: Position): SnapshotRequest | undefined {
+    if (requests.length === 0) return undefined
+    const nowMs = this.#session.world.clock.monotonicMs()
+    return requests.find(
+      ({ tableId, isChunked }) => isChunked && (this.#progress.get(tableId)?.dueMs ?? nowMs) <= nowMs
+    )
+  }
+
+  #track(tableId: number): Progress {
+    const startMs = this.#session.world.clock.monotonicMs()
+    const progress = this.#progress.get(tableId) ?? {
+      writers: undefined,
+      delivered: new Set(),
+      startMs,
+      dueMs: startMs
+    }
+    this.#progress.set(tableId, progress)
+    return progress
+  }
+
+  async #read(position: Position): Promise<Position> {
+    const session = this.#session
+    const request = this.#findNext(position)
+    if (request === undefined) return position
+
+    const progress = this.#track(request.tableId)
+    try {
+      for (const waitMs of (await this.#hasOldWriters(request.tableId, progress)) ? [] : VISIBILITY_WAITS_MS) {
+        if (waitMs > 0) await sleep(session.world, waitMs, session.signal)
+        const chunk = await readChunk(session, position, request)
+        if (chunk === 'keyless' && !request.carries)
+          return this.#replace(position, request, { ...request, isChunked: false })
+        if (typeof chunk === 'string') return this.#replace(position, request, undefined)
+        if (!progress.delivered.values().every(chunk.isVisible)) continue
+
+        progress.delivered.clear()
+        this.#window = {
+          request,
+          chunk,
+          lsn: await readWatermark(session),
+          restricted: position.registry?.restricted,
+          hasMissedChanges: false
+        }
+        return position
+      }
+    } catch (error) {
+      // An invalid filter would fail again after each restart. A source that only streams needs no SELECT privilege.
+      if (error instanceof SqlError && (request.filter !== undefined || request.carries === 'shape')) {
+        session.context.log(
+          `the snapshot of the table with OID ${request.tableId} is cancelled: ${error.message}`,
+          'WARN'
+        )
+        return this.#replace(position, request, undefined)
+      }
+      if (!(error instanceof ContentionError)) throw error
+    }
+    progress.dueMs = session.world.clock.monotonicMs() + RETRY_MS
+    return position
+  }
+
+  async #hasOldWriters(tableId: number, progress: Progress): Promise<boolean> {
+    if (progress.writers?.size === 0) return false
+
+    const { database, world, warn } = this.#session
+    const writers = (await database.query(WRITERS, [String(tableId)])).filter(
+      ([id]) => progress.writers?.has(id) ?? true
+    )
+    progress.writers = new Set(writers.map(([id]) => id))
+    if (writers.length > 0 && world.clock.monotonicMs() - progress.startMs >= WRITERS_REPORT_MS)
+      warn(
+        `a snapshot is waiting for the transaction of process ${writers[0][1]}, which has written to its table (OID ${tableId}). Streaming continues`
+      )
+    return writers.length > 0
+  }
+
+  #fitsState(position: Position, { table, facts }: Chunk): boolean {
+    const state = findState(position, table)
+    // A renamed table has no state under its new name until the next poll.
+    if (state === undefined)
+      return !listTables(position.registry).some(([, { shape, isGone }]) => shape.id === table.id && !isGone)
+    if (facts === undefined || (state.owed !== Drift.NONE && state.generation !== undefined)) return false
+    return decideChange({ from: state.shape, to: toShape(this.#session.settings, position, facts) }).kind === 'nothing'
+  }
+
+  /** The updated request goes to the end of the queue. */
+  #replace(position: Position, request: SnapshotRequest, next: SnapshotRequest | undefined): Position {
+    const others = position.requests.filter((other) => other !== request)
+    if (next === undefined) this.#progress.delete(request.tableId)
+    return { ...position, requests: next === undefined ? others : [...others, next] }
+  }
+
+  *#publish(start: Position, { request, chunk, hasMissedChanges }: Window): Generator<Batch, Position> {
+    const { context, settings } = this.#session
+    const { table, envelopes, rows, isFirst, next } = chunk
+    const state = findState(start, table)
+    envelopes.setState(state)
+    if (request.truncates && !request.hasTruncated) {
+      // The truncate also removes rows that the stream has just delivered, so the chunk is read again.
+      const position = this.#replace(start, request, { ...request, hasTruncated: true })
+      yield { records: this.#truncate(chunk, position), position, isBarrier: true }
+      return position
+    }
+    if (request.carries && rows.size === 0 && hasMissedChanges) return start
+    if (isFirst && !request.carries) context.log(`the snapshot of ${qualifiedName(table)} begins`)
+
+    let position = this.#replace(start, request, next && { ...request, cursor: next })
+    let records = this.#toRecords(start, request, chunk)
+    if (request.carries === 'completion' && rows.size === 0 && !settings.skipped.has('t'))
+      records = this.#truncate(chunk, start)
+    if (next === undefined && request.reload !== undefined && state?.generation?.isComplete === false) {
+      // A sink without a stored generation stages only if it sees a loading record.
+      const isOnlyRecord = isFirst && records.length === 1 && !request.truncates && request.reload !== 'first'
+      const lastKey = [...rows.keys()].at(-2)
+      const cursor = lastKey && chunk.bounds ? { ...chunk.bounds, last: JSON.parse(lastKey) } : request.cursor
+      const beforeLast = this.#replace(start, request, { ...request, cursor })
+      yield { records: isOnlyRecord ? records : records.slice(0, -1), position: beforeLast, isBarrier: true }
+      position = completeGeneration(position, table)
+      envelopes.setState(findState(position, table))
+      records = records.slice(-1).map((record) => ({ ...record, headers: envelopes.headers }))
+      const isNewAndEmpty = request.reload === 'first' && isFirst && !hasMissedChanges
+      if (records.length === 0 && !isNewAndEmpty) position = withCarrier(position, table.id, 'completion')
+    }
+
+    yield { records: endingAt(records, position), position }
+    if (next === undefined && !request.carries) context.log(`the snapshot of ${qualifiedName(table)} is complete`)
+    return position
+  }
+
+  #origin(position: Position): Origin {
+    const timeUs = this.#session.world.clock.now() * 1000
+    return { lsn: position.lsn, timeUs, transactionId: null, offset: toOffset(position) }
+  }
+
+  #truncate({ envelopes }: Chunk, position: Position): SourceRecord[] {
+    return envelopes.toRecords({ op: 't' }, this.#origin(position))
+  }
+
+  #toRecords(position: Position, request: SnapshotRequest, { envelopes, rows, isFirst, next }: Chunk): SourceRecord[] {
+    const origin = this.#origin(position)
+    const records = [...rows.values()].flatMap((after) => envelopes.toRecords({ op: 'r', after }, origin))
+    if (request.isIncremental) {
+      for (const record of records) markSnapshot(this.#session, record, 'incremental')
+    } else {
+      if (isFirst) markSnapshot(this.#session, records[0], 'first')
+      if (next === undefined) markSnapshot(this.#session, records.at(-1), 'last')
+    }
+    return records
+  }
+}

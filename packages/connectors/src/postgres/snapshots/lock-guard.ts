@@ -1,0 +1,70 @@
+// Ends a snapshot's transaction when another statement waits for one of its locks. Otherwise the application's queries
+// would queue behind that statement. The guard runs on timers and its own connection, so it also works during a long
+// sort and while the task is paused. A role needs no privilege to terminate its own connections.
+
+import { errorText } from '@odradek/base'
+import type { Database } from '../database.ts'
+import { connect, type Source } from '../session.ts'
+
+const CHECK_MS = 100
+const RETRY_MS = 1000
+const WAITERS = `SELECT 1 FROM pg_locks WHERE CASE WHEN NOT granted THEN $1::int = ANY (pg_blocking_pids(pid)) END LIMIT 1`
+
+export class LockGuard {
+  /** Whether the guard has terminated the session's connection. */
+  hasYielded: boolean = false
+  readonly #source: Source
+  readonly #guarded: Database
+  #processId: string | undefined
+  #monitor: Database | undefined
+  #timer: { cancel(): void } | undefined
+  #checking: Promise<void> | undefined
+  #isArmed = false
+
+  constructor(source: Source, guarded: Database) {
+    this.#source = source
+    this.#guarded = guarded
+  }
+
+  async arm(): Promise<void> {
+    this.#processId ??= String((await this.#guarded.query('SELECT pg_backend_pid()'))[0][0])
+    this.#isArmed = true
+    this.#schedule(CHECK_MS)
+  }
+
+  async disarm(): Promise<void> {
+    this.#isArmed = false
+    this.#timer?.cancel()
+    await this.#checking
+  }
+
+  async close(): Promise<void> {
+    await this.disarm()
+    await this.#monitor?.close()
+  }
+
+  #schedule(delayMs: number): void {
+    if (!this.#isArmed || this.#source.signal.aborted) return
+    this.#timer = this.#source.world.timers.schedule(delayMs, () => {
+      this.#checking = this.#check()
+    })
+  }
+
+  async #check(): Promise<void> {
+    const values = [String(this.#processId)]
+    try {
+      this.#monitor ??= await connect(this.#source)
+      const waiters = await this.#monitor.query(WAITERS, values)
+      if (waiters.length === 0 || !this.#isArmed) return this.#schedule(CHECK_MS)
+
+      this.hasYielded = true
+      await this.#monitor.query('SELECT pg_terminate_backend($1)', values)
+    } catch (error) {
+      if (!this.#source.signal.aborted)
+        this.#source.warn(`cannot check whether the snapshot blocks other statements: ${errorText(error)}`)
+      await this.#monitor?.close()
+      this.#monitor = undefined
+      this.#schedule(RETRY_MS)
+    }
+  }
+}

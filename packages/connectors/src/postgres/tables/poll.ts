@@ -1,0 +1,320 @@
+// Compares the catalog with the stored table states, and schedules snapshots. The catalog is ahead of the stream, so a
+// poll is applied only when the stream has reached the position at which it was read.
+
+import { formatResnapshot } from '@odradek/connect'
+import { capturedTables, type PublishedTable } from '../catalog.ts'
+import { quoteName } from '../database.ts'
+import { copiedMarks, type Position, type SnapshotRequest } from '../position.ts'
+import { captureScope } from '../publication.ts'
+import type { Session } from '../session.ts'
+import { readWatermark } from '../snapshots/watermark.ts'
+import type { SourceSettings } from '../source-settings.ts'
+import { findTopic } from '../topics.ts'
+import { readFacts, type TableFacts } from './facts.ts'
+import { checkLegacyRestrictions, readLegacyTable } from './legacy.ts'
+import { isRestricted, restrictedNames, withRestrictions } from './restrictions.ts'
+import { Drift } from './shape.ts'
+import { listTables, qualifiedName, type TableState } from './state.ts'
+import {
+  advanceShape,
+  findReload,
+  findState,
+  owe,
+  startGeneration,
+  toShape,
+  withCarrier,
+  withoutInitials,
+  withState
+} from './transitions.ts'
+
+/** An offset must fit into a record. */
+const TABLES_MAX = 2000
+/** The rows that release 0.5 published. */
+const ADOPTED = { id: 1, isComplete: true }
+
+export interface CatalogPoll {
+  readonly lsn: bigint
+  readonly captured: readonly PublishedTable[]
+  readonly tables: readonly TableFacts[]
+  readonly scope: string
+}
+
+/** `lsn` is the position of the open database snapshot, if there is one. */
+export async function readCatalog(session: Session, position: Position, lsn?: bigint): Promise<CatalogPoll> {
+  const { settings, context } = session
+  const captured = await capturedTables(session)
+  const newestIds = new Map(
+    listTables(position.registry).map(([, { shape }]) => [shape.id, shape.partitions.at(-1)?.id ?? 0])
+  )
+  const facts = await readFacts(
+    session,
+    captured.map(({ id }) => id),
+    newestIds
+  )
+  const scope = await captureScope(session)
+  const readLsn = lsn ?? (await readWatermark(session))
+  const topicIds = await context.topicIds?.(facts.map((table) => findTopic(settings, table)))
+  const tables = facts
+    .filter(settings.isCaptured)
+    .map((table) => ({ ...table, topicId: topicIds?.get(findTopic(settings, table)) }))
+  return { lsn: readLsn, captured, tables, scope }
+}
+
+/** Creates the first states, for an offset without any. The stream needs them before it reaches the poll. */
+export function adoptTables(session: Session, start: Position, poll: CatalogPoll): Position {
+  const { settings } = session
+  const { versions, ...rest } = start
+  if (versions !== undefined) checkLegacyRestrictions(settings, versions, poll.tables)
+  let position = withRestrictions(settings, rest, poll.tables)
+  const copied = copiedMarks(start)
+  const isShared = findSharing(settings, poll)
+  for (const table of poll.tables.slice(0, TABLES_MAX)) {
+    const legacy = versions === undefined ? undefined : readLegacyTable(settings, versions, table)
+    let state: TableState = { ...createState(session, position, table, poll), token: undefined }
+    if (legacy !== undefined) {
+      const { lastColumn, owed } = legacy
+      const columns = state.shape.columns.filter(({ number }) => number <= lastColumn)
+      const describesColumns = usesGenerations(settings, isShared(table))
+      state = {
+        ...state,
+        owed,
+        describesColumns,
+        shape: { ...state.shape, lastColumn, columns },
+        generation: describesColumns ? ADOPTED : undefined
+      }
+      if (!legacy.hasOtherNames) state = { ...state, sinceLsn: '0' }
+    } else if (start.tables !== undefined && !copied.has(table.mark)) continue
+    position = withState(position, qualifiedName(table), state)
+  }
+  return position
+}
+
+/** Updates the table states. Tables in `skipped` have a state that is newer than the poll. */
+export function applyPoll(
+  session: Session,
+  start: Position,
+  poll: CatalogPoll,
+  skipped?: (table: TableFacts) => boolean
+): Position {
+  const { settings, warn } = session
+  if (poll.tables.length > TABLES_MAX)
+    warn(`only ${TABLES_MAX} of the ${poll.tables.length} tables are monitored for schema changes`)
+
+  let position = markGoneTables(session, withRestrictions(settings, start, poll.tables), poll)
+  const isShared = findSharing(settings, poll)
+  const knownIds = new Set(listTables(start.registry).map(([, { shape }]) => shape.id))
+  const unpublished = new Set(listUncopied(settings, start, poll).map(({ id }) => id))
+  for (const table of poll.tables.slice(0, TABLES_MAX)) {
+    if (skipped?.(table)) continue
+    reportHazards(session, position, table)
+
+    const earlier = findState(position, table)
+    let state =
+      earlier === undefined
+        ? createState(session, position, table, poll)
+        : updateState(settings, position, table, earlier)
+    if (earlier === undefined && knownIds.has(table.id)) state = owe(state, Drift.ROWS, 'has a different name')
+    // After a restore, the log continues at a lower position.
+    if (BigInt(state.sinceLsn) > poll.lsn) state = { ...state, sinceLsn: String(poll.lsn) }
+    const isFirstSnapshot = earlier === undefined && unpublished.has(table.id) && start.partial?.tableId !== table.id
+    if (isFirstSnapshot && usesGenerations(settings, isShared(table)))
+      state = { ...startGeneration(state, session.world.clock.now()), describesColumns: true }
+
+    position = schedule(session, position, { table, state, isShared: isShared(table) })
+    const hasNewShape = earlier !== undefined && state.describesColumns && state.version > earlier.version
+    if (hasNewShape && findReload(position, table.id) === undefined) position = withCarrier(position, table.id, 'shape')
+  }
+  return position
+}
+
+/** Schedules the first snapshot of each newly captured table, and forgets the tables that are no longer captured. */
+export function scheduleNewTables({ settings }: Session, position: Position, poll: CatalogPoll): Position {
+  const uncopied = new Set(listUncopied(settings, position, poll))
+  const added = poll.captured
+    .filter((table) => uncopied.has(table) || findState(position, table)?.generation?.isComplete === false)
+    .filter(({ id }) => findReload(position, id) === undefined && position.partial?.tableId !== id)
+    .map(({ id }): SnapshotRequest => ({ tableId: id, isIncremental: false, isChunked: true, reload: 'first' }))
+  if (added.length > 0) position = { ...position, requests: [...position.requests, ...added] }
+  if (position.tables === undefined) return position
+
+  const isPending = (table: PublishedTable): boolean => uncopied.has(table) && position.partial?.tableId === table.id
+  const tables = poll.captured
+    .filter((table) => !isPending(table))
+    .map(({ mark }) => mark)
+    .join()
+  const isUnchanged =
+    poll.scope === position.scope &&
+    copiedMarks(position).symmetricDifference(copiedMarks({ ...position, tables })).size === 0
+  return isUnchanged ? position : { ...position, tables, scope: poll.scope }
+}
+
+/** As in Debezium, a table needs no snapshot if the stream has all its rows. It would repeat the events of an outbox. */
+function listUncopied(
+  settings: SourceSettings,
+  position: Position,
+  { captured, scope }: CatalogPoll
+): PublishedTable[] {
+  const isStreamed = settings.format === 'debezium' && scope !== '' && scope === position.scope
+  if (position.tables === undefined || isStreamed) return []
+
+  const copied = copiedMarks(position)
+  return captured.filter((table) => !copied.has(table.mark) && settings.isSnapshotted(table))
+}
+
+/** A swap removes rows, so it needs the same settings as a truncate. */
+const usesGenerations = (settings: SourceSettings, isShared: boolean): boolean =>
+  settings.resnapshots && !settings.skipped.has('t') && !isShared
+
+function findSharing(settings: SourceSettings, { captured }: CatalogPoll): (table: TableFacts) => boolean {
+  const topics = Map.groupBy(captured, (table) => findTopic(settings, table))
+  return (table) => (topics.get(findTopic(settings, table))?.length ?? 0) > 1
+}
+
+function createState({ settings }: Session, position: Position, table: TableFacts, { lsn }: CatalogPoll): TableState {
+  return {
+    topic: settings.tableTopic(table),
+    topicId: table.topicId,
+    shape: withoutInitials(toShape(settings, position, table)),
+    sinceLsn: String(lsn),
+    version: 1,
+    describesColumns: false,
+    owed: Drift.NONE,
+    formerNames: [],
+    token: settings.resnapshotTokens.get(qualifiedName(table))
+  }
+}
+
+function updateState(settings: SourceSettings, position: Position, table: TableFacts, earlier: TableState): TableState {
+  const topic = settings.tableTopic(table)
+  const topicId = table.topicId ?? earlier.topicId
+  let state: TableState = {
+    ...advanceShape(earlier, toShape(settings, position, table)),
+    topic,
+    topicId,
+    isGone: undefined
+  }
+  if (earlier.isGone) state = owe(state, Drift.ROWS, 'was not captured for a while')
+  if (topic !== earlier.topic) state = owe(state, Drift.ROWS, 'has a different topic')
+  // A topic that was restored from a backup may have rows that no longer exist.
+  if (topicId !== (earlier.topicId ?? topicId))
+    state = owe(
+      state,
+      state.describesColumns ? Drift.ROWS : Drift.VALUES,
+      'has a topic that was deleted and created again'
+    )
+
+  // No record would overwrite the old values under such a name.
+  const formerNames = state.formerNames.filter(
+    (name) => !table.columns.some((column) => column.isGenerated && column.name === name)
+  )
+  if (formerNames.length === state.formerNames.length) return state
+  return owe({ ...state, formerNames }, Drift.ROWS, 'has a generated column with a former name')
+}
+
+/** Stores the state, and turns an owed or requested snapshot into a request if the settings allow it. */
+function schedule(
+  session: Session,
+  start: Position,
+  found: { table: TableFacts; state: TableState; isShared: boolean }
+): Position {
+  const { settings, context, world } = session
+  const { table, isShared } = found
+  const name = qualifiedName(table)
+  const token = settings.resnapshotTokens.get(name) ?? found.state.token
+  const isRequested = token !== found.state.token
+  const isManaged = usesGenerations(settings, isShared)
+  const pending = findReload(start, table.id)
+  const isManual = isRequested || pending?.reload === 'manual'
+  let state: TableState = { ...found.state, token, describesColumns: found.state.describesColumns && isManaged }
+  if (isShared) state = { ...state, generation: undefined }
+
+  const isDue = state.owed !== Drift.NONE || isRequested
+  if (!isDue && pending?.reload !== 'automatic') return withState(start, name, state)
+
+  const drift = pending?.truncates || state.shape.key.length === 0 ? Drift.ROWS : state.owed || Drift.VALUES
+  const obstacle = isManual ? undefined : findObstacle(settings, drift, isShared)
+  const event = `the table ${name} ${state.cause ?? 'has changes that its topic lacks'}`
+  const others = start.requests.filter((one) => one.tableId !== table.id || (one !== pending && !one.carries))
+  const cleared = {
+    ...start,
+    requests: others,
+    partial: start.partial?.tableId === table.id ? undefined : start.partial
+  }
+  if (obstacle !== undefined) {
+    const isCancelled = pending?.reload === 'automatic'
+    const effect = drift === Drift.ROWS ? 'keep deleted rows' : 'keep old values or lack rows'
+    const command = isShared ? '' : `, or run ${formatResnapshot(state.topic)}`
+    if (state.cause !== undefined || isCancelled)
+      context.log(
+        `${event}. PostgreSQL logs no rows for this, so consumers may ${effect}. ${obstacle}${command}`,
+        'WARN'
+      )
+    return withState(isCancelled ? cleared : start, name, {
+      ...state,
+      owed: drift,
+      cause: undefined,
+      generation: undefined
+    })
+  }
+  if (!isDue) return withState(start, name, state)
+
+  context.log(isRequested ? `a new snapshot of ${name} was requested` : `${event}, so a new snapshot follows`)
+  state = { ...state, owed: Drift.NONE, cause: undefined, describesColumns: isManaged }
+  const hasGeneration = isManaged || (isManual && !isShared)
+  state = hasGeneration ? startGeneration(state, world.clock.now()) : { ...state, generation: undefined }
+  const request: SnapshotRequest = {
+    tableId: table.id,
+    isIncremental: false,
+    isChunked: true,
+    reload: isManual ? 'manual' : 'automatic',
+    truncates: (drift === Drift.ROWS || isManual) && !isShared && !settings.skipped.has('t')
+  }
+  return withState({ ...cleared, requests: [...others, request] }, name, state)
+}
+
+/** What the user must do before the table can get a new snapshot. */
+function findObstacle(settings: SourceSettings, drift: Drift, isShared: boolean): string | undefined {
+  if (drift === Drift.ROWS && isShared)
+    return 'A truncate would remove the rows of all tables that share its topic, so write a new snapshot to a new topic'
+
+  const lacksTruncates = drift === Drift.ROWS && settings.skipped.has('t')
+  if (settings.resnapshots && !lacksTruncates) return undefined
+  return `For a new snapshot, restart the source with unlogged.changes=snapshot${lacksTruncates ? ' and skipped.operations=none' : ''}`
+}
+
+function markGoneTables({ context }: Session, start: Position, { tables }: CatalogPoll): Position {
+  const names = new Set(tables.map(qualifiedName))
+  const gone = listTables(start.registry).filter(([name]) => !names.has(name))
+  const excessCount = gone.length + names.size - TABLES_MAX
+  return gone.reduce((position, [name, state], i) => {
+    if (!state.isGone) {
+      const renamed = tables.find(({ id }) => id === state.shape.id)
+      const event = renamed
+        ? `was renamed to ${qualifiedName(renamed)}`
+        : 'was dropped or renamed, or is no longer captured'
+      context.log(
+        `the table ${name} ${event}. The topic ${state.topic} keeps its rows and gets no more changes`,
+        'WARN'
+      )
+    }
+    return withState(position, name, i < excessCount ? undefined : { ...state, isGone: true })
+  }, start)
+}
+
+function reportHazards({ settings, warn }: Session, position: Position, table: TableFacts): void {
+  const name = qualifiedName(table)
+  if (table.rejectsUpdates)
+    warn(
+      `PostgreSQL rejects updates and deletes of ${name}, because the table is in the publication ${settings.publication} and has no replica identity. Add a primary key, or run ALTER TABLE ${quoteName(table.schema)}.${quoteName(table.name)} REPLICA IDENTITY FULL`
+    )
+  for (const column of table.columns) {
+    const current = `${name}.${column.name}`
+    if (column.isGenerated && settings.hasColumn(current))
+      warn(`the log has no values of the generated column ${current}, so changes lack it`)
+    const former = restrictedNames(position, table.id, column.number).find((one) => isRestricted(settings, one))
+    if (former !== undefined && !isRestricted(settings, current))
+      warn(
+        `the column ${current} stays excluded or masked, because the settings restrict its former name ${former}. Update them to the new name: only the connector's offsets record the rename`
+      )
+  }
+}

@@ -1,0 +1,106 @@
+// The shape of a table, and the decision what a change of shape requires: nothing, a change that sinks apply in place,
+// or a new generation.
+
+import { hash } from 'node:crypto'
+import type { Column } from '../pgoutput.ts'
+import type { ColumnFacts, TableFacts } from './facts.ts'
+
+/** An initial value travels in the header of every record. */
+const INITIAL_LENGTH_MAX = 1000
+/** `text` and `varchar`. Without a rewrite, a change among them affects neither values nor record schemas. */
+const TEXT_TYPES = [25, 1043]
+
+/** How a topic differs from its table: not at all, in values, or also by rows that no longer exist. */
+export const Drift = { NONE: 0, VALUES: 1, ROWS: 2 } as const
+export type Drift = (typeof Drift)[keyof typeof Drift]
+
+export interface ColumnShape extends Column {
+  readonly number: number
+  /** Whether the values of records omit it. */
+  readonly isExcluded: boolean
+  readonly alteredBy: string
+  readonly labels: ColumnFacts['labels']
+  /** Its value in the rows that were published before it was added. */
+  readonly initial?: string | undefined
+}
+
+export interface TableShape extends Pick<TableFacts, 'id' | 'mark' | 'file' | 'lastColumn' | 'partitions'> {
+  /** The columns that the log contains. */
+  readonly columns: readonly ColumnShape[]
+  /** The column numbers of the record key. */
+  readonly key: readonly number[]
+}
+
+export type ShapeDecision =
+  | { readonly kind: 'nothing' }
+  /** `drift` is what a consumer misses if it sees only the log. `cause` completes "the table NAME …". */
+  | { readonly kind: 'in-place' | 'generation'; readonly drift: Drift; readonly cause: string }
+
+export const digest = (parts: unknown, length = 5): string =>
+  hash('sha256', JSON.stringify(parts), 'base64url').slice(0, length)
+
+export const findColumn = (shape: TableShape | undefined, number: number): ColumnShape | undefined =>
+  shape?.columns.find((column) => column.number === number)
+
+export function decideChange({ from, to }: { from: TableShape; to: TableShape }): ShapeDecision {
+  const generation = (drift: Drift, cause: string): ShapeDecision => ({ kind: 'generation', drift, cause })
+  if (to.id !== from.id) return generation(Drift.ROWS, 'was replaced by another table')
+  if (to.mark !== from.mark) return generation(Drift.ROWS, 'was added to the publication again')
+  if (hasLostPartitionRows(from, to))
+    return generation(Drift.ROWS, 'has a partition that was truncated, rewritten or removed')
+
+  const hasOtherKey = String(to.key) !== String(from.key)
+  const keyColumns = to.columns.filter(({ number }) => to.key.includes(number))
+  const keyCause = findValueChange(keyColumns, from, to)
+  if (keyCause !== undefined) return generation(Drift.ROWS, keyCause)
+
+  // A snapshot overwrites earlier rows only if they have the same key.
+  const drift = hasOtherKey || to.key.length === 0 ? Drift.ROWS : Drift.VALUES
+  const included = to.columns.filter(({ isExcluded }) => !isExcluded)
+  const valueCause = findValueChange(included, from, to)
+  if (valueCause !== undefined) return generation(drift, valueCause)
+  if (to.partitions.some(({ id, hasBroughtRows }) => hasBroughtRows && !from.partitions.some((old) => old.id === id)))
+    return generation(drift, 'has an attached partition with rows')
+
+  const added = included.filter(({ number }) => number > from.lastColumn)
+  const hasLostName = ({ number, name, isExcluded }: ColumnShape): boolean =>
+    !isExcluded && !included.some((column) => column.number === number && column.name === name)
+  let cause: string | undefined
+  if (from.columns.some(hasLostName)) cause = 'has a dropped or renamed column'
+  else if (added.some(({ initial }) => initial !== undefined)) cause = 'has a new column with a default'
+
+  if (hasOtherKey) return generation(cause === undefined ? Drift.NONE : drift, 'has a different key')
+  // Field names are part of a key's bytes, so the rows move to other partitions.
+  if (keyColumns.some(({ number, name }) => findColumn(from, number)?.name !== name))
+    return generation(drift, 'has a renamed key column')
+  // Without a key, no row can be repeated to carry the new shape.
+  if (cause !== undefined) return { kind: to.key.length === 0 ? 'generation' : 'in-place', drift, cause }
+  return added.length === 0 ? { kind: 'nothing' } : { kind: 'in-place', drift: Drift.NONE, cause: 'has a new column' }
+}
+
+function hasLostPartitionRows(from: TableShape, to: TableShape): boolean {
+  const files = new Map(from.partitions.map(({ id, file }) => [id, file]))
+  const keptCount = to.partitions.filter(({ id }) => files.has(id)).length
+  return keptCount < files.size || to.partitions.some(({ id, file }) => file !== (files.get(id) ?? id))
+}
+
+/** Why a sink cannot derive the values of one of these columns from what it already has. */
+function findValueChange(columns: readonly ColumnShape[], from: TableShape, to: TableShape): string | undefined {
+  for (const column of columns) {
+    const old = findColumn(from, column.number)
+    if (to.file !== from.file && column.alteredBy !== old?.alteredBy) return 'was rewritten by ALTER TABLE'
+    if (column.number > from.lastColumn) {
+      if ((column.initial?.length ?? 0) > INITIAL_LENGTH_MAX) return `has a large default in the column ${column.name}`
+      continue
+    }
+
+    if (old === undefined || (old.isExcluded && !column.isExcluded)) return `now publishes the column ${column.name}`
+    const isText = TEXT_TYPES.includes(old.typeId) && TEXT_TYPES.includes(column.typeId)
+    if (!isText && (old.typeId !== column.typeId || old.modifier !== column.modifier))
+      return `has a different type in the column ${column.name}`
+    const oldIds = new Set([0, ...old.labels.map(([id]) => id)])
+    if (JSON.stringify(column.labels.filter(([id]) => oldIds.has(id))) !== JSON.stringify(old.labels))
+      return `has a changed enum or composite type in the column ${column.name}`
+  }
+  return undefined
+}

@@ -1,0 +1,105 @@
+// The transitions of a table's state. All functions are pure, and return the same position if nothing changes.
+
+import { isDeepStrictEqual } from 'node:util'
+import { recordKey } from '../columns/record-key.ts'
+import type { Position, SnapshotRequest } from '../position.ts'
+import type { SourceSettings } from '../source-settings.ts'
+import type { TableFacts } from './facts.ts'
+import { restrictedNames } from './restrictions.ts'
+import { Drift, decideChange, findColumn, type TableShape } from './shape.ts'
+import { EMPTY_REGISTRY, listTables, qualifiedName, type TableState } from './state.ts'
+
+const FORMER_NAMES_MAX = 100
+
+export const findState = ({ registry }: Position, table: { schema: string; name: string }): TableState | undefined =>
+  registry?.tables[qualifiedName(table)]
+
+/** The pending snapshot of the whole table. A table has at most one. */
+export const findReload = ({ requests }: Position, id: number): SnapshotRequest | undefined =>
+  requests.find(({ tableId, reload }) => tableId === id && reload !== undefined)
+
+export function withState(position: Position, name: string, state: TableState | undefined): Position {
+  const { registry = EMPTY_REGISTRY } = position
+  if (JSON.stringify(registry.tables[name]) === JSON.stringify(state)) return position
+  return { ...position, registry: { ...registry, tables: { ...registry.tables, [name]: state } } }
+}
+
+export function toShape(settings: SourceSettings, position: Position, table: TableFacts): TableShape {
+  const { id, mark, file, lastColumn } = table
+  const logged = table.columns.filter(({ isLogged }) => isLogged)
+  const columns = logged.map(({ number, name, typeId, modifier, alteredBy, labels, initial }) => {
+    const names = [`${qualifiedName(table)}.${name}`, ...restrictedNames(position, id, number)]
+    const isExcluded = !names.every(settings.hasColumn)
+    return {
+      number,
+      name,
+      typeId,
+      modifier,
+      alteredBy,
+      labels,
+      isExcluded,
+      initial: isExcluded ? undefined : (initial ?? undefined)
+    }
+  })
+  const relation = { ...table, columns: logged, isKeyPrimary: false }
+  const key = recordKey(relation, relation, settings).map((i) => logged[i].number)
+  return { id, mark, file, lastColumn, partitions: table.partitions, columns, key }
+}
+
+export const withoutInitials = (shape: TableShape): TableShape => ({
+  ...shape,
+  columns: shape.columns.map((column) => ({ ...column, initial: undefined }))
+})
+
+/** The id comes from the clock, so that it also exceeds those of a connector whose offsets were deleted. */
+export function startGeneration(state: TableState, nowMs: number): TableState {
+  const id = Math.max((state.generation?.id ?? 0) + 1, Math.floor(nowMs))
+  return { ...state, shape: withoutInitials(state.shape), generation: { id, isComplete: false } }
+}
+
+export function completeGeneration(position: Position, table: { schema: string; name: string }): Position {
+  const state = findState(position, table)
+  if (state?.generation === undefined) return position
+  return withState(position, qualifiedName(table), { ...state, generation: { ...state.generation, isComplete: true } })
+}
+
+/** The next catalog poll schedules the snapshot, or reports why it cannot. */
+export const owe = (state: TableState, drift: Drift, cause: string | undefined): TableState => ({
+  ...state,
+  owed: drift > state.owed ? drift : state.owed,
+  cause: state.cause ?? cause
+})
+
+/** Applies to all tables if `tableId` is absent. */
+export function withOwed(start: Position, drift: Drift, tableId?: number): Position {
+  return listTables(start.registry)
+    .filter(([, { shape }]) => shape.id === (tableId ?? shape.id))
+    .reduce((position, [name, state]) => withState(position, name, owe(state, drift, undefined)), start)
+}
+
+/** Moves the state to a later shape. A change that sinks cannot apply in place becomes an owed snapshot. */
+export function advanceShape(state: TableState, to: TableShape): TableState {
+  const from = state.shape
+  const decision = decideChange({ from, to })
+  const columns = to.columns.map((column) => {
+    const old = findColumn(from, column.number)
+    return old === undefined ? column : { ...column, initial: old.typeId === column.typeId ? old.initial : undefined }
+  })
+  const shape = { ...to, columns }
+  if (decision.kind === 'nothing') return isDeepStrictEqual(shape, from) ? state : { ...state, shape }
+
+  const lostNames = from.columns.filter(({ isExcluded }) => !isExcluded).map(({ name }) => name)
+  const isInUse = (name: string): boolean => columns.some((column) => column.name === name)
+  const formerNames = [...state.formerNames, ...lostNames].filter((name) => !isInUse(name)).slice(-FORMER_NAMES_MAX)
+  const next = { ...state, shape, formerNames, version: state.version + 1 }
+  if (state.describesColumns)
+    return decision.kind === 'in-place' ? next : owe(next, decision.drift || Drift.ROWS, decision.cause)
+  if (decision.drift !== Drift.NONE) return owe(next, decision.drift, decision.cause)
+  return state.formerNames.some(isInUse) ? owe(next, Drift.VALUES, 'has a new column with a former name') : next
+}
+
+/** Schedules one repeated row, which brings the current headers of a quiet table to the sinks. */
+export function withCarrier(position: Position, tableId: number, carries: 'shape' | 'completion'): Position {
+  if (position.requests.some((request) => request.tableId === tableId && request.carries === carries)) return position
+  return { ...position, requests: [...position.requests, { tableId, isIncremental: true, isChunked: true, carries }] }
+}

@@ -1,0 +1,227 @@
+// Incremental snapshots, generations and restricted columns, against a model of a sink.
+import assert from 'node:assert/strict'
+import { decodeInitialValue, readGeneration, readShape, type SourceRecord } from '@odradek/connect'
+import { eventOf, Reader } from './reader.ts'
+import { postgresTest, TestDatabase } from './server.ts'
+
+const SETTINGS = {
+  'skipped.operations': 'none',
+  'unlogged.changes': 'snapshot',
+  'tombstones.on.delete': 'false',
+  'max.batch.size': '5'
+}
+const ROWS =
+  "CREATE TABLE t (id int PRIMARY KEY, a text, b text); INSERT INTO t SELECT i, 'a', 'b' FROM generate_series(1, 30) i"
+
+/** A source, and the rows that a sink derives from the records of the table `t`. */
+class Pipeline implements AsyncDisposable {
+  readonly records: SourceRecord[] = []
+  readonly completed = new Set<number>()
+  reader: Reader
+  readonly #database: TestDatabase
+  #settings: Record<string, string>
+  #generation = 0
+  #rows = new Map<unknown, Map<number, unknown>>()
+  #shape: ReturnType<typeof readShape>
+
+  static async start(database: TestDatabase, schema: string, settings = {}): Promise<Pipeline> {
+    await database.sql(`${schema}; CREATE TABLE zz (id serial PRIMARY KEY)`)
+    const pipeline = new Pipeline(database, settings)
+    await pipeline.settle()
+    return pipeline
+  }
+
+  private constructor(database: TestDatabase, settings: object) {
+    this.#database = database
+    this.#settings = { ...database.source, ...SETTINGS, ...settings }
+    this.reader = new Reader(this.#settings)
+  }
+
+  async restart(settings = {}): Promise<void> {
+    this.#settings = { ...this.#settings, ...settings }
+    this.reader = new Reader(this.#settings, await this.reader.stop())
+  }
+
+  async next(): Promise<SourceRecord> {
+    const record = await this.reader.next()
+    if (!record.isOffsetOnly) this.records.push(record)
+    if (record.topic === 'shop.public.t') this.#apply(record)
+    return record
+  }
+
+  /** Returns when a new change of another table has arrived. */
+  async ping(): Promise<void> {
+    await this.#database.sql('INSERT INTO zz DEFAULT VALUES')
+    while (!(await this.next()).topic?.endsWith('zz'));
+  }
+
+  async settle(): Promise<void> {
+    for (let quiet = 0; quiet < 4; quiet = this.reader.offset?.requests === undefined ? quiet + 1 : 0) await this.ping()
+  }
+
+  async assertEqual(message?: string): Promise<void> {
+    await this.settle()
+    const columns = this.#shape?.columns ?? []
+    const rows = [...this.#rows.values()].map((row) =>
+      columns
+        .map((one) => (row.has(one.number) ? row.get(one.number) : decodeInitialValue(one, { hasSchema: true }).value))
+        .join('|')
+    )
+    assert.deepEqual(rows.sort(), (await this.#database.sql('TABLE t')).sort(), message)
+    assert.ok(this.completed.has(this.#generation), message)
+  }
+
+  #apply(record: SourceRecord): void {
+    const { id, isComplete } = readGeneration(record) ?? assert.fail('a record has no generation')
+    const { op, after } = eventOf(record)
+    assert.ok(id >= this.#generation)
+    if (id > this.#generation || (op === 't' && isComplete)) this.#rows = new Map()
+    if (isComplete) this.completed.add(id)
+    this.#generation = id
+    this.#shape = readShape(record)
+
+    const key = record.key === null ? record : JSON.stringify(record.key)
+    const row = this.#rows.get(key) ?? new Map()
+    if (op === 'd') this.#rows.delete(key)
+    if (after === null) return
+    for (const { number, name } of this.#shape?.columns ?? []) {
+      if (after[name] !== '__debezium_unavailable_value') row.set(number, after[name])
+    }
+    this.#rows.set(key, row)
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.reader.stop()
+  }
+}
+
+postgresTest('only migrations that sinks cannot apply in place start a generation', async (database) => {
+  await using pipeline = await Pipeline.start(database, ROWS)
+  const write = 'UPDATE t SET id = id + 100 WHERE id = (SELECT min(id) FROM t)'
+  for (const [migration, generations] of [
+    ["ALTER TABLE t ADD c text NOT NULL DEFAULT 'x\"y'", 0],
+    [`ALTER TABLE t ADD d int DEFAULT 7; ${write}; ALTER TABLE t ALTER d SET DEFAULT 8, DROP a`, 0],
+    [`ALTER TABLE t RENAME b TO tmp; ${write}; ALTER TABLE t RENAME c TO b; ALTER TABLE t RENAME tmp TO c`, 0],
+    ['ALTER TABLE t DROP b, ADD b int; CREATE UNIQUE INDEX ON t (b)', 0],
+    [`UPDATE t SET b = id; ALTER TABLE t DROP b, ADD b int`, 1],
+    [`ALTER TABLE t ALTER d TYPE text USING d || '!'; ${write}`, 1],
+    ['ALTER TABLE t DROP CONSTRAINT t_pkey, ADD n serial PRIMARY KEY', 1],
+    ['ALTER TABLE t DROP CONSTRAINT t_pkey, REPLICA IDENTITY FULL; INSERT INTO t (id) VALUES (0)', 1],
+    ['TRUNCATE t; ALTER TABLE t ADD PRIMARY KEY (id)', 1]
+  ] as const) {
+    const before = pipeline.completed.size
+    await pipeline.restart()
+    await database.sql(migration)
+    await pipeline.assertEqual(migration)
+    assert.equal(pipeline.completed.size - before, generations, migration)
+  }
+})
+
+postgresTest('a snapshot survives restarts, key updates, large values and DDL between its chunks', async (database) => {
+  const large = 'ALTER TABLE t ALTER b SET STORAGE EXTERNAL; UPDATE t SET b = repeat(id::text, 3000)'
+  await using pipeline = await Pipeline.start(database, `${ROWS}; ${large}`)
+  await pipeline.restart({ 'resnapshot.tables': 'public.t=1' })
+  pipeline.records.length = 0
+  for (const statement of [
+    "UPDATE t SET id = -id WHERE id IN (6, 29); UPDATE t SET id = 99 WHERE id = 1; UPDATE t SET a = 'new'",
+    'ALTER TABLE t ADD c int DEFAULT 5; DELETE FROM t WHERE id % 7 = 0',
+    'ALTER TABLE t RENAME a TO renamed'
+  ]) {
+    while ((await pipeline.next()).isOffsetOnly || eventOf(pipeline.records.at(-1) ?? assert.fail()).op !== 'r');
+    while (!(await pipeline.next()).isOffsetOnly);
+    await database.sql(`SET lock_timeout = '5s'; ${statement}`)
+    if (statement.includes('DELETE')) await pipeline.restart()
+  }
+  await pipeline.assertEqual()
+  assert.equal(pipeline.completed.size, 2)
+  assert.ok(pipeline.records.filter((record) => eventOf(record).op === 'r').length <= 30)
+})
+
+postgresTest('a snapshot does not overwrite a change that is streamed but not yet visible', async (database) => {
+  await using pipeline = await Pipeline.start(database, ROWS)
+  await using writer = new TestDatabase(database.server, database.name)
+  const setStandby = async (name: string): Promise<void> => {
+    await database.sql(`ALTER SYSTEM SET synchronous_standby_names = '${name}'`)
+    await database.sql('SELECT pg_reload_conf(); SET synchronous_commit = local')
+  }
+  await setStandby('absent')
+  await pipeline.restart({ 'resnapshot.tables': 'public.t=1' })
+  while ((await pipeline.next()).isOffsetOnly);
+  const commit = writer.sql("UPDATE t SET a = 'new' WHERE id = 30")
+  try {
+    await database.slotHas("EXISTS (SELECT FROM pg_stat_activity WHERE wait_event = 'SyncRep')")
+    for (let i = 0; i < 30; i++) await pipeline.ping()
+    assert.equal(pipeline.completed.size, 1)
+  } finally {
+    await setStandby('')
+    await commit
+  }
+  await pipeline.assertEqual()
+})
+
+postgresTest('an open transaction elsewhere stalls neither the stream nor a new table', async (database) => {
+  await using pipeline = await Pipeline.start(database, 'CREATE TABLE other (id int PRIMARY KEY)')
+  await using open = new TestDatabase(database.server, database.name)
+  await open.sql('BEGIN; INSERT INTO other VALUES (1)')
+  await database.sql(ROWS)
+  await pipeline.restart()
+  await pipeline.assertEqual()
+
+  await database.sql('ALTER TABLE t DROP CONSTRAINT t_pkey')
+  await pipeline.restart()
+  for (let i = 0; i < 8; i++) await pipeline.ping()
+  assert.match(pipeline.reader.warnings.join(), /rejects updates and deletes of public.t/)
+  await open.sql('COMMIT')
+  await pipeline.assertEqual()
+})
+
+for (const identity of ['', 'ALTER TABLE t DROP CONSTRAINT t_pkey, REPLICA IDENTITY FULL'])
+  postgresTest(
+    `a paused initial snapshot ${identity ? 'without' : 'with'} a key yields its lock, and resumes`,
+    async (database) => {
+      await database.sql(`${ROWS}; ${identity}`)
+      await using reader = new Reader({ ...database.source, ...SETTINGS, 'errors.max.retries': '0' })
+      const records = await reader.take(1)
+      await database.sql("SET lock_timeout = '20s'; ALTER TABLE t ALTER a SET NOT NULL")
+      records.push(...(await reader.take(29)))
+      assert.equal(new Set(records.map((record) => eventOf(record).after?.id)).size, 30)
+      assert.equal(
+        records.findIndex((record) => readGeneration(record)?.isComplete),
+        29
+      )
+      assert.doesNotMatch(reader.warnings.join(), /next attempt/)
+    }
+  )
+
+for (const setting of ['column.exclude.list', 'column.mask.with.3.chars'])
+  postgresTest(`${setting} follows its column through renames`, async (database) => {
+    await using pipeline = await Pipeline.start(database, `${ROWS}; UPDATE t SET b = 'secret'`, {
+      [setting]: 'public.t.b'
+    })
+    await database.sql('ALTER TABLE t RENAME b TO live; UPDATE t SET id = id')
+    await pipeline.settle()
+    for (const migration of [
+      'ALTER TABLE t RENAME a TO c; ALTER TABLE t RENAME live TO a; UPDATE t SET id = id',
+      'ALTER TABLE t RENAME TO u; UPDATE u SET id = id',
+      'ALTER TABLE u RENAME a TO x; UPDATE u SET id = id; ALTER TABLE u DROP x, ADD x text'
+    ]) {
+      await pipeline.restart()
+      await database.sql(migration)
+      await pipeline.settle()
+    }
+    await database.sql("UPDATE u SET x = 'public' WHERE id = 1")
+    await pipeline.settle()
+    const rows = pipeline.records.map((record) => JSON.stringify(eventOf(record).after))
+    assert.doesNotMatch(rows.join(), /secret/)
+    assert.ok(rows.includes('{"id":1,"c":"a","x":"public"}'))
+  })
+
+postgresTest('the advice for a table with only a unique index gives its records a key', async (database) => {
+  const schema = 'CREATE TABLE t (a int NOT NULL, b int NOT NULL, UNIQUE (a, b)); INSERT INTO t VALUES (1, 2), (1, 3)'
+  await using pipeline = await Pipeline.start(database, schema)
+  await database.sql(/ALTER TABLE.*/.exec(pipeline.reader.warnings[0])?.[0] ?? assert.fail())
+  await pipeline.restart()
+  await pipeline.settle()
+  await database.sql('DELETE FROM t WHERE b = 2')
+  await pipeline.assertEqual()
+})
