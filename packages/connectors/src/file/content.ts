@@ -1,29 +1,10 @@
 // The text of a log file, which may be compressed.
-import { pipeline, type Transform } from 'node:stream'
-import { createGunzip, createZstdDecompress } from 'node:zlib'
 import { type Disk, type DiskFile, type FileStat, systemErrorCode } from '@odradek/world'
-import { readBzip2 } from './archives/bzip2.ts'
-import { ArchiveError } from './archives/input.ts'
-import { readXz } from './archives/xz.ts'
+import { ARCHIVE_FORMATS, type ArchiveFormat } from './archives.ts'
 
 const CHUNK_BYTES = 256 * 1024
 const COMPRESSED_CHUNK_BYTES = 16 * 1024
 export const COMPRESSION_SUFFIX = /\.(?:gz|zst|xz|bz2|lz4|lzma|lzo|lz|zip|Z)$/
-
-type Decompress = (chunks: AsyncIterable<Buffer>) => AsyncIterable<Buffer>
-
-/** An error of either side ends the iteration. */
-const through =
-  (create: () => Transform): Decompress =>
-  (chunks) =>
-    pipeline(chunks, create(), () => {})
-
-const DECOMPRESSORS: Readonly<Record<string, Decompress>> = {
-  '.gz': through(createGunzip),
-  '.zst': through(createZstdDecompress),
-  '.xz': readXz,
-  '.bz2': readBzip2
-}
 
 export const isMissing = (error: unknown): boolean => ['ENOENT', 'ENOTDIR'].includes(systemErrorCode(error) ?? '')
 export const isForbidden = (error: unknown): boolean => ['EACCES', 'EPERM'].includes(systemErrorCode(error) ?? '')
@@ -38,10 +19,13 @@ export class Content implements Readable {
   /** Why the text has ended early. */
   damage: string | undefined
   readonly #file: DiskFile
+  readonly #format: ArchiveFormat | undefined
+  #isCorrupt = false
 
   private constructor(file: DiskFile) {
     this.#file = file
     this.isCompressed = COMPRESSION_SUFFIX.test(file.path)
+    this.#format = ARCHIVE_FORMATS[COMPRESSION_SUFFIX.exec(file.path)?.[0] ?? '']
   }
 
   /** Undefined when the file does not exist. */
@@ -69,6 +53,22 @@ export class Content implements Readable {
     }
   }
 
+  /** Like `chunks`, but never returns bytes that fail a checksum. For most archives, that takes an extra pass. */
+  async *verifiedChunks(start: number, end: number): AsyncGenerator<Buffer> {
+    if (this.isCompressed && !this.#format?.isVerifiedFirst) {
+      await this.measure()
+      if (this.#isCorrupt) return
+    }
+    yield* this.chunks(start, end)
+  }
+
+  /** Reads the whole file, and returns its uncompressed size. */
+  async measure(): Promise<number> {
+    let length = 0
+    for await (const chunk of this.chunks(0, Infinity)) length += chunk.length
+    return length
+  }
+
   stat(): Promise<FileStat> {
     return this.#file.stat()
   }
@@ -88,17 +88,27 @@ export class Content implements Readable {
   }
 
   async *#decompress(): AsyncGenerator<Buffer> {
-    const suffix = COMPRESSION_SUFFIX.exec(this.#file.path)?.[0] ?? ''
-    const decompress = DECOMPRESSORS[suffix]
-    if (decompress === undefined) {
-      this.damage = `of the compressed files, only ${Object.keys(DECOMPRESSORS).join(', ')} are read`
+    if (this.#format === undefined) {
+      this.damage = `only ${Object.keys(ARCHIVE_FORMATS).join(', ')} archives are supported`
       return
     }
+
+    // A disk error must fail the task instead of skipping the archive, but a decoder may wrap it in its own error.
+    let diskError: unknown
+    const stored = this.#storedChunks(0, Infinity, COMPRESSED_CHUNK_BYTES)
+    const next = () =>
+      stored.next().catch((error) => {
+        diskError = error
+        throw error
+      })
+    this.#isCorrupt = false
     try {
-      yield* decompress(this.#storedChunks(0, Infinity, COMPRESSED_CHUNK_BYTES))
+      yield* this.#format.decompress({ [Symbol.asyncIterator]: () => ({ next }) })
     } catch (error) {
-      if (!(error instanceof ArchiveError) && !systemErrorCode(error)?.startsWith('Z')) throw error
+      if (diskError !== undefined) throw diskError
       this.damage = (error as Error).message
+      // Only zlib distinguishes a truncated archive, whose beginning is still usable.
+      this.#isCorrupt = systemErrorCode(error) !== 'Z_BUF_ERROR'
     }
   }
 }

@@ -27,9 +27,11 @@ export interface FileName {
 
 export const isPattern = (file: string): boolean => file.includes('*')
 
+export const hasInfix = (path: string): boolean => INFIX.test(splitPath(path).name.replace(COMPRESSION_SUFFIX, ''))
+
 /** Whether a file of the pattern may be a log of its own, although it has the name of a rotated one. */
 export const mayBeOwnLog = ({ path, isLive, isWanted }: FileName): boolean =>
-  isWanted && !isLive && !COMPRESSION_SUFFIX.test(path) && INFIX.test(splitPath(path).name)
+  isWanted && !isLive && !COMPRESSION_SUFFIX.test(path) && hasInfix(path)
 
 /** What rotation has added to the name of a file. */
 export function parseRotation(path: string): { number?: number; date?: string } {

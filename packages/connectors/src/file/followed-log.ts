@@ -18,7 +18,7 @@ import {
   SAMPLE_BYTES,
   takeSample
 } from './cursor.ts'
-import type { FileName } from './file-names.ts'
+import { type FileName, hasInfix } from './file-names.ts'
 import { ListedFile } from './listed-file.ts'
 import { Matching } from './matching.ts'
 
@@ -27,6 +27,8 @@ const WATCHED_MS = 5000
 const FILES_MAX = 2000
 /** A file that has left the log's name stays open until it has not grown for this long. */
 const HOLD_MS = 30_000
+/** The coarsest resolution of modification times. A write within this time may leave a file's metadata unchanged. */
+const MTIME_RESOLUTION_MS = 2000
 
 export interface Surroundings {
   readonly world: World
@@ -57,6 +59,8 @@ export class FollowedLog {
   #isFirstLook: boolean
   #barePosition = 0
   #lookedAtMs = Number.NEGATIVE_INFINITY
+  /** The metadata of all files at the last scan, and when it was first seen. */
+  #listing = { text: '', sinceMs: 0 }
 
   /** Without an offset, `readsRotated` says whether the rotated files are new to the connector. */
   constructor(surroundings: Surroundings, path: string, offset: ConnectObject | undefined, readsRotated: boolean) {
@@ -84,6 +88,13 @@ export class FollowedLog {
   /** Returns false, and changes no position, when files have moved during the look. */
   async look(names: readonly FileName[], findNames: () => Promise<readonly FileName[]>): Promise<boolean> {
     const files = await this.#list(names)
+    const text = files.map(({ path, stat }) => [path, stat.inode, stat.size, stat.mtimeMs]).join()
+    if (text !== this.#listing.text) this.#listing = { text, sinceMs: this.#nowMs }
+    if (this.#isIdle) {
+      this.#lookedAtMs = this.#nowMs
+      return true
+    }
+
     const live = files.find(({ isLive }) => isLive)
     const heldLive = await this.#checkHeld(live)
     const isWatched = this.#nowMs - this.#lookedAtMs <= WATCHED_MS
@@ -108,11 +119,19 @@ export class FollowedLog {
     }
 
     this.#reportFindings(matching, files, isWatched)
+    this.#reportEarlyCompression(matching, files)
     await this.#apply(matching, files, heldLive)
     this.#isFirstLook = false
     this.#barePosition = 0
     this.#lookedAtMs = this.#nowMs
     return true
+  }
+
+  /** True if no file has changed since a scan compared its content, so that none needs to be read. */
+  get #isIdle(): boolean {
+    const isAtRest = ({ cursor, file, held }: Track): boolean =>
+      file !== undefined && isUnchanged(cursor.state, file.stat) && file.isLive === (held !== undefined)
+    return this.#lookedAtMs - this.#listing.sinceMs > MTIME_RESOLUTION_MS && this.tracks.every(isAtRest)
   }
 
   /** Takes over the cursor of a file that was renamed from another log's name to this one's. */
@@ -136,10 +155,15 @@ export class FollowedLog {
   /** Closes the files that have stopped growing, and forgets those of them that have no name. Call it after reading. */
   async releaseQuietFiles(): Promise<void> {
     for (const track of this.tracks) {
-      if (track.held === undefined || track.cursor.kind === 'live' || this.#nowMs - track.changedAtMs < HOLD_MS)
-        continue
+      const { cursor, held, rest } = track
+      if (held === undefined || cursor.kind === 'live' || this.#nowMs - track.changedAtMs < HOLD_MS) continue
+      const hasGrown = !held.isCompressed && (await held.stat()).size > cursor.position + (rest?.length ?? 0)
+      if (hasGrown) continue
+
       await release(track)
-      if (track.cursor.kind !== 'unlisted') continue
+      cursor.isDrained = !rest?.length
+      if (cursor.kind !== 'unlisted') continue
+      this.#surroundings.log(`${this.path}: closed a deleted or moved file after reading it to its end`)
       this.#forget(track)
       this.tracks = this.tracks.filter((kept) => kept !== track)
     }
@@ -199,7 +223,10 @@ export class FollowedLog {
         tracks.push(createTrack(inCopy))
       }
       if (file !== undefined || track.held !== undefined) tracks.push(track)
-      else if (inCopy === undefined) this.#forget(track)
+      else if (inCopy === undefined) {
+        this.#forget(track)
+        this.#reportVanished(cursor)
+      }
     }
     const hasFixedPlace = ({ cursor }: Track): boolean =>
       cursor.position > 0 || (!isBlank(cursor) && !matching.found.has(cursor))
@@ -256,12 +283,31 @@ export class FollowedLog {
     // A line that was to end in this file must not take the end of another one.
     const before = this.tracks.slice(0, this.tracks.indexOf(track)).findLast((other) => isRead(other.cursor))
     if (before !== undefined && isRead(cursor)) before.cursor.isContinued = false
+  }
 
+  #reportVanished(cursor: Cursor): void {
     const isFinished = cursor.kind === 'rotated' && cursor.isDrained
     if (!isRead(cursor) || isBlank(cursor) || isFinished) return
     this.#warn(
-      `a file of it was deleted, truncated or moved out of sight after the source had read ${cursor.position} bytes; ` +
-        'lines after those are lost. If rotated files go to another folder, set rotated.folder'
+      `a file was deleted, truncated or moved after the source had read ${cursor.position} bytes. ` +
+        'If it had more lines, they are lost. If rotated files go to another directory, set rotated.folder'
+    )
+  }
+
+  /**
+   * Without `delaycompress`, logrotate deletes a renamed file that the application may still be writing to. Only an
+   * open descriptor can read those lines, and they leave no trace. Log4j, which uses infixes, closes its file first.
+   */
+  #reportEarlyCompression({ added, found, hasSameLive }: Matching, files: readonly ListedFile[]): void {
+    const live = this.tracks.find(({ cursor }) => cursor.kind === 'live')
+    const isCompressedAtOnce = files.every((file) => file.isLive || (file.isCompressed && !hasInfix(file.path)))
+    if (live === undefined || hasSameLive || !isCompressedAtOnce) return
+
+    const unopened = [...added.filter(isRead), ...(live.held === undefined ? [live.cursor] : [])]
+    if (!unopened.some((cursor) => found.get(cursor)?.isLive === false)) return
+    this.#surroundings.warnOnce(
+      `${this.path}: a file was rotated and compressed while the source did not have it open. If the application ` +
+        "was still writing to that file, those lines are lost. Use logrotate's delaycompress option to prevent this"
     )
   }
 

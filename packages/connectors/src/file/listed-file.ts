@@ -68,11 +68,7 @@ export class ListedFile implements Readable {
   /** The number of bytes in the text. */
   async length(): Promise<number> {
     if (!this.isCompressed) return this.stat.size
-    return this.#use(0, async (content) => {
-      let length = 0
-      for await (const chunk of content.chunks(0, Infinity)) length += chunk.length
-      return length
-    })
+    return this.#use(0, (content) => content.measure())
   }
 
   async #use<T>(otherwise: T, use: (content: Content) => Promise<T>): Promise<T> {

@@ -159,7 +159,7 @@ export class LogReader {
     let splitter: LineSplitter | undefined
     let recent = NOTHING
     let recentEnd = Math.max(0, start - SAMPLE_BYTES)
-    for await (const chunk of content.chunks(recentEnd, end)) {
+    for await (const chunk of content.verifiedChunks(recentEnd, end)) {
       // A chunk counts only if the file was not truncated before it was read.
       if (!content.isCompressed && !(await hasSamples(content, cursor))) return false
       recent = Buffer.concat([recent.subarray(-SAMPLE_BYTES), chunk])
@@ -190,7 +190,7 @@ export class LogReader {
     cursor.position = Math.max(cursor.position, recentEnd - track.rest.length)
     if (content.damage !== undefined) {
       const cause = `${track.file?.path} cannot be read beyond ${cursor.position} bytes (${content.damage})`
-      this.#surroundings.log(`${this.#log.path}: ${cause}; lines after those may be lost`, 'WARN')
+      this.#surroundings.log(`${this.#log.path}: ${cause}; its remaining lines are skipped`, 'WARN')
       track.rest = NOTHING
     }
     cursor.isDrained = cursor.kind !== 'live' && track.rest.length === 0

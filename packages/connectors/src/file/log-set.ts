@@ -20,6 +20,8 @@ export interface LogBatch extends Batch {
   readonly path: string
   /** Without this offset, a restart would take a file that was rotated meanwhile as older than the connector. */
   readonly isFirstOffset?: boolean
+  /** The log has no files left. */
+  readonly deletesOffset?: boolean
 }
 
 interface Entry {
@@ -117,8 +119,10 @@ export class LogSet {
       throw explain(log.path, error)
     }
     if (log.orphans.length > 0) return
-    yield* this.#changedOffset(entry)
-    if (isPattern(this.#settings.file) && log.tracks.length === 0) this.#entries.delete(log.path)
+    if (!isPattern(this.#settings.file) || log.tracks.length > 0) return yield* this.#changedOffset(entry)
+
+    this.#entries.delete(log.path)
+    yield { ...offsetOnly(log.path, log.offsets()(0)), deletesOffset: true }
   }
 
   *#changedOffset(entry: Entry): Generator<LogBatch> {

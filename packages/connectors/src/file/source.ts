@@ -108,12 +108,14 @@ async function* readLogs(world: World, context: SourceContext): AsyncGenerator<S
 }
 
 function toRecords(
-  { path, lines, offsetAt, isFirstOffset }: LogBatch,
+  { path, lines, offsetAt, isFirstOffset, deletesOffset }: LogBatch,
   { topic, key, timestamp }: Pick<SourceRecord, 'topic' | 'key' | 'timestamp'>
 ): SourceRecord[] {
   const partition = { filename: path }
   if (lines.length === 0)
-    return [{ value: null, partition, offset: offsetAt(0), isOffsetOnly: true, storesOffsets: isFirstOffset }]
+    return [
+      { value: null, partition, offset: offsetAt(0), isOffsetOnly: true, storesOffsets: isFirstOffset, deletesOffset }
+    ]
   const keySchema = key === undefined ? undefined : TEXT
   return lines.map(({ text, end }) => {
     return { topic, key, keySchema, value: text, valueSchema: TEXT, timestamp, partition, offset: offsetAt(end) }

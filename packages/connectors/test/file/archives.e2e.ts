@@ -1,8 +1,10 @@
-// The decoders of xz and bzip2 against liblzma and libbzip2, which Python has.
+// Reads archives that liblzma and libbzip2 wrote, through Python's bindings.
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
-import { test } from 'node:test'
+import { Module } from 'node:module'
+import { type TestContext, test } from 'node:test'
 import { createPrng } from '@odradek/base'
+import { createDiskError } from '@odradek/world'
 import { createMemoryDisk } from '@odradek/world/node'
 import { Content } from '../../src/file/content.ts'
 
@@ -17,6 +19,7 @@ const WRITERS = [
   ['xz', 'lzma.compress(text, check=0, filters=[dict(id=lzma.FILTER_LZMA2, dict_size=4096, lc=1, lp=2, pb=0)])'],
   ['xz', 'lzma.compress(text[:9], check=lzma.CHECK_SHA256) + bytes(4) + lzma.compress(text[9:], preset=0)'],
   ['bz2', 'bz2.compress(text)'],
+  ['xz', 'lzma.compress(text[:9], check=lzma.CHECK_CRC32) + bytes(4) + lzma.compress(text[9:], preset=0)'],
   ['bz2', 'bz2.compress(text[:9]) + bz2.compress(text[9:], 1)']
 ]
 
@@ -29,30 +32,63 @@ async function read(suffix: string, archive: Buffer): Promise<{ text: Buffer; da
   const disk = createMemoryDisk()
   await disk.writeFileAtomic(`/log.${suffix}`, archive)
   const content = (await Content.open(disk, `/log.${suffix}`)) ?? assert.fail('the archive is missing')
-  return { text: await content.read(0, Infinity), damage: content.damage }
+  return { text: Buffer.concat(await Array.fromAsync(content.verifiedChunks(0, Infinity))), damage: content.damage }
 }
 
-test('archives of xz and bzip2 give their text', async () => {
-  for (const [suffix, expression] of WRITERS) {
-    for (const given of TEXTS) {
-      const { text, damage } = await read(suffix, compress(given, expression))
-      assert.deepEqual([damage, text.equals(given)], [undefined, true], `${expression} of ${given.length} bytes`)
-    }
-  }
-})
+function hidePackages(context: TestContext, names: RegExp): void {
+  const { require } = Module.prototype
+  context.mock.method(Module.prototype, 'require', function (this: Module, name: string) {
+    if (names.test(name)) throw new Error(`Cannot find module ${name}`)
+    return require.call(this, name)
+  })
+}
 
-test('a cut or damaged archive gives no wrong text, and is reported if it lacks some', async () => {
-  const given = lines(200)
-  for (const [suffix, expression] of [WRITERS[0], WRITERS[3]]) {
-    const archive = compress(given, expression)
-    for (let at = 1; at < archive.length; at += at < 40 ? 1 : 13) {
-      const flipped = Buffer.from(archive)
-      flipped[at] ^= 1 << prng.below(8)
-      for (const damaged of [flipped, archive.subarray(0, at)]) {
-        const { text, damage } = await read(suffix, damaged)
-        assert.ok(text.equals(given.subarray(0, text.length)), `${suffix} at ${at}`)
-        assert.ok(damage !== undefined || text.length === given.length, `${suffix} at ${at}`)
+for (const isNative of [true, false]) {
+  const variant = `${isNative ? 'with' : 'without'} the native library`
+  const writers = WRITERS.filter(([suffix, expression]) => isNative || (suffix === 'xz' && !/SHA256/.test(expression)))
+
+  test(`single and concatenated streams are decoded ${variant}`, async (t) => {
+    if (!isNative) hidePackages(t, /lzma/)
+    for (const [suffix, expression] of writers) {
+      for (const given of TEXTS) {
+        const { text, damage } = await read(suffix, compress(given, expression))
+        assert.deepEqual([damage, text.equals(given)], [undefined, true], `${expression} of ${given.length} bytes`)
       }
     }
+  })
+
+  test(`a damaged archive is reported and returns no wrong bytes ${variant}`, async (t) => {
+    if (!isNative) hidePackages(t, /lzma/)
+    for (const [suffix, expression] of writers.filter(([, expression]) => expression.endsWith('(text)'))) {
+      // xz stores random bytes uncompressed, so only the checksum protects them.
+      for (const given of [lines(100), noise(400)]) {
+        const archive = compress(given, expression)
+        for (let at = 1; at < archive.length; at += at < 40 ? 1 : 13) {
+          const flipped = Buffer.from(archive)
+          flipped[at] ^= 1 << prng.below(8)
+          for (const damaged of [flipped, archive.subarray(0, at)]) {
+            const { text, damage } = await read(suffix, damaged)
+            assert.ok(text.equals(given.subarray(0, text.length)), `${suffix} at ${at}`)
+            assert.ok(damage !== undefined || text.length === given.length, `${suffix} at ${at}`)
+          }
+        }
+      }
+    }
+  })
+}
+
+test('a missing library is reported with its installation command', async (t) => {
+  hidePackages(t, /lzma|xz|bzip2/)
+  assert.match(String((await read('xz', noise(9))).damage), /npm install xz-decompress/)
+  assert.match(String((await read('bz2', noise(9))).damage), /npm install unbzip2-stream/)
+})
+
+test('a disk error is not mistaken for a damaged archive', async (t) => {
+  for (const suffix of ['gz', 'xz', 'bz2']) {
+    const disk = createMemoryDisk()
+    const file = await disk.open(`/log.${suffix}`, 'create')
+    t.mock.method(file, 'read', () => Promise.reject(createDiskError('EIO', 'input/output error')))
+    t.mock.method(disk, 'open', async () => file)
+    await assert.rejects(async () => (await Content.open(disk, file.path))?.measure(), { code: 'EIO' })
   }
 })

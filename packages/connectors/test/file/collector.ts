@@ -58,6 +58,7 @@ export class Collector {
 
         for (const stored of unstored.splice(0)) {
           this.offsets.set(stored.partition.filename, JSON.parse(JSON.stringify(stored.offset)))
+          if (stored.deletesOffset) this.offsets.delete(stored.partition.filename)
           if (!stored.isOffsetOnly) this.records.push(stored)
         }
       }

@@ -267,7 +267,9 @@ function judge(program: Program, { records, warnings }: Collector): number {
   if (program.deleted.size === 0) assert.equal(countHeaders(read), countHeaders(kept))
 
   for (const [lines, { warningsBefore, wasKnown }] of program.deleted) {
-    const isReported = warnings.slice(warningsBefore).some((warning) => warning.includes(program.path))
+    const isReported = warnings
+      .slice(warningsBefore)
+      .some((warning) => warning.includes(program.path) && !warning.includes('delaycompress'))
     const lost = lines.filter((line) => line !== HEADER && !whole.includes(line))
     if (wasKnown && !isReported) assert.deepEqual(lost, [], 'lines are lost without a warning')
   }

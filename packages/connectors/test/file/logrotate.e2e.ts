@@ -57,12 +57,17 @@ for (const directives of CONFIGS) {
     const collector = new Collector(createNodeWorld().disk, { file: join(folder, '*.log'), 'rotated.folder': 'old' })
     write(2)
     await collector.runThrough(rotate, rotate)
+    assert.equal(collector.warnings.join(), '')
     for (const rotations of [1, 3]) {
       for (let count = 0; count < rotations; count++) rotate()
       await collector.runThrough()
     }
     assert.deepEqual(collector.lines, written)
-    assert.deepEqual(collector.warnings, [])
+    const canLoseLines = isCompressedAtOnce && !directives.includes('copytruncate')
+    assert.deepEqual(
+      collector.warnings.map((text) => text.includes('delaycompress')),
+      canLoseLines ? [true, true] : []
+    )
     assert.deepEqual([...new Set(collector.records.map(({ key }) => key))], [path])
   })
 }

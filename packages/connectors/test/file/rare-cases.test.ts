@@ -133,7 +133,42 @@ test('a deleted file is read while its program writes to it, and is then closed'
   const assertClosed = () => assert.equal(disk.usedBytes, 0)
   await source.runThrough(() => disk.unlink('/log'), finish, ...idle, assertClosed)
   assert.deepEqual(source.lines, ['one', 'two', 'half'])
-  assert.match(source.warnings[0], /^\/log: .* deleted.* had read 8 bytes/)
+  assert.doesNotMatch(source.warnings.join(), /lost/)
+})
+
+test('a removed log that was read to its end leaves no warning and no offset', async () => {
+  const { source, disk, write } = await createLogs({ '/a.log': 'a\n', '/b.log': 'b\n' }, '/*.log')
+  const rotate = () => disk.rename('/b.log', '/b.log.1').then(() => write('/b.log', 'c\n'))
+  const remove = () => disk.unlink('/b.log').then(() => disk.unlink('/b.log.1'))
+  await source.runThrough(rotate, ...idle, remove, ...idle)
+  assert.deepEqual([...source.offsets.keys()], ['/a.log', '/*.log'])
+
+  await source.runThrough(() => write('/b.log', 'c\n'))
+  assert.deepEqual(source.lines, ['a', 'b', 'c', 'c'])
+  assert.deepEqual(source.warnings, [])
+})
+
+test('an idle log is not opened until it changes', async (t) => {
+  const { source, disk, append } = await createLogs({ '/log': 'one\n' })
+  const { mock } = t.mock.method(disk, 'open')
+  await source.runThrough(
+    () => mock.resetCalls(),
+    () => assert.equal(mock.callCount(), 0),
+    () => append('/log', 'two\n')
+  )
+  assert.deepEqual(source.lines, ['one', 'two'])
+})
+
+test('no line is sent from an archive with a wrong checksum', async () => {
+  const { source, write } = await createLogs({ '/log': 'one\n' })
+  await source.runThrough()
+  const archive = gzipSync(`one\n1067\n${'more\n'.repeat(100_000)}`, { level: 0 })
+  archive.write('9', archive.indexOf('1067'))
+  await write('/log.1.gz', archive)
+  await write('/log', 'new\n')
+  await source.runThrough()
+  assert.deepEqual(source.lines, ['one', 'new'])
+  assert.match(source.warnings.join(), /log\.1\.gz cannot be read beyond 4 bytes/)
 })
 
 test('a log that is renamed to another name of the pattern goes on at its position', async () => {
@@ -215,7 +250,7 @@ test('a log of a pattern that was deleted during a stop is reported', async () =
   await source.runThrough()
   await disk.unlink('/b.log')
   await source.runThrough()
-  assert.match(source.warnings.join(), /^\/b\.log: a file of it was deleted/)
+  assert.match(source.warnings.join(), /^\/b\.log: a file was deleted/)
 })
 
 test('the source waits for a missing file with one warning, and a forbidden one stops only a source without a pattern', async (t) => {
