@@ -32,6 +32,8 @@ export interface ErrorReasons {
   SETTING_INVALID: { readonly setting: string; readonly problem: string }
   /** `setting` is required, but is not set. */
   SETTING_MISSING: { readonly setting: string }
+  /** A source record of `bytes` bytes is too large for `topic`. `origin` describes its file or table, and its key. */
+  SOURCE_RECORD_TOO_LARGE: { readonly topic: string; readonly origin: string; readonly bytes: number }
   /** The signature of a JSON Web Token does not match the key. */
   TOKEN_SIGNATURE_INVALID: Record<never, never>
   /**

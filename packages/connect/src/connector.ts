@@ -62,6 +62,8 @@ export interface SourceRecord {
   readonly offset: ConnectObject
   /** Nothing is sent, but the offset is stored after those of earlier records: the source has advanced without data. */
   readonly isOffsetOnly?: boolean
+  /** Deletes the stored offset of `partition` instead of storing `offset`, because the partition no longer exists. */
+  readonly deletesOffset?: boolean | undefined
   /**
    * On the last record of a batch: the offsets are stored before the source is read again, unless it has its own
    * transactions.

@@ -73,8 +73,7 @@ export class OffsetTopics {
 
   /** Copies offsets to the workers' topic. The connector's own topic is authoritative, so a failure is only logged. */
   async copy(connector: string, entries: readonly ConnectorOffset[]): Promise<void> {
-    const kept = entries.filter(({ offset }) => offset !== null)
-    await this.shared.put(connector, kept).catch((error) => {
+    await this.shared.put(connector, entries).catch((error) => {
       this.#options.world.logger.log(
         'WARN',
         LOGGER,
@@ -149,6 +148,7 @@ class OwnOffsets implements SourceOffsets {
     const forgotten = entries.filter(({ offset }) => offset === null)
     if (forgotten.length > 0) await this.#shared.put(connector, forgotten)
     await own.put(connector, entries)
-    await this.#copy(connector, entries)
+    const kept = entries.filter(({ offset }) => offset !== null)
+    await this.#copy(connector, kept)
   }
 }

@@ -5,7 +5,7 @@
 // `transaction.boundary` determines the end of a transaction: after each yield of the connector (poll), after a time
 // (interval), or on request of the connector (connector).
 
-import type { Producer } from '@odradek/client'
+import type { Producer, SendCallback } from '@odradek/client'
 import { unlessAborted } from '@odradek/world'
 import type { DeliveredPlace, SourceConnector, SourceContext, SourceRecord, SourceTransaction } from '../connector.ts'
 import type { ConnectObject } from '../data/value.ts'
@@ -13,9 +13,10 @@ import { offsetRecords, type TaskOffsets } from '../offsets/offset-store.ts'
 import type { Settings } from '../settings.ts'
 import { caseless } from '../settings.ts'
 import { workerNumber } from '../worker-settings.ts'
+import { explainOversized, mayBeOversized } from './oversized-record.ts'
 import { readSource } from './read-source.ts'
 import { Refusals } from './refusals.ts'
-import { committedObjects, noteOffsets, type SourceOffset, SourceRecords } from './source-records.ts'
+import { committedObjects, noteOffsets, type Outgoing, type SourceOffset, SourceRecords } from './source-records.ts'
 import type { RunningTask, TaskHost, TaskId } from './task.ts'
 import { clientSettings, Gate, SOURCE_BATCHING, taskName } from './task.ts'
 import { fetchTopicIds } from './topic-ids.ts'
@@ -65,6 +66,8 @@ export class ExactlyOnceTask implements RunningTask {
   #offsets = new Map<string, SourceOffset>()
   #isOpen = false
   #aborts = 0
+  /** The error for the first oversized record of the open transaction. */
+  #oversized: Error | undefined
   #failure: Error | undefined
   /**
    * Sends and commits run one after the other. After a failed one all are refused, because the transaction may have
@@ -127,7 +130,7 @@ export class ExactlyOnceTask implements RunningTask {
       await this.#settle()
     } catch (error) {
       const isStopped = signal.aborted && error === signal.reason
-      failure = this.#failure ?? (isStopped ? undefined : (error as Error))
+      failure = this.#oversized ?? this.#failure ?? (isStopped ? undefined : (error as Error))
       this.#abort.abort()
       await this.#rollBack().catch(() => undefined)
     }
@@ -231,7 +234,8 @@ export class ExactlyOnceTask implements RunningTask {
 
       this.#begin()
       if (this.#producer.isFull) await this.#producer.ready()
-      last = this.#producer.send(topic, outgoing, reportedByCommit)
+      const callback = mayBeOversized(outgoing) ? this.#trackOversized(record, outgoing) : reportedByCommit
+      last = this.#producer.send(topic, outgoing, callback)
       if (this.#onDelivered !== undefined || this.#passesRefusals) this.#sent.push({ record, delivery: last })
     }
 
@@ -243,6 +247,13 @@ export class ExactlyOnceTask implements RunningTask {
     // are ignored.
     const aborts = this.#aborts
     last?.catch((error) => aborts === this.#aborts && this.#fail(error))
+  }
+
+  #trackOversized(record: SourceRecord, outgoing: Outgoing): SendCallback {
+    const aborts = this.#aborts
+    return (error) => {
+      if (aborts === this.#aborts) this.#oversized ??= explainOversized(error, { record, outgoing, canSkip: false })
+    }
   }
 
   get #passesRefusals(): boolean {
@@ -303,6 +314,7 @@ export class ExactlyOnceTask implements RunningTask {
     if (!this.#isOpen) return
     this.#isOpen = false
     this.#aborts++
+    this.#oversized = undefined
     await this.#producer.abortTransaction()
   }
 

@@ -32,7 +32,8 @@ export interface Outgoing {
 
 export interface SourceOffset {
   readonly partition: ConnectObject
-  readonly offset: ConnectObject
+  /** Null deletes the stored offset. */
+  readonly offset: ConnectObject | null
   /** The objects of the source. */
   readonly given: Pick<SourceRecord, 'partition' | 'offset'>
 }
@@ -49,7 +50,7 @@ export function noteOffsets(offsets: Map<string, SourceOffset>, records: readonl
 
     offsets.set(partitionText(partition), {
       partition: shallowCopy(partition),
-      offset: shallowCopy(offset),
+      offset: records[at].deletesOffset ? null : shallowCopy(offset),
       given: { partition, offset }
     })
   }
@@ -57,7 +58,7 @@ export function noteOffsets(offsets: Map<string, SourceOffset>, records: readonl
 
 /** A listener gets the source's own objects, which it may compare by identity, unless they have changed since. */
 export function committedObjects({ partition, offset, given }: SourceOffset): [ConnectObject, ConnectObject] {
-  return [unlessChanged(given.partition, partition), unlessChanged(given.offset, offset)]
+  return [unlessChanged(given.partition, partition), unlessChanged(given.offset, offset ?? given.offset)]
 }
 
 function unlessChanged(own: ConnectObject, copy: ConnectObject): ConnectObject {

@@ -12,9 +12,10 @@ import type { ConnectObject } from '../data/value.ts'
 import type { Settings } from '../settings.ts'
 import { workerNumber } from '../worker-settings.ts'
 import type { FailedStage } from './failures.ts'
+import { explainOversized, mayBeOversized } from './oversized-record.ts'
 import { readSource } from './read-source.ts'
 import { Refusals } from './refusals.ts'
-import { committedObjects, noteOffsets, type SourceOffset, SourceRecords } from './source-records.ts'
+import { committedObjects, noteOffsets, type Outgoing, type SourceOffset, SourceRecords } from './source-records.ts'
 import type { RunningTask, TaskHost, TaskId } from './task.ts'
 import { clientSettings, Gate, SOURCE_BATCHING, taskName } from './task.ts'
 import { fetchTopicIds } from './topic-ids.ts'
@@ -192,7 +193,7 @@ export class SourceTask implements RunningTask {
       else this.#onSendError(error, record, group).then(finish, (failure) => this.#fail(failure))
     }
 
-    // Unless a listener needs the record of a result, all records share one callback.
+    // Small records share one callback, unless a listener needs the record of a result.
     const needsRecord = this.#onDelivered !== undefined || this.#refusals.listener !== undefined
     const shared: SendCallback = (error) => onResult(error)
     let lastTopic: string | undefined
@@ -216,7 +217,8 @@ export class SourceTask implements RunningTask {
 
       if (this.#producer.isFull) await this.#producer.ready()
       group.pendingCount++
-      this.#producer.send(topic, outgoing, needsRecord ? this.#callbackWithRecord(record, onResult) : shared)
+      const isTracked = needsRecord || mayBeOversized(outgoing)
+      this.#producer.send(topic, outgoing, isTracked ? this.#callbackWithRecord(record, outgoing, onResult) : shared)
     }
 
     // Skipped records advance the offsets too, except in the partitions that wait behind a refused record.
@@ -255,12 +257,16 @@ export class SourceTask implements RunningTask {
 
   #callbackWithRecord(
     record: SourceRecord,
+    outgoing: Outgoing,
     onResult: (error: Error | null, record: SourceRecord) => void
   ): SendCallback {
     return (sendError, position) => {
       try {
         if (position !== null) this.#onDelivered?.(record, position)
-        onResult(sendError, record)
+        // A source that handles refusals reports them itself.
+        const isExplained = sendError !== null && this.#refusals.listener === undefined
+        const explained = isExplained ? explainOversized(sendError, { record, outgoing, canSkip: true }) : undefined
+        onResult(explained ?? sendError, record)
       } catch (error) {
         this.#fail(error as Error)
       }

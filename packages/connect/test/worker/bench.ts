@@ -40,7 +40,8 @@ export class Bench {
     const entries = new Map<string, Buffer>()
     const refresh = async (): Promise<void> => {
       for (const { rawKey, rawValue } of await this.cluster.read('offsets')) {
-        entries.set(String(rawKey), rawValue ?? assert.fail())
+        if (rawValue === null) entries.delete(String(rawKey))
+        else entries.set(String(rawKey), rawValue)
       }
     }
     const offsets = new OffsetStore({ load: async () => entries, write: () => assert.fail(), refresh })

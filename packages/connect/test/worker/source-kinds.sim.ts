@@ -1,5 +1,6 @@
 // What holds for sources with and without exactly-once delivery: their topics, pauses, stops, outages and refusals.
 import assert from 'node:assert/strict'
+import { hasReason } from '@odradek/base'
 import { type Refusal, RetriableError, type SourceContext, type SourceRecord } from '../../src/connector.ts'
 import type { Settings } from '../../src/settings.ts'
 import { createTask } from '../../src/worker/create-task.ts'
@@ -78,6 +79,36 @@ for (const isExactlyOnce of [false, true]) {
     assert.equal((await cluster.admin.describeTopics(['b'])).get('b')?.partitions.length, 2)
     assert.equal(await retentionMs('a'), '9000000')
     assert.equal(await retentionMs('b'), '-1')
+  })
+
+  scenario(`${kind} reports the origin of an oversized record, with advice that works`, async (bench, cluster) => {
+    const value = { source: { schema: 'public', table: 'files' }, after: 'ž'.repeat(600_000) }
+    const run = (settings: Settings) =>
+      start(bench, [[{ ...record(1), key: { id: 7 }, value }, record(2, 'in')]], settings).task.ended
+    const findAdvice = async (settings: Settings, name: string): Promise<string> => {
+      const failure = await run(settings)
+      const error = isExactlyOnce ? failure : failure?.cause
+      assert.ok(hasReason(error, 'SOURCE_RECORD_TOO_LARGE'), String(error))
+      assert.equal(error.details.topic, 'out')
+      assert.match(error.details.origin, /public\.files .*id=7/)
+      return new RegExp(`${name}=(\\d+)`).exec(error.message)?.[1] ?? assert.fail(error.message)
+    }
+
+    const name = 'producer.override.max.request.size'
+    const settings = { [name]: await findAdvice({}, name) }
+    const limit = await findAdvice(settings, 'max.message.bytes')
+    await cluster.admin.incrementalAlterConfigs([
+      { type: 'TOPIC', name: 'out', ops: [{ name: 'max.message.bytes', value: limit }] }
+    ])
+    await bench.settle()
+    assert.equal(await run(settings), undefined)
+  })
+
+  scenario(`${kind} deletes the offset of a partition on request`, async (bench) => {
+    const steps = [record(1), AWAY, { ...offsetOnly(2), deletesOffset: true }, AWAY]
+    const { task, starts } = start(bench, steps)
+    assert.equal(await task.ended, undefined)
+    assert.deepEqual(starts, [undefined, 1, undefined])
   })
 
   scenario(`${kind} is read again from its stored offset, and each outage has its own time limit`, async (bench) => {
