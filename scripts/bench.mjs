@@ -20,6 +20,7 @@ const files = {
   apply: 'apply.ts',
   backup: 'backup.ts',
   iceberg: 'iceberg.ts',
+  resnapshot: 'resnapshot.ts',
   table: 'table.ts',
   tiered: 'tiered.ts',
   zookeeper: 'zookeeper.ts'

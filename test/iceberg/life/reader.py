@@ -1,6 +1,7 @@
 """Reads one JSON request a line, and prints its rows in the form of meaning.ts.
 
-{"table": FOLDER} is an Iceberg table, which DuckDB reads. {"files": [PATH]} are Avro and Parquet files, which fastavro and Arrow read.
+{"table": FOLDER} is an Iceberg table, which DuckDB reads, or pyiceberg with "engine": "pyiceberg".
+{"files": [PATH]} are Avro and Parquet files, which fastavro and Arrow read.
 """
 import decimal
 import glob
@@ -94,6 +95,12 @@ def read_file(path):
         return [from_avro(row, schema, named) for row in reader]
 
 
+def read_with_pyiceberg(folder):
+    from pyiceberg.table import StaticTable
+
+    return arrow_rows(StaticTable.from_metadata(folder).scan().to_arrow())
+
+
 def open_duckdb():
     database = duckdb.connect(config={"autoinstall_known_extensions": False, "autoload_known_extensions": False, "threads": 1})
     for name in ("avro", "iceberg"):
@@ -107,7 +114,9 @@ database = open_duckdb()
 for line in sys.stdin:
     request = json.loads(line)
     try:
-        if "table" in request:
+        if request.get("engine") == "pyiceberg":
+            rows = read_with_pyiceberg(request["table"])
+        elif "table" in request:
             rows = arrow_rows(database.execute(f"SELECT * FROM iceberg_scan('{request['table']}')").to_arrow_table())
         else:
             rows = [row for path in request["files"] for row in read_file(path)]

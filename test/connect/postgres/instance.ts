@@ -1,0 +1,166 @@
+// A PostgreSQL server on loopback, with its data in a temporary directory, and a connection to one of its databases.
+import assert from 'node:assert/strict'
+import { type ChildProcess, execFileSync, spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { chownSync, mkdtempSync, writeFileSync } from 'node:fs'
+import { createRequire } from 'node:module'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import type { Check } from '@odradek/testkit'
+import { eventually } from '../worker.ts'
+
+type Rows = (string | null)[][]
+
+interface Client {
+  on(event: 'error', listener: () => void): void
+  connect(): Promise<void>
+  query(query: { text: string; rowMode: 'array' }): Promise<{ rows: Rows } | { rows: Rows }[]>
+  end(): Promise<void>
+}
+
+const pg: { Client: new (options: object) => Client } = createRequire(import.meta.url)('pg')
+export const PASSWORD = 'se cr@t'
+/** PostgreSQL refuses to run as root. */
+const owner = process.getuid?.() === 0 ? { uid: 65534, gid: 65534 } : undefined
+
+export const soon = <T>(check: Check<T>): Promise<T> => eventually<T>(check, 90_000)
+
+export class Server {
+  readonly folder = mkdtempSync(join(tmpdir(), 'odradek-postgres-'))
+  readonly programs: string
+  readonly port: number
+  readonly #options = { ...owner, cwd: this.folder, env: { PATH: process.env.PATH, LC_ALL: 'C' } }
+  #child: ChildProcess | undefined
+
+  constructor(programs: string, port: number) {
+    this.programs = programs
+    this.port = port
+    if (owner !== undefined) chownSync(this.folder, owner.uid, owner.gid)
+    const password = this.write('password', PASSWORD)
+    const args = [
+      '-D',
+      'data',
+      '-U',
+      'postgres',
+      '-E',
+      'UTF8',
+      '-A',
+      'scram-sha-256',
+      '--no-sync',
+      `--pwfile=${password}`
+    ]
+    execFileSync(join(programs, 'initdb'), args, this.#options)
+  }
+
+  /** Returns the path of a file that only the server's user can read. */
+  write(name: string, content: string): string {
+    const path = join(this.folder, name)
+    writeFileSync(path, content, { mode: 0o600 })
+    if (owner !== undefined) chownSync(path, owner.uid, owner.gid)
+    return path
+  }
+
+  async start(...more: string[]): Promise<void> {
+    const place = [`port=${this.port}`, 'listen_addresses=127.0.0.1', 'unix_socket_directories=']
+    const settings = [
+      ...place,
+      'wal_level=logical',
+      'max_replication_slots=100',
+      'max_wal_senders=60',
+      'max_connections=200',
+      'fsync=off',
+      'autovacuum=off',
+      'shared_buffers=16MB',
+      ...more
+    ]
+    const args = ['-D', 'data', ...settings.flatMap((setting) => ['-c', setting])]
+    const child = spawn(join(this.programs, 'postgres'), args, {
+      ...this.#options,
+      stdio: ['ignore', 'ignore', 'pipe']
+    })
+    this.#child = child
+    let log = ''
+    child.stderr.on('data', (text) => {
+      if (log.length < 10_000) log += text
+    })
+    await soon(() => assert.match(log, /ready to accept connections/))
+  }
+
+  /** SIGINT is the usual shutdown; SIGQUIT is a crash. */
+  async stop(signal: 'SIGINT' | 'SIGQUIT' = 'SIGINT'): Promise<void> {
+    if (this.#child?.kill(signal)) await once(this.#child, 'exit')
+  }
+}
+
+export class TestDatabase implements AsyncDisposable {
+  readonly server: Server
+  readonly name: string
+  #client: Client | undefined
+
+  constructor(server: Server, name: string) {
+    this.server = server
+    this.name = name
+  }
+
+  get source(): Record<string, string> {
+    return {
+      'connector.class': 'PostgresSource',
+      'topic.prefix': 'shop',
+      'plugin.name': 'pgoutput',
+      'database.hostname': '127.0.0.1',
+      'database.port': String(this.server.port),
+      'database.dbname': this.name,
+      'database.user': 'postgres',
+      'database.password': PASSWORD,
+      'schema.exclude.list': 'copy',
+      'slot.name': this.name
+    }
+  }
+
+  get debezium(): Record<string, string> {
+    return { ...this.source, 'connector.class': 'io.debezium.connector.postgresql.PostgresConnector' }
+  }
+
+  get sink(): Record<string, string> {
+    return {
+      'connector.class': 'PostgresSink',
+      'connection.url': `jdbc:postgresql://127.0.0.1:${this.server.port}/${this.name}`,
+      'connection.user': 'postgres',
+      'connection.password': PASSWORD
+    }
+  }
+
+  /** The rows of the last statement, as psql prints them without alignment. Several statements are one transaction. */
+  async sql(text: string): Promise<string[]> {
+    if (this.#client === undefined) {
+      const address = {
+        host: '127.0.0.1',
+        port: this.server.port,
+        database: this.name,
+        user: 'postgres',
+        password: PASSWORD,
+        ssl: false
+      }
+      const client = new pg.Client({ ...address, types: { getTypeParser: () => String } })
+      client.on('error', () => {
+        if (this.#client === client) this.#client = undefined
+      })
+      await client.connect()
+      this.#client = client
+    }
+    const results = [await this.#client.query({ text, rowMode: 'array' })].flat()
+    return results[results.length - 1].rows.map((row) => row.join('|'))
+  }
+
+  shows(text: string, rows: readonly string[]): Promise<void> {
+    return soon(async () => assert.deepEqual(await this.sql(text), rows))
+  }
+
+  slotHas(condition: string): Promise<void> {
+    return this.shows(`SELECT ${condition} FROM pg_replication_slots WHERE slot_name = '${this.name}'`, ['t'])
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#client?.end()
+  }
+}
