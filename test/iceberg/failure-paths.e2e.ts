@@ -176,8 +176,8 @@ test('maintenance reports a refusal of any one request, and loses no row', async
 
 test('maintenance removes no file where a setting or a property forbids it', async () => {
   for (const [name, value] of [
-    ['maintenance.tables', 'all'],
-    ['maintenance.tables', 'none'],
+    ['upkeep.tables', 'all'],
+    ['upkeep.tables', 'none'],
     ['tables.auto-create-props.odradek.created', 'false'],
     ['tables.auto-create-props.gc.enabled', 'FALSE'],
     ['tables.auto-create-props.history.expire.min-snapshots-to-keep', '2'],

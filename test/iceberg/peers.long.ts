@@ -20,6 +20,7 @@ import {
 } from '../interop/support/toolchains.ts'
 import { installJudges, type JudgedRow, readWithPython, startCatalog, startNessie } from './judges/judges.ts'
 import { findTable } from './support/fake-lake.ts'
+import { runSwapScenario, SWAP_OPTIONS } from './support/swap-scenario.ts'
 
 const ROUNDS = 6
 const classPaths = { '1.8': compiledJava('IcebergJudge', iceberg18ClassPath()), '1.12': installJudges().classPath }
@@ -61,10 +62,10 @@ async function live({ uri, env, readers }: Peer, namespace: string): Promise<str
   const producer = kafka.producer()
   const warnings: string[] = []
   const run = async (table: string, ...options: string[]) => {
-    const settings = ['maintenance.snapshots=2', 'tables.auto-create-props.write.metadata.previous-versions-max=3']
+    const settings = ['upkeep.snapshots=2', 'tables.auto-create-props.write.metadata.previous-versions-max=3']
     const args = [
       'table',
-      't',
+      table === 'cdc' ? 'cdc' : 't',
       '-e',
       '--catalog',
       uri,
@@ -83,8 +84,15 @@ async function live({ uri, env, readers }: Peer, namespace: string): Promise<str
       ],
       { env: { ODRADEK_BROKERS: broker.bootstrapServers, AWS_EC2_METADATA_DISABLED: 'true', ...env } }
     )
-    warnings.push(...stderr.split('\n').filter((line) => line !== '' && !/ read into /.test(line)))
+    warnings.push(
+      ...stderr.split('\n').filter((line) => line !== '' && !/ read into |still sending a snapshot/.test(line))
+    )
   }
+
+  await runSwapScenario(kafka, async (rows) => {
+    await run('cdc', ...SWAP_OPTIONS)
+    for (const read of readers) assert.deepEqual(sorted(await read(`${namespace}.cdc`)), rows)
+  })
 
   const all: JudgedRow[] = []
   for (let round = 0; round < ROUNDS; round++) {

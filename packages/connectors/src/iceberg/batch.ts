@@ -1,14 +1,17 @@
 // What a task has collected for one snapshot of one table: rows of one schema, their files, and their offsets.
 
 import { topicPartitionKey } from '@odradek/base'
-import { DataError, type SinkRecord } from '@odradek/connect'
+import { DataError, readGeneration, type SinkRecord } from '@odradek/connect'
 import type { RowChange } from './changes.ts'
 import { newTableReason } from './columns/rules.ts'
 import type { TableWriter } from './data/table-writer.ts'
+import { GenerationTracker } from './generations/tracker.ts'
+import { createHeuristics, type SelectHeuristics } from './heuristics/heuristics.ts'
 import type { SourceWatch } from './heuristics/source-watch.ts'
 import { type EarlierEnd, type Range, type Source, TableOffsets } from './offsets.ts'
 import { createWriter, loadTable, type SinkEnvironment, storeFiles } from './sink-environment.ts'
 import type { TableFile } from './table/manifests.ts'
+import { branchHead } from './table/metadata.ts'
 import { commitSnapshot } from './table/snapshots.ts'
 import type { Table } from './table/table.ts'
 import type { TableColumns } from './table-columns.ts'
@@ -20,8 +23,14 @@ const COLUMN_BYTES = 700
 /** The log was truncated, or the record is one of the last of a topic that has been created again since. */
 export class ShortLogError extends Error {}
 
+/** What must happen before a batch can take a record. `reopen` switches between the visible and the staging table. */
+export type Prerequisite = 'begin' | 'truncate' | 'evolve' | 'reopen' | 'restage' | 'reset-schema'
+
 export class Batch {
+  /** The visible table, or the view of its staged generation. */
   readonly table: Table
+  readonly generations: GenerationTracker
+  readonly #heuristics: SelectHeuristics
   readonly #environment: SinkEnvironment
   readonly #offsets: TableOffsets
   readonly #columns: TableColumns
@@ -32,7 +41,7 @@ export class Batch {
   #writer: TableWriter
   #upserts: Upserts | undefined
   #truncates = false
-  #hasPassedRejected = false
+  #hasSkipped = false
   storedBytes = 0
 
   constructor(environment: SinkEnvironment, table: Table, columns: TableColumns, watch: SourceWatch) {
@@ -41,6 +50,8 @@ export class Batch {
     this.#offsets = new TableOffsets(table, environment.settings)
     this.#columns = columns
     this.#watch = watch
+    this.#heuristics = createHeuristics(watch, columns)
+    this.generations = new GenerationTracker(environment, table)
     this.#writer = createWriter(environment, table)
   }
 
@@ -55,14 +66,18 @@ export class Batch {
   }
 
   /** Before the first record of a partition. */
-  async begin(source: Source, { offset }: SinkRecord): Promise<void> {
+  async begin(source: Source, record: SinkRecord, change?: RowChange): Promise<void> {
     if (this.#ranges.has(source)) return
+    const { offset } = record
     // The topic's former task may have committed since the table was loaded.
     const lookAgain = async () => {
       const table = (await loadTable(this.#environment, this.table.name)) ?? this.table
       return new TableOffsets(table, this.#environment.settings).copyState(source)
     }
-    await this.#environment.context.copyWatch?.check(source, this.#offsets.copyState(source), lookAgain)
+    // A staged generation replaces all rows, so it does not matter what the visible table has missed.
+    const isReplaced = change && this.generations.place(source, record, change).state.staged !== undefined
+    if (!isReplaced)
+      await this.#environment.context.copyWatch?.check(source, this.#offsets.copyState(source), lookAgain)
 
     const stored = this.#offsets.next(source)
     this.#ranges.set(source, { stored, next: stored })
@@ -77,28 +92,32 @@ export class Batch {
     context.log(`${state}, so the records before it are skipped`)
   }
 
-  /**
-   * False when the record needs `begin`, `truncate`, or a change of the table first. Throws a DataError, and then
-   * changes nothing.
-   */
-  add(source: Source, record: SinkRecord, change: RowChange): boolean {
+  /** Undefined once the batch has the record. After a DataError, the batch has neither its row nor its offset. */
+  add(source: Source, record: SinkRecord, change: RowChange): Prerequisite | undefined {
     const range = this.#ranges.get(source)
-    if (range === undefined) return false
-    if (record.offset < range.next || (range.next === 0 && this.#isRestored(source, record))) return true
-    if (change.action === 'truncate' || this.hasNewKey(record, change)) return false
-    if (this.#environment.settings.upserts && this.#upserts === undefined && this.#columns.wantsOtherKey) return false
+    if (range === undefined) return 'begin'
+    if (record.offset < range.next || (range.next === 0 && this.#isRestored(source, record))) return undefined
 
-    if (change.action === 'delete')
-      this.#openUpserts(record).delete(record, change, { followsLast: record.offset === range.next })
-    else if (!this.#write(record, change)) return false
+    const placement = this.generations.place(source, record, change)
+    const { action } = placement
+    if (action === 'restage') return action
+    if (action !== 'skip' && (action !== 'visible') !== this.table.isView) return 'reopen'
+    if (action === 'reset-schema') return action
+
+    // A rejected record can still complete its generation.
+    const isSkipped = action === 'skip' || this.#isIdleTruncate(source, record, change)
+    this.generations.accept(source, placement)
+    if (isSkipped) this.#hasSkipped = true
+    else if (change.action === 'truncate') return 'truncate'
+    else if (!this.#apply(record, change, { followsLast: record.offset === range.next })) return 'evolve'
 
     range.next = record.offset + 1
     range.latestMs = Math.max(range.latestMs ?? 0, record.timestamp ?? 0)
-    return true
+    return undefined
   }
 
   hasNewKey(record: SinkRecord, change: RowChange): boolean {
-    return this.#environment.settings.upserts && this.#watch.hasNewKey(record, change)
+    return this.#environment.settings.upserts && this.#heuristics(record).hasNewKey(record, change)
   }
 
   /** Moves the offsets beyond a rejected record, so that the next run does not reject it again. */
@@ -106,7 +125,7 @@ export class Batch {
     const range = this.#ranges.get(source)
     if (range === undefined || offset < range.next) return
     range.next = offset + 1
-    this.#hasPassedRejected = true
+    this.#hasSkipped = true
   }
 
   /**
@@ -144,7 +163,11 @@ export class Batch {
     const { settings, context } = this.#environment
     const { branch } = settings.forTable(this.table.name)
     for (const [source, range] of this.#ranges) range.checkpoint = context.checkpoint?.(source, range.next)
-    const check = () => ({ ...this.#offsets.advance(this.#ranges), ...this.#watch.properties(this.table.metadata) })
+    const check = () => ({
+      ...this.#offsets.advance(this.#ranges),
+      ...this.generations.advance(),
+      ...this.#watch.properties(this.table.metadata)
+    })
     await this.#upserts?.fillGaps(branch, check)
     const pause = this.table.slices()
     for (const { row, isDelete } of this.#upserts?.pending.values() ?? []) {
@@ -153,7 +176,7 @@ export class Batch {
       await pause()
     }
     await storeFiles(this.table, this.#writer.finish(), this.#files)
-    if (this.#files.length === 0 && !this.#truncates && !this.#hasPassedRejected) return false
+    if (this.#files.length === 0 && !this.#truncates && !this.#hasSkipped && !this.generations.hasChanged) return false
     // The offsets pass the rejected records too, which are never looked at again.
     await context.flushRejected?.()
     await this.table.refresh()
@@ -166,8 +189,27 @@ export class Batch {
     return this.table.discard(this.#files.map((file) => file.file_path))
   }
 
+  /** The truncates that mark a generation need no order if the topic has no rows in the table. */
+  #isIdleTruncate({ topic }: Source, record: SinkRecord, { action }: RowChange): boolean {
+    if (action !== 'truncate' || readGeneration(record) === undefined) return false
+    if (this.generations.hasOtherTopics(topic)) return this.#watch.state(record).columns === undefined
+
+    const head = branchHead(this.table.metadata, this.#environment.settings.forTable(this.table.name).branch)
+    return this.#upserts === undefined && (head === undefined || head.summary?.['total-records'] === '0')
+  }
+
+  /** False if the table must change first. */
+  #apply(record: SinkRecord, change: RowChange, order: { followsLast: boolean }): boolean {
+    if (this.hasNewKey(record, change)) return false
+    if (this.#environment.settings.upserts && this.#upserts === undefined && this.#columns.wantsOtherKey) return false
+    if (change.action === 'write') return this.#write(record, change)
+
+    this.#openUpserts(record).delete(record, this.#columns.project(record, change), order)
+    return true
+  }
+
   #write(record: SinkRecord, change: RowChange): boolean {
-    if (change.isChange) this.#watch.seeRow(record, change, this.#columns)
+    if (change.isChange) this.#heuristics(record).seeRow(record, change)
     const source = this.#columns.makeRow(record, change)
     const row = this.#columns.convert(source)
     if (row === undefined) return false
@@ -194,7 +236,12 @@ export class Batch {
     if (this.#upserts !== undefined) return this.#upserts
     const keyIds = this.#columns.keyIds(record)
     this.#writer = createWriter(this.#environment, this.table, keyIds)
-    this.#upserts = new Upserts(this.#environment, this.table, { columns: this.#columns, watch: this.#watch, keyIds })
+    this.#upserts = new Upserts(this.#environment, this.table, {
+      columns: this.#columns,
+      watch: this.#watch,
+      heuristics: this.#heuristics,
+      keyIds
+    })
     return this.#upserts
   }
 }

@@ -35,12 +35,26 @@ export function toChange(record: TableRecord, { upserts }: IcebergSettings): Row
     schema: (schema && findField(schema, name)?.schema) ?? null,
     value: value[name] ?? null
   })
-  const before = isObject(value.before) ? part('before') : undefined
+  const before = isObject(value.before) ? withKeyFields(part('before'), key) : undefined
   if (value.op === 't') return { action: 'truncate', ...key }
 
   const change = { isChange: true, changedAtMs: findChangeTime(record), key: key.value }
   if (value.op === 'd') return { action: 'delete', ...(before ?? key), ...change }
   return { action: 'write', ...part('after'), before, ...change }
+}
+
+/** A key column that the source excludes from its rows is still in the record's key. */
+function withKeyFields(row: SchemaAndValue, key: SchemaAndValue): SchemaAndValue {
+  const { schema, value } = row
+  if (!isObject(value) || !isObject(key.value)) return row
+  const missing = Object.keys(key.value).filter((name) => !Object.hasOwn(value, name))
+  if (missing.length === 0) return row
+
+  const added = key.schema?.fields?.filter(({ name }) => missing.includes(name)) ?? []
+  return {
+    schema: schema?.fields ? { ...schema, fields: [...schema.fields, ...added], isOpen: true } : schema,
+    value: { ...key.value, ...value }
+  }
 }
 
 /** The time of a change in its database, from Debezium's envelope. */

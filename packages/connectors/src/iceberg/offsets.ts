@@ -7,6 +7,7 @@ import { topicPartitionKey } from '@odradek/base'
 import type { Checkpoint, CopyState, Settings, SinkPartition } from '@odradek/connect'
 import type { IcebergSettings } from './settings.ts'
 import { branchHead } from './table/metadata.ts'
+import { encodeBranch } from './table/staging-names.ts'
 import { ConflictError, type Table } from './table/table.ts'
 
 const VERSION = 1
@@ -49,12 +50,13 @@ const findTopic = ({ topics }: Stored, { topic, topicId }: Source) =>
 
 export class TableOffsets {
   readonly property: string
+  readonly #prefix: string
   readonly #table: Table
   readonly #settings: IcebergSettings
 
   constructor(table: Table, settings: IcebergSettings) {
-    const branch = encodeURIComponent(settings.forTable(table.name).branch).replaceAll('.', '%2E')
-    this.property = `odradek.offsets.${branch}.${settings.connector}`
+    this.#prefix = `odradek.offsets.${encodeBranch(settings.forTable(table.name).branch)}.`
+    this.property = this.#prefix + settings.connector
     this.#table = table
     this.#settings = settings
   }
@@ -65,6 +67,18 @@ export class TableOffsets {
     if (stored.version !== VERSION)
       throw new Error(`${this.property} of ${this.#table.name} has version ${stored.version}: use a later Odradek`)
     return stored
+  }
+
+  /** The topics from which any connector has written to the branch, each with its largest timestamp. */
+  listTopics(): Map<string, number> {
+    const found = new Map<string, number>()
+    for (const [property, text] of Object.entries(this.#table.metadata.properties)) {
+      const { topics = [] }: Partial<Stored> = property.startsWith(this.#prefix) ? JSON.parse(text) : {}
+      for (const { name, offsets, latestMs = {} } of topics) {
+        if (Object.keys(offsets).length > 0) found.set(name, Math.max(found.get(name) ?? 0, ...Object.values(latestMs)))
+      }
+    }
+    return found
   }
 
   next(source: Source): number {

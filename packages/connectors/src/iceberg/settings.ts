@@ -3,6 +3,7 @@
 import {
   ConfigError,
   definePluginSettings,
+  FOLLOW_COLUMNS_SETTING,
   flag as isSet,
   keyedCopySettings,
   list,
@@ -261,6 +262,7 @@ function readColumnOptions(settings: Settings, values: Values): ColumnOptions {
 
   return {
     evolves: values['iceberg.tables.evolve-schema-enabled'],
+    dropsColumns: values[FOLLOW_COLUMNS_SETTING],
     forceOptional: values['iceberg.tables.schema-force-optional'],
     caseInsensitive: values['iceberg.tables.schema-case-insensitive'],
     usesDefaults: values['iceberg.tables.replace-null-with-default'] && !upserts,

@@ -10,7 +10,7 @@ import type { WrittenFile } from './data/types.ts'
 import type { IcebergSettings } from './settings.ts'
 import { FolderCatalog } from './table/folder-catalog.ts'
 import { type TableFile, toTableFile } from './table/manifests.ts'
-import { currentSchema, findSpec } from './table/metadata.ts'
+import { currentSchema, findSpec, unpartitionedSpecId } from './table/metadata.ts'
 import { RestCatalog } from './table/rest-catalog.ts'
 import { type Catalog, Table } from './table/table.ts'
 
@@ -52,14 +52,13 @@ export const givenProperties = ({ catalog, createProperties }: IcebergSettings) 
   ...withPrefix(catalog, 'table-override.')
 })
 
-const unpartitionedSpecId = ({ metadata }: Table): number | undefined =>
-  metadata['partition-specs'].find(({ fields }) => fields.length === 0)?.['spec-id']
-
 /** Deletes under a spec without fields apply to all partitions, so a row may move from one to another. */
 export function addUnpartitionedSpec(table: Table): Promise<void> {
   return table.update(() => {
     const id = Math.max(...table.metadata['partition-specs'].map((spec) => spec['spec-id'])) + 1
-    return unpartitionedSpecId(table) === undefined ? [{ action: 'add-spec', spec: { 'spec-id': id, fields: [] } }] : []
+    return unpartitionedSpecId(table.metadata) === undefined
+      ? [{ action: 'add-spec', spec: { 'spec-id': id, fields: [] } }]
+      : []
   })
 }
 
@@ -75,7 +74,7 @@ export function createWriter(
     spec: findSpec(metadata),
     properties: { ...metadata.properties, ...settings.writeProperties },
     newPath: () => table.newPath('data'),
-    upserts: keyIds && { keyIds, unpartitionedSpecId: unpartitionedSpecId(table) ?? 0 }
+    upserts: keyIds && { keyIds, unpartitionedSpecId: unpartitionedSpecId(metadata) ?? 0 }
   })
 }
 

@@ -18,6 +18,9 @@ import { Batch, ShortLogError } from './batch.ts'
 import { createRouter, type RowChange, type TableRecord, toChange } from './changes.ts'
 import { adviseSettings } from './columns/rules.ts'
 import { loadParquet } from './data/parquet.ts'
+import { PendingSwaps } from './generations/pending-swaps.ts'
+import { openStaging } from './generations/staging.ts'
+import { resetSchema, restage } from './generations/start.ts'
 import { SourceWatch } from './heuristics/source-watch.ts'
 import { Maintenance } from './maintenance/maintenance.ts'
 import type { Source } from './offsets.ts'
@@ -36,6 +39,8 @@ import { adoptAnnouncedFiles } from './takeover.ts'
 
 const OPEN_TABLES_MAX = 1000
 const WARNINGS_MAX = 100
+/** A record needs at most five steps before it is written. More mean that another writer keeps undoing them. */
+const STEPS_MAX = 10
 
 interface Position extends Source {
   /** The first offset since the last commit of all tables. */
@@ -59,6 +64,7 @@ export async function openSink(world: World, given: TableContext): Promise<Icebe
 
 export class IcebergSink implements Sink {
   readonly maintenance: Maintenance
+  readonly swaps: PendingSwaps
   readonly environment: SinkEnvironment
   readonly #retries: Retries
   readonly #route: ReturnType<typeof createRouter>
@@ -78,6 +84,7 @@ export class IcebergSink implements Sink {
     this.environment = environment
     this.#retries = new Retries(environment.world.clock, environment.context.settings)
     this.#route = createRouter(environment.settings, (message) => this.#warnOnce(message))
+    this.swaps = new PendingSwaps(environment)
     this.maintenance = new Maintenance(environment)
   }
 
@@ -90,8 +97,7 @@ export class IcebergSink implements Sink {
           position = await this.#findPosition({ topic, partition, topicId }, offset)
         position.heldFrom ??= offset
         position.next = offset + 1
-        this.#dueMs ??=
-          this.environment.world.clock.monotonicMs() + this.environment.settings['iceberg.control.commit.interval-ms']
+        this.#scheduleCommit()
         if (!this.#addAtOnce(position, record)) await this.#add(position, records, at)
       }
       await this.#keepLimits()
@@ -102,6 +108,7 @@ export class IcebergSink implements Sink {
     return this.#guarded(async () => {
       if (this.#dueMs !== undefined && this.environment.world.clock.monotonicMs() >= this.#dueMs)
         await this.#commitAll()
+      await this.#swapDue()
       this.maintenance.tick()
     })
   }
@@ -147,7 +154,10 @@ export class IcebergSink implements Sink {
         this.#shortLogs.add(error.message)
         return
       }
-      if (!(error instanceof ConflictError)) throw error
+      if (!(error instanceof ConflictError)) {
+        if (!this.environment.context.signal.aborted) await this.maintenance.finish()
+        throw error
+      }
       this.environment.context.log(`${error.message}; the uncommitted records are read again`)
     } finally {
       this.#releasedMeanwhile = undefined
@@ -165,6 +175,7 @@ export class IcebergSink implements Sink {
     this.#discarding = Promise.all(discards).then(() => undefined)
     this.#batches.clear()
     this.#watches.clear()
+    this.swaps.reset()
     this.#positions.clear()
     this.#dueMs = undefined
   }
@@ -184,9 +195,11 @@ export class IcebergSink implements Sink {
   #addAtOnce(source: Source, record: SinkRecord): boolean {
     try {
       const change = toChange(record, this.environment.settings)
-      return (
-        !change || this.#route(record, change).every((name) => this.#batches.get(name)?.add(source, record, change))
-      )
+      if (change === undefined) return true
+      return this.#route(record, change).every((name) => {
+        const batch = this.#batches.get(name)
+        return batch !== undefined && batch.add(source, record, change) === undefined
+      })
     } catch (error) {
       if (error instanceof DataError) return false
       throw error
@@ -248,22 +261,60 @@ export class IcebergSink implements Sink {
     batch?.pass(source, record)
   }
 
-  async #addTo(name: string, source: Source, cause: Cause, hasChanged = false): Promise<void> {
+  async #addTo(name: string, source: Source, cause: Cause): Promise<void> {
     const { record, change } = cause
-    const batch = this.#batches.has(name) ? this.#batches.get(name) : await this.#open(name, cause)
-    await batch?.begin(source, record)
-    if (batch === undefined || batch.add(source, record, change)) return
+    let hasEvolved = false
 
-    if (change.action === 'truncate') await batch.truncate(source, record)
-    await this.#commit(name)
-    if (change.action === 'truncate') return
-    if (hasChanged) throw new RetriableError(`another writer has changed the schema of ${name} back`)
+    for (let step = 0; step < STEPS_MAX; step++) {
+      const batch = this.#batches.has(name) ? this.#batches.get(name) : await this.#open(name, cause)
+      await batch?.begin(source, record, change)
+      const prerequisite = batch?.add(source, record, change)
+      if (batch === undefined || prerequisite === undefined) return
 
-    const watch = this.#watches.get(name) as SourceWatch
-    const keyChange = batch.hasNewKey(record, change) ? watch.keyChange(record) : undefined
-    await changeTable(this.environment, batch.table, cause, keyChange)
-    if (keyChange !== undefined) watch.acceptKey(record)
-    await this.#addTo(name, source, cause, true)
+      if (prerequisite === 'truncate') await batch.truncate(source, record)
+      await this.#commit(name)
+      if (prerequisite === 'truncate') return
+
+      const { table, generations } = batch
+      if (prerequisite === 'restage') {
+        const { state: after } = generations.place(source, record, change)
+        await restage(this.environment, table, { before: generations.state, after })
+      } else if (prerequisite === 'reset-schema') {
+        await resetSchema(this.environment, table, cause)
+      } else if (prerequisite === 'reopen') {
+        await this.#beginBatch(table.withView(), { prefersStaging: !table.isView })
+      } else {
+        if (hasEvolved) break
+        await this.#evolve(batch, cause)
+        hasEvolved = true
+      }
+    }
+    throw new RetriableError(`another writer has changed the schema of ${name} back`)
+  }
+
+  async #evolve(batch: Batch, cause: Cause): Promise<void> {
+    const { table } = batch
+    const watch = this.#watches.get(table.name) as SourceWatch
+    const keyChange = batch.hasNewKey(cause.record, cause.change) ? watch.keyChange(cause.record) : undefined
+    await changeTable(this.environment, table, cause, { keyChange, settle: () => this.maintenance.settle(table.name) })
+    if (keyChange !== undefined) watch.acceptKey(cause.record)
+  }
+
+  async #swapDue(): Promise<void> {
+    for (const [name, batch] of this.#batches) if (batch !== undefined) this.swaps.update(name, batch.generations.state)
+
+    for (const [name, ends] of await this.swaps.findDue()) {
+      await this.#commit(name)
+      await this.maintenance.settle(name)
+      await this.swaps.swap(name, ends)
+      // The next commit releases the offsets that were held for the swap.
+      this.#scheduleCommit()
+    }
+  }
+
+  #scheduleCommit(): void {
+    const { world, settings } = this.environment
+    this.#dueMs ??= world.clock.monotonicMs() + settings['iceberg.control.commit.interval-ms']
   }
 
   async #open(name: string, cause: Cause): Promise<Batch | undefined> {
@@ -285,9 +336,11 @@ export class IcebergSink implements Sink {
     return undefined
   }
 
-  async #beginBatch(table: Table): Promise<Batch> {
-    const { name } = table
-    if (this.environment.settings.upserts) await addUnpartitionedSpec(table)
+  async #beginBatch(visible: Table, { prefersStaging = true } = {}): Promise<Batch> {
+    const { name } = visible
+    const { settings } = this.environment
+    if (settings.upserts) await addUnpartitionedSpec(visible)
+    const table = (prefersStaging && openStaging(visible, settings.forTable(name).branch)) || visible
     const columns = new TableColumns(this.environment, name, table.metadata)
     for (const note of columns.renameNotes) this.#warnOnce(`${name}: ${note}`)
 
@@ -322,12 +375,18 @@ export class IcebergSink implements Sink {
   async #commit(name: string): Promise<void> {
     const batch = this.#batches.get(name)
     if (batch !== undefined && (await batch.commit())) this.maintenance.onCommit(batch.table)
+    if (batch !== undefined) this.swaps.update(name, batch.generations.state)
     this.#batches.delete(name)
   }
 
   async #commitAll(): Promise<void> {
     for (const name of this.#batches.keys()) await this.#commit(name)
-    for (const position of this.#positions.values()) position.heldFrom = undefined
+    // Redelivery tells the next owner of a quiet topic about its pending swap. Tasks that share a topic wait for each
+    // other's committed offsets, so they must not hold them.
+    const canHold = !this.environment.settings['tasks.share.topics']
+    for (const position of this.#positions.values()) {
+      if (!canHold || !this.swaps.has(position.topic)) position.heldFrom = undefined
+    }
     if (this.#watches.size > OPEN_TABLES_MAX) this.#watches.clear()
     this.#dueMs = undefined
     this.#retries.reset()

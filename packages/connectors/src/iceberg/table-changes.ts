@@ -11,8 +11,10 @@ import { hasAnyId, mapFields, requireColumn } from './data/schema.ts'
 import type { TableSchema } from './data/types.ts'
 import { findGivenKey, findNewKey } from './heuristics/key-change.ts'
 import { type KeyChange, sameNames } from './heuristics/source-watch.ts'
+import { rewriteLiveRows } from './live-rows.ts'
 import { givenProperties, type SinkEnvironment } from './sink-environment.ts'
 import type { NewTable } from './table/metadata.ts'
+import { commitSnapshot, createFence } from './table/snapshots.ts'
 import type { Table } from './table/table.ts'
 import {
   CREATED_PROPERTY,
@@ -50,31 +52,55 @@ export function newTable({ settings }: SinkEnvironment, name: string, columns: T
   return { schema, 'partition-spec': parsePartitionSpec(schema, settings.forTable(name).partitionBy), properties }
 }
 
+interface ChangeOptions {
+  readonly keyChange: KeyChange | undefined
+  /** Waits until table maintenance has applied all equality deletes, and is idle. */
+  settle(): Promise<void>
+}
+
 export async function changeTable(
   environment: SinkEnvironment,
   table: Table,
   cause: Cause,
-  keyChange?: KeyChange
+  { keyChange, settle }: ChangeOptions
 ): Promise<void> {
   let notes: readonly string[] = []
+  let needsBackfill = false
   await table.update(async () => {
-    const columns = new TableColumns(environment, table.name, table.metadata)
-    // The record may lack the columns of the old key, which are required.
-    const wantsOtherKey = environment.settings.upserts && columns.wantsOtherKey
-    const mayChangeKey = keyChange !== undefined || wantsOtherKey
-    const open = mayChangeKey && planTable(environment, columns, cause, withoutKey(columns.schema as TableSchema))
-
-    let keyIds: readonly number[] | undefined
-    if (open && keyChange) keyIds = await findNewKey(environment, table, { columns, schema: open.schema }, keyChange)
-    if (open && wantsOtherKey)
-      keyIds ??= await findGivenKey(environment, table, { columns, schema: open.schema }, cause.record)
-    const plan = open && keyIds ? open : planTable(environment, columns, cause)
-
-    // After a lost response the table has the change already.
+    const { plan, updates } = await planChange(environment, table, cause, keyChange)
+    // After a lost response, the table already has the change, and the plan has no notes.
     if (plan.notes.length > 0) notes = plan.notes
-    return columns.updates(plan.schema, keyIds)
+    needsBackfill = plan.backfill !== undefined
+    return needsBackfill ? [] : updates
   })
+
+  if (needsBackfill) {
+    await settle()
+    await table.refresh()
+    const { plan, updates, schema } = await planChange(environment, table, cause, keyChange)
+    const check = createFence(table)
+    const rewrite = { from: table, to: table.preview(updates), schema, convert: plan.backfill }
+    const added = await rewriteLiveRows(environment, rewrite)
+    const { branch } = environment.settings.forTable(table.name)
+    await commitSnapshot(table, { branch, added, truncates: true, updates, check })
+  }
   report(environment, table.name, notes)
+}
+
+async function planChange(environment: SinkEnvironment, table: Table, cause: Cause, keyChange: KeyChange | undefined) {
+  const columns = new TableColumns(environment, table.name, table.metadata)
+  const schema = columns.schema as TableSchema
+  // The record may lack the columns of the old key, which are required.
+  const wantsOtherKey = environment.settings.upserts && columns.wantsOtherKey
+  const mayChangeKey = keyChange !== undefined || wantsOtherKey
+  const open = mayChangeKey && planTable(environment, columns, cause, withoutKey(schema))
+
+  let keyIds: readonly number[] | undefined
+  if (open && keyChange) keyIds = await findNewKey(environment, table, { columns, schema: open.schema }, keyChange)
+  if (open && wantsOtherKey)
+    keyIds ??= await findGivenKey(environment, table, { columns, schema: open.schema }, cause.record)
+  const plan = open && keyIds ? open : planTable(environment, columns, cause)
+  return { plan, schema, updates: columns.updates(plan.schema, keyIds) }
 }
 
 /** Stores the settings for columns that no record has brought into the table, since later runs need not repeat them. */

@@ -1,15 +1,22 @@
 // The last change of each key in a batch. PostgreSQL omits large values that an update did not change; they are taken
 // from the earlier row, which is in the batch or else in the table.
 
-import { type ConnectValue, DataError, isObject, type SchemaAndValue, type SinkRecord } from '@odradek/connect'
+import {
+  type ConnectValue,
+  DataError,
+  isObject,
+  readGeneration,
+  type SchemaAndValue,
+  type SinkRecord
+} from '@odradek/connect'
 import { placeholderTest } from '../postgres/sink/sink-placeholder.ts'
 import type { RowChange } from './changes.ts'
 import { takesField } from './columns/bindings.ts'
 import { ColumnMatcher } from './columns/headerless/matching.ts'
 import { toJson } from './columns/text.ts'
-import { typeText } from './data/schema.ts'
 import { createKeyText } from './data/table-writer.ts'
 import { FileContent, type Row, type TableSchema, type Value } from './data/types.ts'
+import type { SelectHeuristics } from './heuristics/heuristics.ts'
 import type { SourceWatch } from './heuristics/source-watch.ts'
 import type { SinkEnvironment } from './sink-environment.ts'
 import { isData, listFiles } from './table/manifests.ts'
@@ -44,6 +51,13 @@ interface Pending {
   readonly gaps?: Gaps | undefined
 }
 
+interface Options {
+  readonly columns: TableColumns
+  readonly watch: SourceWatch
+  readonly heuristics: SelectHeuristics
+  readonly keyIds: readonly number[]
+}
+
 function estimateBytes(value: Value): number {
   if (Array.isArray(value)) return value.reduce((sum, item) => sum + estimateBytes(item), OBJECT_BYTES)
   return typeof value === 'string' ? 24 + value.length : Buffer.isBuffer(value) ? OBJECT_BYTES + value.length : 16
@@ -55,6 +69,8 @@ export class Upserts {
   readonly #environment: SinkEnvironment
   readonly #table: Table
   readonly #watch: SourceWatch
+  readonly #columns: TableColumns
+  readonly #heuristics: SelectHeuristics
   readonly #schema: TableSchema
   readonly #keyNames: readonly string[]
   readonly #keyText: (row: Row) => string
@@ -62,14 +78,12 @@ export class Upserts {
   readonly #findPosition: (name: string) => number | undefined
   readonly #isPlaceholder: (value: ConnectValue) => boolean
 
-  constructor(
-    environment: SinkEnvironment,
-    table: Table,
-    { columns, watch, keyIds }: { columns: TableColumns; watch: SourceWatch; keyIds: readonly number[] }
-  ) {
+  constructor(environment: SinkEnvironment, table: Table, { columns, watch, heuristics, keyIds }: Options) {
     this.#environment = environment
     this.#table = table
     this.#watch = watch
+    this.#columns = columns
+    this.#heuristics = heuristics
     this.#schema = columns.schema as TableSchema
     this.#keyNames = [...columnIds(this.#schema)].filter(([, id]) => keyIds.includes(id)).map(([path]) => path)
     this.#keyText = createKeyText(this.#schema, keyIds)
@@ -151,7 +165,9 @@ export class Upserts {
 
     for (const [key, { gaps }] of this.pending) {
       if (gaps === undefined) continue
-      await this.#environment.context.reject(gaps.record, failures.get(key) ?? this.#gapError(gaps))
+      // During a snapshot, an update can precede its row, which the snapshot then delivers in full.
+      const isRowPending = !failures.has(key) && readGeneration(gaps.record)?.isComplete === false
+      if (!isRowPending) await this.#environment.context.reject(gaps.record, failures.get(key) ?? this.#gapError(gaps))
       if (gaps.deletion === undefined) this.pending.delete(key)
       else this.#set(key, gaps.deletion)
     }
@@ -160,7 +176,7 @@ export class Upserts {
   /** Whether the record's key has fields, but not all of the table's key. */
   #lacksKey(record: SinkRecord): boolean {
     // A source may repeat its records from before a rename.
-    const positions = recordKeyNames(record).map(this.#findPosition)
+    const positions = this.#columns.recordKeyNames(record).map(this.#findPosition)
     const hasField = (path: string) => positions.includes(this.#findPosition(path.split('.')[0]) ?? -1)
     return positions.length > 0 && !this.#keyNames.every(hasField)
   }
@@ -214,15 +230,16 @@ export class Upserts {
     const stillOpen = positions.filter((position) => earlier.gaps?.positions.includes(position))
 
     for (const position of positions.filter((each) => !stillOpen.includes(each))) {
-      const { type, origin, name } = fields[position]
+      const { origin, name } = fields[position]
       const retired = (origin?.earlierIds ?? []).map((id) => fields.findIndex((field) => field.id === id))
       const own = [position, ...retired].find(hasValue)
-      const renamed = absent.filter((at) => hasValue(at) && typeText(fields[at].type) === typeText(type))
+      const candidates = absent.filter(hasValue).map((at) => fields[at])
+      const former = this.#heuristics(record).findFormerColumn(fields[position], candidates)
 
       row[position] = null
       if (own !== undefined) row[own] = earlier.row[own]
-      else if (renamed.length === 1 && positions.filter((each) => !hasValue(each)).length === 1)
-        row[position] = earlier.row[renamed[0]]
+      else if (former !== undefined && positions.filter((each) => !hasValue(each)).length === 1)
+        row[position] = earlier.row[fields.indexOf(former)]
       else
         return new DataError(
           `Field ${name} is omitted as unchanged, but ${this.#table.name} cannot tell its earlier value. ${RESELECT}`

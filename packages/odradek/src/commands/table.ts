@@ -8,6 +8,7 @@ import { adminConfigDefinitions, consumerConfigDefinitions } from '@odradek/conf
 import {
   type Advise,
   COLUMN_SETTING,
+  FOLLOW_COLUMNS_SETTING,
   type FollowOptions,
   followTopic,
   type Preview,
@@ -44,6 +45,7 @@ export const spec: CommandSpec = {
     'partition-by': { value: 'TERMS', help: "the partitions of a new table: 'day(at),region'" },
     upsert: { help: "keep the last row of each key; apply tombstones and Debezium's changes" },
     key: { value: 'COLUMNS', help: "with --upsert: the columns of the key (default: the fields of the records' keys)" },
+    'follow-columns': { help: 'with --upsert: drop and rename columns when the PostgreSQL source does' },
     preview: { help: 'print the columns that the table would get from the next records, and write nothing' },
     column: {
       value: 'FIELD=TYPE',
@@ -75,7 +77,7 @@ function sinkSettings(args: Arguments, io: CommandIo): Record<string, string> {
   const to =
     args.text('to') ?? (args.has('preview') && !catalog ? join(tmpdir(), `odradek-${randomUUID()}`) : undefined)
   if (!to && !catalog) throw usageError('Name the place of the table with --to or --catalog')
-  for (const name of ['key', 'rekey']) {
+  for (const name of ['key', 'rekey', 'follow-columns']) {
     if (args.has(name) && !args.has('upsert')) throw usageError(`--${name} needs --upsert`)
   }
   if (args.text('dead-letters') === args.rest[0])
@@ -117,6 +119,7 @@ function columnSettings(args: Arguments): Record<string, string> {
     ...named(COLUMN_SETTING, [...args.entries('column'), ...each('omit', 'omit')]),
     ...named(RETYPE_SETTING, each('retype', 'true')),
     ...named(RENAME_SETTING, args.entries('rename')),
+    [FOLLOW_COLUMNS_SETTING, String(args.has('follow-columns'))],
     [REKEY_SETTING, String(args.has('rekey'))],
     ['iceberg.tables.record-columns', args.texts('add').join()]
   ])
@@ -138,6 +141,7 @@ function toOption([name, value]: readonly [string, string]): string {
   if (name.startsWith(COLUMN_SETTING)) return `--column ${shellWord(`${field(COLUMN_SETTING)}=${value}`)}`
   if (name.startsWith(RENAME_SETTING)) return `--rename ${shellWord(`${field(RENAME_SETTING)}=${value}`)}`
   if (name.startsWith(RETYPE_SETTING)) return `--retype ${shellWord(field(RETYPE_SETTING))}`
+  if (name === FOLLOW_COLUMNS_SETTING) return '--follow-columns'
   if (name === REKEY_SETTING) return '--rekey'
   return name in SETTING_OPTIONS
     ? `${SETTING_OPTIONS[name]} ${shellWord(value)}`

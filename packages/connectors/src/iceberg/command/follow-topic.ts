@@ -7,6 +7,8 @@ import { Retries } from '../../retries.ts'
 import { type Advise, newTableReason } from '../columns/rules.ts'
 import { icebergSink } from '../connector.ts'
 import { describesSpec } from '../data/partitions.ts'
+import { openStaging } from '../generations/staging.ts'
+import { readGenerations } from '../generations/state.ts'
 import type { IcebergSink } from '../sink.ts'
 import { loadTable, type TableContext } from '../sink-environment.ts'
 import { FolderCatalog } from '../table/folder-catalog.ts'
@@ -19,6 +21,7 @@ import { RememberedOptions } from './remembered-options.ts'
 import { type ReaderOptions, type ReadRecord, TopicReader } from './topic-reader.ts'
 import { lockTable } from './writer-lock.ts'
 
+export { FOLLOW_COLUMNS_SETTING } from '@odradek/connect'
 export { COLUMN_SETTING, RECORD_COLUMNS, REKEY_SETTING, RENAME_SETTING, RETYPE_SETTING } from '../columns/rules.ts'
 export type { Advise, Preview }
 
@@ -55,6 +58,7 @@ export async function followTopic(world: World, options: FollowOptions): Promise
       cause: error
     })
   } finally {
+    await run.sink.maintenance.finish()
     await run.sink.close()
   }
 
@@ -97,6 +101,10 @@ async function open(world: World, options: FollowOptions): Promise<Run> {
     endOffset: async (partition) =>
       (await consumer.endOffsets([partition])).get(topicPartitionKey(partition)) ?? Infinity,
     checkpoint: (partition, offset) => reader.losses?.watch.earlierCheckpoint(partition, offset),
+    progress: {
+      ends: () => reader.readEnds(),
+      positions: (topic) => (topic === options.topic ? reader.readPositions() : [])
+    },
     copyWatch: {
       check: async (source, state) => reader.losses?.checkTopic(source, state),
       note: async () => undefined
@@ -147,6 +155,9 @@ async function follow(world: World, run: Run, options: FollowOptions): Promise<v
       resetAfterProgress()
       if (isReadable || !(await reader.isAtEnd()) || (!stopsAtEnd && !reader.hasSeenRecords)) continue
 
+      // The barrier of a complete snapshot can lie beyond the end offsets at startup.
+      if (sink.swaps.has(options.topic)) continue
+
       await sink.flush({ isFinal: true })
       // A conflict rewinds the consumer.
       if (!(await reader.isAtEnd())) continue
@@ -183,17 +194,22 @@ async function rememberRules({ sink: { environment }, table }: Run): Promise<voi
     return
 
   const found = await loadTable(environment, table)
-  if (found !== undefined) await storeRules(environment, found)
+  if (found !== undefined)
+    await storeRules(environment, openStaging(found, environment.settings.forTable(table).branch) ?? found)
   else
     environment.context.log(`There is no table ${table} yet, so the next run needs the options for its columns again`)
 }
 
 async function announce(
   { sink: { maintenance, environment }, table }: Run,
-  { onReadable }: FollowOptions
+  { onReadable, stopsAtEnd }: FollowOptions
 ): Promise<boolean> {
   await maintenance.run(table).catch((error) => maintenance.report(table, error))
   const found = await environment.catalog.load(table)
+  if (found && stopsAtEnd && readGenerations(found.metadata, environment.settings.forTable(table).branch).staged)
+    environment.context.log(
+      `The source is still sending a snapshot. ${table} shows its old rows until a later run completes it`
+    )
   if (found) onReadable({ location: found.metadata.location, metadataLocation: found.metadataLocation })
   return found !== undefined
 }

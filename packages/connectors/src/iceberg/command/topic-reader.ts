@@ -2,7 +2,7 @@
 // begin.
 
 import { topicPartitionKey } from '@odradek/base'
-import { DataError, type SchemaAndValue, type SinkPartition, TimeOrder } from '@odradek/connect'
+import { DataError, type SchemaAndValue, type SinkPartition, TimeOrder, type TopicEnds } from '@odradek/connect'
 import type { TableRecord } from '../changes.ts'
 import { TableOffsets } from '../offsets.ts'
 import { loadTable, type SinkEnvironment } from '../sink-environment.ts'
@@ -49,6 +49,7 @@ export class TopicReader {
   /** The last offsets that were counted, because records come again after a failure. */
   readonly #counted = new Map<string, number>()
   #ends: Map<string, number> | undefined
+  #topicId: string | undefined
   #assignAtMs = 0
   #isTableMissing = true
   #needsKeys: boolean
@@ -110,6 +111,26 @@ export class TopicReader {
     }
     reporter.progress(topic, state)
     return state.done === state.total
+  }
+
+  /** The current end offsets, including those of partitions that are not assigned yet. */
+  async readEnds(): Promise<TopicEnds> {
+    const { consumer } = this.#options
+    const partitions = (await this.#listPartitions()).sort((a, b) => a.partition - b.partition)
+    if (partitions.length > consumer.assignment().length) this.#assignAtMs = 0
+
+    const ends = await consumer.endOffsets(partitions)
+    const offsets = partitions.map((each) => ends.get(topicPartitionKey(each)) ?? Number.MAX_SAFE_INTEGER)
+    return { topicId: this.#topicId, offsets }
+  }
+
+  /** By partition, the offset below which `read` has returned every record that the table lacks. */
+  async readPositions(): Promise<number[]> {
+    const { consumer } = this.#options
+    const positions: number[] = []
+    for (const each of this.#isRewound ? [] : consumer.assignment())
+      positions[each.partition] = this.#order.waitingFrom(each) ?? (await consumer.position(each))
+    return positions
   }
 
   /** After the commit of all records that were read. */
@@ -238,6 +259,7 @@ export class TopicReader {
       await this.losses?.place({ topic, partition, topicId })
       await this.#seek({ topic, partition }, next)
       this.#placed.set(partition, topicId)
+      this.#topicId = topicId
       moved.add(partition)
     }
     return moved

@@ -3,7 +3,7 @@
 import { ConfigError, integer } from '@odradek/connect'
 import { firstCodePoints, toBound } from './primitives.ts'
 import { columnValue, findColumn, requireColumn } from './schema.ts'
-import type { PartitionSpec, PartitionTuple, Primitive, PrimitiveType, Row, TableSchema } from './types.ts'
+import type { PartitionSpec, PartitionTuple, Primitive, PrimitiveType, Row, TableSchema, Type } from './types.ts'
 
 type Transform = (value: Primitive) => Primitive | null
 
@@ -99,12 +99,18 @@ export function createPartitioner(schema: TableSchema, spec: PartitionSpec): (ro
   return (row) => fields.map((field) => field(row))
 }
 
-function createTransform(name: string, type: PrimitiveType, column: string): Transform {
+export const canPartition = (type: Type, transform: string): boolean =>
+  typeof type === 'string' && findTransform(transform, type) !== undefined
+
+function findTransform(name: string, type: PrimitiveType): Transform | undefined {
   if (name === 'identity') return (value) => value
   const [, kind, digits] = /^(bucket|truncate)\[(\d+)\]$/.exec(name) ?? []
   const size = Number(digits)
-  const transform =
-    size > 0 && size <= INT_MAX ? (kind === 'bucket' ? bucket : truncate)(type, size) : timeTransform(name, type)
+  return size > 0 && size <= INT_MAX ? (kind === 'bucket' ? bucket : truncate)(type, size) : timeTransform(name, type)
+}
+
+function createTransform(name: string, type: PrimitiveType, column: string): Transform {
+  const transform = findTransform(name, type)
   if (transform) return transform
   throw new ConfigError(`The column ${column} has the type ${type}, which cannot be partitioned by ${name}`)
 }

@@ -36,6 +36,8 @@ export interface KeyChange {
 interface TopicState {
   /** The fields of the records' keys. */
   key?: readonly string[]
+  /** The generation for which that key was accepted. */
+  generation?: number | undefined
   /** While the records have no keys: the fields that they had before. */
   lostKey?: readonly string[] | undefined
   /** Only for Debezium's envelopes. */
@@ -117,6 +119,12 @@ export class SourceWatch {
     this.#set(record, { key, lostKey })
     if (lostKey === undefined) this.#losingKeys.delete(topicOf(record))
     else this.#losingKeys.add(topicOf(record))
+  }
+
+  /** For a row with the columns header. A shape without a generation has the generation 0, and guarantees no key. */
+  setDescribed(record: SinkRecord, row: RowChange, { key, generation }: Pick<TopicState, 'key' | 'generation'>): void {
+    const columns = sourceColumns(row.schema, row.value)
+    this.#set(record, { columns, ...(key?.length ? { key, generation: generation || undefined } : {}) })
   }
 
   setHasOtherKeys(record: SinkRecord, hasOtherKeys: boolean): void {

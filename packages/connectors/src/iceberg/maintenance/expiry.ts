@@ -60,6 +60,12 @@ export async function expireSnapshots(table: Table, branch: string, countMax: nu
     return updates
   }, MAINTENANCE_FAILURES_MAX)
 
+  await removeUnusedFiles(table, [...offered.values()])
+}
+
+/** Call after the commit that removed these snapshots. */
+export async function removeUnusedFiles(table: Table, removed: readonly Snapshot[]): Promise<void> {
+  const offered = new Map(removed.map((snapshot) => [snapshot['manifest-list'], snapshot]))
   const { snapshots } = table.metadata
   for (const snapshot of snapshots) offered.delete(snapshot['manifest-list'])
   if (offered.size === 0) return

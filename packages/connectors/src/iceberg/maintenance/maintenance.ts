@@ -3,10 +3,12 @@
 
 import { errorText } from '@odradek/base'
 import { RetriableError } from '@odradek/connect'
+import { openStaging } from '../generations/staging.ts'
 import { TableOffsets } from '../offsets.ts'
 import { loadTable, type SinkEnvironment } from '../sink-environment.ts'
 import { MissingFileError } from '../table/files.ts'
 import { branchHead } from '../table/metadata.ts'
+import { stagingBranch } from '../table/staging-names.ts'
 import { ConflictError, type Table } from '../table/table.ts'
 import { CREATED_PROPERTY } from '../table-columns.ts'
 import { expireSnapshots } from './expiry.ts'
@@ -19,7 +21,8 @@ const ROUNDS_MAX = 10_000
 
 async function isOvertaken(table: Table, error: unknown): Promise<boolean> {
   return (
-    error instanceof ConflictError || (error instanceof MissingFileError && (await table.refresh().catch(() => false)))
+    error instanceof ConflictError ||
+    (error instanceof MissingFileError && (await table.refresh().catch((cause) => cause instanceof ConflictError)))
   )
 }
 
@@ -32,6 +35,7 @@ export class Maintenance {
   readonly #keepingSchemas = new Set<string>()
   #running: Promise<void> | undefined
   #restsUntilMs = 0
+  #isFinishing = false
 
   constructor(environment: SinkEnvironment) {
     this.#environment = environment
@@ -55,15 +59,34 @@ export class Maintenance {
     this.#running = this.#runOnce(name)
       .catch((error) => this.report(name, error))
       .finally(() => {
+        if (this.#environment.context.signal.aborted) this.#setDue(name, { expires: false })
         this.#running = undefined
         this.#restsUntilMs = startMs + (1 + REST_FACTOR) * (clock.monotonicMs() - startMs)
       })
   }
 
   /** Goes on until all equality deletes are applied. A step that fails does not keep the others from their work. */
-  async run(name: string): Promise<void> {
+  run(name: string): Promise<void> {
+    return this.#runFully(name, { expires: true })
+  }
+
+  /** Applies the table's equality deletes, and leaves no background work that could conflict with the next commit. */
+  async settle(name: string): Promise<void> {
+    await this.#runFully(name, { expires: false }).catch((error) => this.report(name, error))
+  }
+
+  /** Call before the writer exits, since some readers cannot open a table that has equality deletes. */
+  async finish(): Promise<void> {
+    if (!this.#environment.settings.upserts) return
+    this.#isFinishing = true
     await this.#running
-    this.#setDue(name, { expires: true })
+    for (const name of [...this.#due.keys()]) await this.settle(name)
+    this.#isFinishing = false
+  }
+
+  async #runFully(name: string, due: { expires: boolean }): Promise<void> {
+    await this.#running
+    this.#setDue(name, due)
     const failures: unknown[] = []
     for (let round = 0; round < ROUNDS_MAX && this.#due.has(name); round++)
       await this.#runOnce(name).catch((error) => failures.push(error))
@@ -84,7 +107,10 @@ export class Maintenance {
   async #runOnce(name: string): Promise<void> {
     const expires = this.#due.get(name)?.expires === true
     this.#due.delete(name)
-    const signal = AbortSignal.any([this.#abort.signal, this.#environment.context.signal])
+    const signal = AbortSignal.any([
+      this.#abort.signal,
+      ...(this.#isFinishing ? [] : [this.#environment.context.signal])
+    ])
     const table = await loadTable(this.#environment, name)
     if (table === undefined || !this.#isWanted(table)) return
 
@@ -103,10 +129,16 @@ export class Maintenance {
     const { branch } = forTable(name)
     if (expires) {
       await step('old snapshots or their files stay', { expires }, () => expireSnapshots(table, branch, kept))
+      const staged = stagingBranch(table.metadata, branch)
+      if (staged !== undefined)
+        await step('could not expire staged snapshots', { expires }, () => expireSnapshots(table, staged, kept))
       await this.#removeSchemas(table, branch)
     }
     await step('small files and equality deletes stay', { expires: false }, async () => {
-      if (await mergeFiles(this.#environment, table, signal)) this.#setDue(name, { expires: false })
+      const hasMore = await mergeFiles(this.#environment, table, signal)
+      const staging = hasMore ? undefined : openStaging(table, branch)
+      if (hasMore || (staging && (await mergeFiles(this.#environment, staging, signal))))
+        this.#setDue(name, { expires: false })
     })
     if (failures.length > 0) throw new Error(failures.join('; '))
   }

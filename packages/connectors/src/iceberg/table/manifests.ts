@@ -150,15 +150,19 @@ export async function* readFiles(
   }
 }
 
-/** Oldest first, and without statistics, which would fill the memory for a large table. */
+/** The statistics of all files of a large table would not fit into memory. */
+export function withoutStatistics(file: TableFile): TableFile {
+  const { specId, content, file_path, file_format, partition, record_count, file_size_in_bytes } = file
+  const { equality_ids, referenced_data_file } = file
+  const scope = { specId, partition, equality_ids, referenced_data_file }
+  return { ...scope, content, file_path, file_format, record_count, file_size_in_bytes }
+}
+
+/** Oldest first, and without statistics. */
 export async function listFiles(table: Table, snapshot: Snapshot | undefined): Promise<LiveFile[]> {
   const files: LiveFile[] = []
-  for await (const file of readFiles(table, snapshot)) {
-    const { specId, content, file_path, file_format, partition, record_count, file_size_in_bytes } = file
-    const { sequence, equality_ids, referenced_data_file } = file
-    const reach = { specId, partition, sequence, equality_ids, referenced_data_file }
-    files.push({ ...reach, content, file_path, file_format, record_count, file_size_in_bytes })
-  }
+  for await (const file of readFiles(table, snapshot))
+    files.push({ ...withoutStatistics(file), sequence: file.sequence })
   return files.sort((a, b) => a.sequence - b.sequence)
 }
 

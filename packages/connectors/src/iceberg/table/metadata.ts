@@ -2,10 +2,11 @@
 // REST catalog gets the changes as they are; for a folder `applyUpdates` makes the next version. Unknown fields are
 // kept.
 
+import { isDeepStrictEqual } from 'node:util'
 import { assert, isJsonObject, parseExactJson, rawJson } from '@odradek/base'
 import type { Settings } from '@odradek/connect'
-import { highestFieldId } from '../data/schema.ts'
-import type { PartitionSpec, TableSchema } from '../data/types.ts'
+import { children, highestFieldId, typeText } from '../data/schema.ts'
+import type { PartitionSpec, TableSchema, Type } from '../data/types.ts'
 
 /** A bigint only where a number would not be exact, so that `===` compares ids. */
 export type SnapshotId = number | bigint
@@ -25,6 +26,12 @@ interface Ref {
   readonly type: 'branch' | 'tag'
   readonly 'min-snapshots-to-keep'?: number
   readonly 'max-snapshot-age-ms'?: number
+  readonly 'max-ref-age-ms'?: number
+}
+
+interface SortOrder {
+  readonly 'order-id': number
+  readonly fields: readonly { readonly 'source-id': number }[]
 }
 
 type BySnapshot = readonly { readonly 'snapshot-id': SnapshotId; readonly 'timestamp-ms'?: number }[]
@@ -42,7 +49,7 @@ export interface TableMetadata {
   readonly 'partition-specs': readonly PartitionSpec[]
   readonly 'last-partition-id': number
   readonly 'default-sort-order-id': number
-  readonly 'sort-orders': readonly object[]
+  readonly 'sort-orders': readonly SortOrder[]
   readonly properties: Settings
   readonly 'current-snapshot-id'?: SnapshotId | null
   readonly refs: Readonly<Record<string, Ref>>
@@ -64,6 +71,11 @@ export type Update =
   /** -1 stands for the schema that was added last. */
   | { readonly action: 'set-current-schema'; readonly 'schema-id': number }
   | { readonly action: 'add-spec'; readonly spec: PartitionSpec }
+  | { readonly action: 'set-default-spec'; readonly 'spec-id': number }
+  | { readonly action: 'add-sort-order'; readonly 'sort-order': SortOrder }
+  | { readonly action: 'set-default-sort-order'; readonly 'sort-order-id': number }
+  | { readonly action: 'remove-snapshot-ref'; readonly 'ref-name': string }
+  | { readonly action: 'remove-properties'; readonly removals: readonly string[] }
   | { readonly action: 'add-snapshot'; readonly snapshot: Snapshot }
   | ({ readonly action: 'set-snapshot-ref'; readonly 'ref-name': string } & Ref)
   | { readonly action: 'remove-snapshots'; readonly 'snapshot-ids': readonly SnapshotId[] }
@@ -122,6 +134,45 @@ export function currentSchema(metadata: TableMetadata): TableSchema {
   return schema
 }
 
+export const nextSchemaId = ({ schemas }: TableMetadata): number =>
+  Math.max(...schemas.map((schema) => schema['schema-id'])) + 1
+
+/** A catalog reuses the id of an equal schema instead of adding another. It may also reformat the schema. */
+export function findEqualSchema(metadata: TableMetadata, wanted: TableSchema): TableSchema | undefined {
+  const describeFields = (parent: Type): unknown[] =>
+    children(parent).map(({ id, name, required, doc, type }) => [
+      id,
+      name,
+      required,
+      doc ?? '',
+      typeText(type),
+      describeFields(type)
+    ])
+  const describe = (schema: TableSchema) => [describeFields(schema), new Set(schema['identifier-field-ids'])]
+
+  const description = describe(wanted)
+  return [currentSchema(metadata), ...metadata.schemas].find((each) => isDeepStrictEqual(describe(each), description))
+}
+
+/** The updates that make `schema` the current schema. */
+export function setSchema(metadata: TableMetadata, schema: TableSchema): Update[] {
+  const known = findEqualSchema(metadata, schema)
+  if (known !== undefined) return [{ action: 'set-current-schema', 'schema-id': known['schema-id'] }]
+
+  const lastColumnId = Math.max(metadata['last-column-id'], highestFieldId(schema))
+  return [
+    {
+      action: 'add-schema',
+      schema: { ...schema, 'schema-id': nextSchemaId(metadata) },
+      'last-column-id': lastColumnId
+    },
+    { action: 'set-current-schema', 'schema-id': -1 }
+  ]
+}
+
+export const unpartitionedSpecId = (metadata: TableMetadata): number | undefined =>
+  metadata['partition-specs'].find(({ fields }) => fields.length === 0)?.['spec-id']
+
 export function findSpec(metadata: TableMetadata, id = metadata['default-spec-id']): PartitionSpec {
   const spec = metadata['partition-specs'].find((each) => each['spec-id'] === id)
   assert(spec !== undefined, 'a table has the partition specs of its files')
@@ -174,6 +225,9 @@ export function applyUpdates(base: TableMetadata, updates: readonly Update[], no
   return metadata
 }
 
+const without = <T>(object: Readonly<Record<string, T>>, keys: readonly string[]): Record<string, T> =>
+  Object.fromEntries(Object.entries(object).filter(([key]) => !keys.includes(key)))
+
 function changedFields(metadata: TableMetadata, update: Update): Partial<TableMetadata> {
   const { schemas, snapshots, 'snapshot-log': log = [] } = metadata
   switch (update.action) {
@@ -184,7 +238,23 @@ function changedFields(metadata: TableMetadata, update: Update): Partial<TableMe
     case 'remove-schemas':
       return { schemas: schemas.filter((schema) => !update['schema-ids'].includes(schema['schema-id'])) }
     case 'add-spec':
-      return { 'partition-specs': [...metadata['partition-specs'], update.spec] }
+      return {
+        'partition-specs': [...metadata['partition-specs'], update.spec],
+        'last-partition-id': Math.max(
+          metadata['last-partition-id'],
+          ...update.spec.fields.map((field) => field['field-id'])
+        )
+      }
+    case 'set-default-spec':
+      return { 'default-spec-id': update['spec-id'] }
+    case 'add-sort-order':
+      return { 'sort-orders': [...metadata['sort-orders'], update['sort-order']] }
+    case 'set-default-sort-order':
+      return { 'default-sort-order-id': update['sort-order-id'] }
+    case 'remove-snapshot-ref':
+      return { refs: without(metadata.refs, [update['ref-name']]) }
+    case 'remove-properties':
+      return { properties: without(metadata.properties, update.removals) }
     case 'set-properties':
       return { properties: { ...metadata.properties, ...update.updates } }
     case 'add-snapshot':

@@ -8,9 +8,10 @@ import type { Advise } from '../columns/rules.ts'
 import { awsCredentials } from './bucket-files.ts'
 import { DiskFiles } from './disk-files.ts'
 import { type Files, isInBucket, isOnDisk, retried } from './files.ts'
-import { checkMetadata, type NewTable, type TableMetadata, type Update } from './metadata.ts'
+import { checkMetadata, formatJson, type NewTable, type TableMetadata, type Update } from './metadata.ts'
 import { DELEGATION, hasVendedKeys, openRestFiles, REMOTE_SIGNING, type TableResponse } from './rest-files.ts'
 import { hasTableToken, LOGIN_STATUSES, parseResponse, RestSession } from './rest-session.ts'
+import { GENERATIONS_PREFIX, stagingBranch } from './staging-names.ts'
 import type { Catalog, TableVersion } from './table.ts'
 
 const BAD_REQUEST = 400
@@ -43,7 +44,17 @@ function requirements(base: TableMetadata, updates: readonly Update[]): object[]
     if (update.action === 'remove-schemas' || update.action === 'set-current-schema')
       found.push(equal('current-schema-id', base['current-schema-id']))
   }
-  return found
+  found.push(...generationBranches(base, updates).map(ref))
+  return [...new Map(found.map((each) => [formatJson(each), each])).values()]
+}
+
+/** No requirement covers properties. A branch and its staging branch share theirs, so a commit asserts both heads. */
+function generationBranches(base: TableMetadata, updates: readonly Update[]): string[] {
+  const changed = updates.flatMap((update) => (update.action === 'set-properties' ? Object.keys(update.updates) : []))
+  return [...Object.keys(base.properties), ...changed]
+    .filter((key) => key.startsWith(GENERATIONS_PREFIX))
+    .map((key) => key.slice(GENERATIONS_PREFIX.length))
+    .flatMap((branch) => [branch, stagingBranch(base, branch) ?? branch])
 }
 
 export class RestCatalog implements Catalog {

@@ -1,7 +1,9 @@
 // Commits one snapshot. All attempts have the same snapshot id, by which a commit is recognized after a lost response.
 // Manifests of like size are merged, so that a list grows with the logarithm of the number of commits.
 
+import { isDeepStrictEqual } from 'node:util'
 import { integer, type Settings } from '@odradek/connect'
+import { findColumn } from '../data/schema.ts'
 import { FileContent } from '../data/types.ts'
 import { fileRange, overlaps } from './key-ranges.ts'
 import {
@@ -14,11 +16,12 @@ import {
   readManifestList,
   Status,
   type TableFile,
+  withoutStatistics,
   writeManifest,
   writeManifestList
 } from './manifests.ts'
-import { branchHead, type Snapshot, type SnapshotId, type Update } from './metadata.ts'
-import type { Table } from './table.ts'
+import { branchHead, currentSchema, findSpec, type Snapshot, type SnapshotId, type Update } from './metadata.ts'
+import { ConflictError, type Table } from './table.ts'
 
 const MERGED_MANIFESTS = 8
 /** A manifest with this many files is not merged again, which limits the memory of a commit. */
@@ -30,6 +33,10 @@ export interface Change {
   readonly truncates?: boolean
   /** The added files have the rows of these, with the deletes up to `sequence` applied. */
   readonly replaces?: { readonly paths: ReadonlySet<string>; readonly sequence: number }
+  /** The files of this snapshot are added too, and keep their data sequence numbers. */
+  readonly adopts?: Snapshot | undefined
+  /** Metadata updates in the same commit. The snapshot gets the resulting schema. */
+  readonly updates?: readonly Update[]
   readonly summary?: Settings
   /** Called at each attempt. Throws a ConflictError, or returns table properties that change with the snapshot. */
   check(): Settings | Promise<Settings>
@@ -49,6 +56,21 @@ const countFiles = (manifest: Manifest): number => manifest.added_files_count + 
 /** The number of times that `factor` equal parts were merged to reach `size`. */
 export const sizeTier = (size: number, factor: number): number => Math.floor(Math.log(size + 0.5) / Math.log(factor))
 
+/** A `check` for a change that is only valid for the current snapshots, schemas and column bindings of the table. */
+export function createFence(table: Table): (properties?: Settings) => Settings {
+  const describe = () => {
+    const { refs, schemas, properties, 'current-schema-id': schemaId, 'partition-specs': specs } = table.metadata
+    const own = Object.entries(properties).filter(([key]) => key.startsWith('odradek.'))
+    return [refs, schemaId, schemas.length, specs.length, Object.fromEntries(own)]
+  }
+
+  const before = describe()
+  return (properties = {}) => {
+    if (!isDeepStrictEqual(describe(), before)) throw new ConflictError(`another writer has changed ${table.name}`)
+    return properties
+  }
+}
+
 export async function commitSnapshot(table: Table, change: Change): Promise<void> {
   const id = integer(table.world.random.bytes(8).readBigUInt64BE() >> 1n)
   const attempts: Attempt[] = []
@@ -63,13 +85,15 @@ export async function commitSnapshot(table: Table, change: Change): Promise<void
       const added = change.added.filter((file) => !needless.includes(file))
       const sequence = table.metadata['last-sequence-number'] + 1
       const attempt = { id, sequence, paths: [table.newPath('metadata')], needless }
-      const updates = await prepareSnapshot(table, { ...change, added }, attempt).catch(async (error) => {
-        await table.discard(attempt.paths)
-        throw error
-      })
+      const updates = await prepareSnapshot(table.preview(change.updates ?? []), { ...change, added }, attempt).catch(
+        async (error) => {
+          await table.discard(attempt.paths)
+          throw error
+        }
+      )
       attempts.push(attempt)
       if (Object.keys(properties).length > 0) updates.push({ action: 'set-properties', updates: properties })
-      return updates
+      return [...(change.updates ?? []), ...updates]
     })
   } catch (error) {
     if (attempts.every(isLost)) await table.discard(change.added.map((file) => file.file_path))
@@ -115,11 +139,21 @@ async function prepareSnapshot(table: Table, change: Change, attempt: Attempt): 
     const numbers = { snapshot_id: id, sequence_number: replaces?.sequence ?? sequence, file_sequence_number: sequence }
     manifests.push(await write(files.map((file) => ({ status: Status.ADDED, ...numbers, data_file: file }))))
   }
+
+  const adopted: TableFile[] = []
+  for (const manifest of await readManifestList(table, change.adopts)) {
+    const entries = await readManifest(table, manifest)
+    const numbers = { status: Status.ADDED, snapshot_id: id, file_sequence_number: sequence }
+    if (entries.length > 0) manifests.push(await write(entries.map((entry) => ({ ...entry, ...numbers }))))
+    for (const entry of entries) adopted.push(withoutStatistics(entry.data_file))
+  }
+
   const isRemoved = ({ data_file }: Entry) => change.truncates || replaces?.paths.has(data_file.file_path)
   for (const group of groupManifests(table, inherited)) {
     const isRead = group.length > 1 || change.truncates || replaces !== undefined
     const entries = isRead ? (await Promise.all(group.map((each) => readManifest(table, each)))).flat() : []
-    for (const entry of entries.filter(isRemoved)) removed.push(entry.data_file)
+    for (const entry of entries.filter(isRemoved)) removed.push(withoutStatistics(entry.data_file))
+    if (change.truncates && !hasPartitionColumns(table, group[0])) continue
     const marked = entries.map((each) =>
       isRemoved(each) ? { ...each, status: Status.DELETED, snapshot_id: id } : each
     )
@@ -133,13 +167,19 @@ async function prepareSnapshot(table: Table, change: Change, attempt: Attempt): 
     'timestamp-ms': Math.max(table.world.clock.now(), metadata['last-updated-ms']),
     'manifest-list': paths[0],
     'schema-id': metadata['current-schema-id'],
-    summary: summarize(change, removed, parent)
+    summary: summarize({ ...change, added: [...added, ...adopted] }, removed, parent)
   }
   await writeManifestList(table, snapshot, manifests)
   return [
     { action: 'add-snapshot', snapshot },
     { ...metadata.refs[branch], action: 'set-snapshot-ref', 'ref-name': branch, type: 'branch', 'snapshot-id': id }
   ]
+}
+
+/** Readers fail on a manifest whose partition column is missing from the schema, even if all its files are deleted. */
+function hasPartitionColumns({ metadata }: Table, manifest: Manifest): boolean {
+  const { fields } = findSpec(metadata, manifest.partition_spec_id)
+  return fields.every((field) => findColumn(currentSchema(metadata), field['source-id']))
 }
 
 /** Each group becomes one manifest. */

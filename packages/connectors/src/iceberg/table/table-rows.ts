@@ -93,6 +93,17 @@ export class TableRows {
     return positions
   }
 
+  /** For the position deletes of another writer, which may cover several data files. */
+  async addForeignPositions(
+    { data, deletes }: Record<'data' | 'deletes', TableFile>,
+    positions: Positions
+  ): Promise<void> {
+    if ((deletes.referenced_data_file ?? data.file_path) !== data.file_path) return
+    for await (const rows of this.read(deletes, POSITIONS)) {
+      for (const [path, position] of rows) if (path === data.file_path) positions.add(position as number)
+    }
+  }
+
   async encodePositions(data: TableFile, positions: Positions): Promise<WrittenFile> {
     const table = this.#table
     const identity = {

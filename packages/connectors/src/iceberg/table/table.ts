@@ -5,7 +5,7 @@ import { RetriableError, type Settings } from '@odradek/connect'
 import { exactBackoffMs, type Pause, sleep, type World } from '@odradek/world'
 import { AvroSchemas } from './avro-file.ts'
 import { type Files, MissingFileError, requestedWaitMs } from './files.ts'
-import type { NewTable, TableMetadata, Update } from './metadata.ts'
+import { applyUpdates, type NewTable, type TableMetadata, type Update } from './metadata.ts'
 
 const ATTEMPTS = 20
 const WAIT_MS_MAX = 2000
@@ -30,6 +30,12 @@ export interface Catalog {
   commit(name: string, base: TableVersion, updates: readonly Update[]): Promise<TableVersion | undefined>
 }
 
+/** Presents a part of a table as a table of its own. Both functions receive the stored metadata. */
+interface TableView {
+  project(stored: TableMetadata): TableMetadata
+  translate(stored: TableMetadata, updates: readonly Update[]): readonly Update[]
+}
+
 /** The table has changed so that the work must begin again. */
 export class ConflictError extends Error {}
 
@@ -38,22 +44,42 @@ export class Table {
   readonly name: string
   readonly avroSchemas = new AvroSchemas()
   readonly #catalog: Catalog
+  readonly #view: TableView | undefined
   #version: TableVersion
+  #metadata: TableMetadata
 
   static async load(world: World, catalog: Catalog, name: string): Promise<Table | undefined> {
     const version = await catalog.load(name)
     return version && new Table(world, catalog, name, version)
   }
 
-  private constructor(world: World, catalog: Catalog, name: string, version: TableVersion) {
+  private constructor(world: World, catalog: Catalog, name: string, version: TableVersion, view?: TableView) {
     this.world = world
     this.name = name
     this.#catalog = catalog
+    this.#view = view
     this.#version = version
+    this.#metadata = view?.project(version.metadata) ?? version.metadata
   }
 
   get metadata(): TableMetadata {
-    return this.#version.metadata
+    return this.#metadata
+  }
+
+  get isView(): boolean {
+    return this.#view !== undefined
+  }
+
+  /** Another handle on the stored table. Without an argument, it shows the table as readers see it. */
+  withView(view?: TableView): Table {
+    return new Table(this.world, this.#catalog, this.name, this.#version, view)
+  }
+
+  /** The table as it would be after these updates, for writing the files that are committed with them. */
+  preview(updates: readonly Update[]): Table {
+    if (updates.length === 0) return this
+    const metadata = applyUpdates(this.metadata, updates, 0)
+    return new Table(this.world, this.#catalog, this.name, { ...this.#version, metadata })
   }
 
   get files(): Files {
@@ -91,7 +117,7 @@ export class Table {
     const [before, version] = [this.#version, await this.#catalog.load(this.name)]
     if (version?.metadata['table-uuid'] !== this.metadata['table-uuid'])
       throw new ConflictError(`the table ${this.name} was dropped`)
-    this.#version = version
+    this.#setVersion(version)
     return version.metadataLocation !== before.metadataLocation
   }
 
@@ -110,9 +136,9 @@ export class Table {
         const updates = await prepare()
         if (updates.length === 0) return
         isPrepared = true
-        const version = await this.#catalog.commit(this.name, this.#version, updates)
-        this.#version = version ?? this.#version
-        if (version !== undefined) return
+        const translated = this.#view?.translate(this.#version.metadata, updates) ?? updates
+        const version = await this.#catalog.commit(this.name, this.#version, translated)
+        if (version !== undefined) return this.#setVersion(version)
       } catch (error) {
         if (!isPrepared && !(error instanceof MissingFileError)) throw error
         if (error instanceof RetriableError) {
@@ -127,6 +153,11 @@ export class Table {
       if (!(await this.refresh()) && refusal !== undefined) throw refusal
     }
     throw new RetriableError(`the commit to ${this.name} has failed ${attempt} times: ${problem}`)
+  }
+
+  #setVersion(version: TableVersion): void {
+    this.#metadata = this.#view?.project(version.metadata) ?? version.metadata
+    this.#version = version
   }
 
   #ownPrefix(kind: 'data' | 'metadata'): string {

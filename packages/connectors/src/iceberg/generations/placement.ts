@@ -1,0 +1,58 @@
+// Decides where a record goes. This adds the Iceberg sink's rules to `decideGeneration`, which both sinks share.
+
+import { decideGeneration, type Generation } from '@odradek/connect'
+import type { RowChange } from '../changes.ts'
+import type { Source } from '../offsets.ts'
+import type { TableGenerations } from './state.ts'
+
+export interface Placement {
+  /**
+   * `skip` only advances the offset. `restage` starts an empty staging table, and `reset-schema` derives its schema
+   * from this record; after either, the record is placed again.
+   */
+  readonly action: 'skip' | 'visible' | 'staging' | 'restage' | 'reset-schema'
+  readonly state: TableGenerations
+}
+
+export interface PlacedRecord extends Source {
+  readonly offset: number
+  readonly timestamp: number | null
+  readonly generation: Generation | undefined
+  readonly action: RowChange['action']
+}
+
+/** `latestMs` is the largest timestamp that the table has from the topic, or undefined if it has no record of it. */
+export function placeRecord(current: TableGenerations, record: PlacedRecord, latestMs: number | undefined): Placement {
+  const { generation, topic } = record
+  const before = generation && adopts(current, record, latestMs) ? { topic, visible: generation.id } : current
+  const decision = decideGeneration(before, generation, record)
+  const state = decision.state === before ? before : { ...before, ...decision.state, topic }
+
+  if (decision.action === 'ignore') return { action: 'skip', state }
+  if (decision.action === 'restage') return { action: 'restage', state: { ...state, needsSchema: true } }
+  if (generation === undefined) return { action: 'visible', state: withoutPendingSchema(state) }
+
+  const isOpeningTruncate = record.action === 'truncate' && !generation.isComplete
+  if (isOpeningTruncate || (state.needsSchema && record.action !== 'write')) return { action: 'skip', state }
+  if (decision.action === 'stage') return { action: state.needsSchema ? 'reset-schema' : 'staging', state }
+  if (!state.needsSchema) return { action: 'visible', state }
+
+  // The generation was swapped in while empty. Its first row determines the schema, through a second swap.
+  return { action: 'restage', state: { ...state, visible: undefined, staged: { id: generation.id, isComplete: true } } }
+}
+
+/**
+ * The first load of a topic replaces nothing, so it is written directly. The same applies to a snapshot that an earlier
+ * release has partly written, since staging would miss its first rows. A generation's id is its start time.
+ */
+function adopts(state: TableGenerations, record: PlacedRecord, latestMs: number | undefined): boolean {
+  const { generation, action, timestamp } = record
+  if (state.topic !== undefined || generation === undefined) return false
+
+  const startMs = action === 'truncate' ? (timestamp ?? generation.id) : generation.id
+  return latestMs === undefined || latestMs > startMs
+}
+
+/** A visible table that receives records without headers is no longer empty, so a second swap would lose rows. */
+const withoutPendingSchema = (state: TableGenerations): TableGenerations =>
+  state.needsSchema && state.staged === undefined ? { ...state, needsSchema: undefined } : state
