@@ -318,7 +318,7 @@ test('a run without new records stores its settings for columns, and says what i
   assert.deepEqual(topic.warnings, [
     'db.t keeps its partitions. Only a new table, with --name, can be partitioned by id\n' +
       'A new table gets only the records that the topic still has, so db.t may have more.',
-    'db.t: The field pin is left out from here on. Earlier rows keep their values'
+    'db.t: The field pin is excluded from now on. Earlier rows keep their values'
   ])
 })
 
@@ -405,18 +405,18 @@ test('a field stays out of the items of a declared map, and of an object whose n
 test('the items of a declared map are no maps themselves', async () => {
   const topic = new Topic([JSON.stringify({ m: { k: { name: 'secret', product: { name: 'tea' } } } })])
   const rules = { m: 'map', 'm.name': 'omit' }
-  await assert.rejects(topic.follow(columnRules(rules)), /m.product.name has the name of the left-out m.name/)
+  await assert.rejects(topic.follow(columnRules(rules)), /m.product.name has the name of the excluded m.name/)
 
   await topic.follow(columnRules({ ...rules, 'm.product.name': 'auto' }))
   const text = JSON.stringify(await topic.lake.rows(), (_, value) => (value instanceof Map ? [...value] : value))
   assert.deepEqual(text.match(/secret|tea/g), ['tea'])
 })
 
-test('a deeper field with the name of a left-out one needs a decision', async () => {
+test('a deeper field with the name of an excluded one needs a decision', async () => {
   const record = { o: { name: 'secret', items: [{ name: 'tea' }], old: { name: 'secret' } } }
   const rules = { o: 'json', 'o.name': 'omit' }
   const topic = new Topic([JSON.stringify(record)])
-  await assert.rejects(topic.follow(columnRules(rules)), /o.items.name has the name of the left-out o.name/)
+  await assert.rejects(topic.follow(columnRules(rules)), /o.items.name has the name of the excluded o.name/)
 
   await topic.follow(columnRules({ ...rules, 'o.items.name': 'auto', 'o.old.name': 'omit' }))
   assert.deepEqual(await topic.lake.rows(), [{ o: '{"items":[{"name":"tea"}],"old":{}}' }])

@@ -422,7 +422,7 @@ test('a field that is left out under its new name stays out when an older produc
   assert.deepEqual(rows, [{ id: 1, code: 1 }, { id: 2 }])
 })
 
-test('no new column takes the place of a left-out field before the user has decided', async () => {
+test('no new column takes the place of an excluded field before the user has decided', async () => {
   const rule = (path: string, text: string) => ({ [`iceberg.tables.column.${path}`]: text })
   const withSchema = (row: ConnectObject) => put('id', row)
   const withoutSchema = (row: ConnectObject) => ({ ...put('id', row), valueSchema: null })
@@ -435,7 +435,7 @@ test('no new column takes the place of a left-out field before the user has deci
     const renamed = change({ id: 1, a: 1, password: 'x' })
     await assert.rejects(
       copy.run([renamed]),
-      /left-out field pw may have another name.*: password\. .*column.password=omit/
+      /excluded field pw may have another name.*: password\. .*column.password=omit/
     )
     await copy.run([], rule('password', 'omit'))
     await copy.run([change({ id: 1, a: 1, password: 'x', b: 1 })])
@@ -447,7 +447,7 @@ test('no new column takes the place of a left-out field before the user has deci
   }
 })
 
-test('the rename of a left-out column is noticed at once after the setting, and beside other changes', async () => {
+test('the rename of an excluded column is noticed at once after the setting, and beside other changes', async () => {
   const omit = { 'iceberg.tables.column.pw': 'omit', 'iceberg.tables.column.ssn': 'omit' }
   const first = put('id', { id: 1, pw: 'x', note: 'n' })
   const migrations: [before: Settings, row: ConnectObject][] = [
@@ -459,38 +459,38 @@ test('the rename of a left-out column is noticed at once after the setting, and 
   for (const [settings, row] of migrations) {
     const copy = new Copy()
     await copy.run([first], settings)
-    await assert.rejects(copy.run([put('id', row)], omit), /left-out field pw .* values: old\. /)
+    await assert.rejects(copy.run([put('id', row)], omit), /excluded field pw .* values: old\. /)
 
     await copy.run([], { ...omit, 'iceberg.tables.column.old': 'omit' })
     assert.deepEqual((await copy.run([put('id', { ...row, n: 1 })])).rows, [{ id: 1, note: 'n', n: 1 }])
   }
 })
 
-test('a left-out column that its database drops stops the copy, since another may have its values', async () => {
+test('an excluded column that its database drops stops the copy, since another may have its values', async () => {
   const copy = new Copy()
   await copy.run([put('id', { id: 1, pw: 'x', note: 'n' })], { 'iceberg.tables.column.pw': 'omit' })
   await assert.rejects(
     copy.run([put('id', { id: 1, note: 'x' })]),
-    /no longer has the left-out field pw.*column.pw=auto/
+    /no longer has the excluded field pw.*column.pw=auto/
   )
 
   const { rows } = await copy.run([], { 'iceberg.tables.column.note': 'omit', 'iceberg.tables.column.pw': 'auto' })
   assert.deepEqual(rows, [{ id: 1 }])
 })
 
-test('a field within a text of JSON cannot be left out', async () => {
+test('a field within a text of JSON cannot be excluded', async () => {
   const copy = new Copy()
   await copy.run([put('id', { id: 1, doc: '{"a":1}' })], { 'iceberg.tables.column.doc.pw': 'omit' })
   await assert.rejects(
     copy.run([put('id', { id: 1, doc: '{"pw":"x"}' })]),
-    /doc.pw cannot be left out.*column.doc=omit/
+    /doc.pw cannot be excluded.*column.doc=omit/
   )
 
   const { rows } = await copy.run([], { 'iceberg.tables.column.doc': 'omit' })
   assert.deepEqual(rows, [{ id: 1 }])
 })
 
-test('a left-out field that moves into a struct, or that older records have under another name, stops the sink', async () => {
+test('an excluded field that moves into a struct, or that older records have under another name, stops the sink', async () => {
   const omit = { 'iceberg.tables.upsert-mode-enabled': 'false', 'iceberg.tables.column.pw': 'omit' }
   const typed = (row: ConnectObject): GivenRecord => ({ valueSchema: struct(row), value: row })
   const auth = { name: 'auth', schema: struct({ token: '', pw: '' }) }

@@ -232,10 +232,10 @@ export class TableColumns {
     return followRules(this.#heuristics.rules, this.#shapes.current)
   }
 
-  /** What a user should know of the rules that the table has not stored yet. */
+  /** Warnings about the rules that the table has not stored yet. */
   get ruleNotes(): string[] {
     const late = this.#newRulesWithColumns().filter((path) => this.options.rules?.get(path)?.kind === 'omit')
-    const notes = late.map((path) => `The field ${path} is left out from here on. Earlier rows keep their values`)
+    const notes = late.map((path) => `The field ${path} is excluded from now on. Earlier rows keep their values`)
     return [...notes, ...this.#heuristics.ruleNotes]
   }
 
@@ -325,7 +325,7 @@ export class TableColumns {
     if (!converter.wantsChange) return row
     if (this.#needsChange(source)) return undefined
 
-    // Only in Apache's way does a field wait for its first value.
+    // Only in Apache-compatible mode does a field wait for its first value.
     if (this.options.fallsBackToText) throw new DataError('The record has a value for which no column can be made')
     return row
   }
@@ -379,7 +379,7 @@ export class TableColumns {
     })
   }
 
-  /** Whether an upsert would go by another key than the table's own. In a table that a person has made, it may. */
+  /** Whether an upsert would go by another key than the table's own. In a table that a user created, it may. */
   get wantsOtherKey(): boolean {
     if (this.options.isHandMade) return false
     if (this.ownKeyIds.length === 0) return true

@@ -1,5 +1,5 @@
-// Turns one value into that of a primitive column. A cast returns undefined where it would have to round, truncate or
-// overflow. Whether the value's declared type may go into the column at all is the matter of conversions.ts.
+// Casts one value to a primitive column type. A cast returns undefined instead of rounding, truncating or overflowing.
+// conversions.ts decides whether the column accepts the value's declared type at all.
 
 import {
   type ConnectValue,
@@ -23,8 +23,8 @@ type Whole = number | bigint
 
 export interface CastOptions {
   /**
-   * Whether a person has chosen the column's type for these values. It then reads texts as Apache's sink does, such as
-   * `"01067"` for 1067 and Base64 for bytes. Otherwise it takes a text only in the usual spelling of its type.
+   * Whether a user has chosen the column's type for these values. It then parses strings as Apache's sink does, such as
+   * `"01067"` for 1067 and Base64 for bytes. Otherwise it accepts a string only in the usual spelling of its type.
    */
   readonly isChosen?: boolean
   /** Whether a setting names the type. Such a column rounds times down to microseconds. */

@@ -1,5 +1,5 @@
-// The one table that says what becomes of each declared type in each type of column. A pair that it lacks is refused.
-// Values without a schema have no declared type; casts.ts judges each of them by itself.
+// The conversion matrix from declared types to column types. A missing pair is rejected. Schemaless values have no
+// declared type, so casts.ts checks them individually.
 
 import type { Schema } from '@odradek/connect'
 import type { Type } from '../data/types.ts'

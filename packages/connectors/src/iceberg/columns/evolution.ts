@@ -1,7 +1,8 @@
-// Changes the schema of a table so that it takes records of one schema, or records without one: adds, widens, renames
-// and replaces columns. A value that contradicts its column changes nothing; rows.ts refuses it.
+// Chooses column types for a group of records with one schema, or with none. For each struct it applies the resolver's
+// diff, and then adds, widens and replaces columns. A value that contradicts its column changes nothing here; rows.ts
+// rejects it.
 //
-// Each method returns the type or column that it was given if nothing changes. New fields have the id NEW.
+// Each method returns its argument if nothing changes. New fields have the id NEW.
 
 import { ConfigError, DataError, isObject, type Schema, type SchemaAndValue } from '@odradek/connect'
 import { children, hasAnyId, isStruct, typeText } from '../data/schema.ts'
@@ -16,7 +17,7 @@ import { type ColumnOptions, childPath, mayRetype } from './options.ts'
 import { itemPart, type MemberPart, memberParts, type Part, rootPart } from './parts.ts'
 import { adviseRetype } from './remediation.ts'
 import { createResolver, type FieldResolver } from './resolver.ts'
-import { type ColumnRule, isByRule, leafType } from './rules.ts'
+import { type ColumnRule, leafType, satisfiesRule } from './rules.ts'
 import { isTemporal, leafSchema, sourceName, sourceType } from './source-types.ts'
 
 const DEPTH_MAX = 50
@@ -38,7 +39,7 @@ const TEXT_MAP: MapType = {
 export interface EvolutionOptions extends ColumnOptions {
   /** No file has a column with a higher id. */
   readonly lastColumnId: number
-  /** The columns that give way to ones of another type. */
+  /** The columns to replace with columns of another type. */
   readonly replacedIds?: ReadonlySet<number>
 }
 
@@ -50,7 +51,7 @@ interface Draft {
 }
 
 export class Evolution {
-  /** What a user should know of the changes. */
+  /** Warnings about the changes. */
   readonly notes: string[] = []
   readonly #table: TableSchema | undefined
   readonly #options: EvolutionOptions
@@ -80,10 +81,10 @@ export class Evolution {
   // ---- structs
 
   #struct(type: StructType | undefined, part: Part): StructType | undefined {
-    const isAboutRecord = (member: Part) => Number(this.#rule(member)?.kind === 'record')
+    const isMetadata = (member: Part) => Number(this.#rule(member)?.kind === 'record')
     const members = memberParts(part)
       .filter((member) => this.#rule(member)?.kind !== 'omit')
-      .sort((a, b) => isAboutRecord(a) - isAboutRecord(b))
+      .sort((a, b) => isMetadata(a) - isMetadata(b))
     let columns = [...(type?.fields ?? [])]
     const fields = members.map(({ field }) => field)
     const { changes, positions } = this.#resolver.diff(columns, fields, part)
@@ -95,7 +96,7 @@ export class Evolution {
     }
     const draft: Draft = { columns, part, isNew: type === undefined }
 
-    // With caseless names, two new members may share a column.
+    // With case-insensitive names, two new members may share a column.
     const added = new Map<string, number | undefined>()
     for (const [at, member] of members.entries()) {
       const name = this.#resolver.normalize(member.name)
@@ -127,7 +128,7 @@ export class Evolution {
     const column = this.#newColumn(draft, member, member.name)
     if (column === undefined) return undefined
 
-    // The rows that a table has already lack the new field.
+    // Existing rows lack the new field.
     const hasDefault = (member.schema?.default ?? null) !== null
     if (hasDefault && !isNew && !part.isChange && !this.#options.isNumbered && this.#options.lastColumnId > 0)
       this.notes.push(`The column ${member.path} is new. Earlier rows have null there, and not the field's default`)
@@ -143,7 +144,9 @@ export class Evolution {
     }
 
     if (name !== wantedName)
-      this.notes.push(`The field ${member.path} has the column ${name}, because readers could not use its own name`)
+      this.notes.push(
+        `The field ${member.path} is stored in the column ${name}, because its name is empty or conflicts with another name`
+      )
     const isPlaceholder = !hasContent(member) && this.#rule(member) === undefined
     const origin: Origin = {
       ...(name !== member.name && { names: [member.name] }),
@@ -180,7 +183,9 @@ export class Evolution {
     columns.push({ id: NEW, name, required: false, type: 'string', origin: { role: 'overflow' } })
 
     const where = part.path === '' ? 'The records have' : `The field ${part.path} has`
-    this.notes.push(`${where} too many names for columns. Further ones are JSON text in ${childPath(part.path, name)}`)
+    this.notes.push(
+      `${where} too many distinct keys. Additional keys are stored as JSON in ${childPath(part.path, name)}`
+    )
   }
 
   // ---- columns that exist
@@ -216,13 +221,13 @@ export class Evolution {
     const isUnstored = column.id > options.lastColumnId && options.evolves === true
     if (isUnstored && rule === undefined && this.#isTime(member) && !isTemporal(column.type)) return true
 
-    if (rule !== undefined && !isByRule(column, rule, options)) {
+    if (rule !== undefined && !satisfiesRule(column, rule, options)) {
       const isFixed = hasAnyId(column, options.fixedIds ?? [])
       const isPlaceholder = column.origin?.role === 'placeholder' && options.evolves
       if (isUnstored || isPlaceholder || (mayRetype(options, member.path) && !isFixed)) return true
       const advice = adviseRetype(column, member.path, options)
       throw new ConfigError(
-        `The column ${member.path} exists with another type than the declared one. ${advice.text}`,
+        `The column ${member.path} already exists with a type that differs from the declared one. ${advice.text}`,
         advice
       )
     }
@@ -345,7 +350,9 @@ export class Evolution {
   #newStruct(part: Part): Type | undefined {
     const isUntyped = !part.schema?.fields?.length
     if (isUntyped && part.fallsBackToText && this.#hasTooManyNames(part, memberParts(part).length)) {
-      this.notes.push(`The field ${part.path} has too many names for columns, so it is JSON text`)
+      this.notes.push(
+        `The field ${part.path} has too many distinct keys for a struct, so it is stored as a JSON string`
+      )
       return 'string'
     }
     // Iceberg has no struct without fields, and `{}` differs from null.
@@ -400,7 +407,7 @@ const isCollection = (schema: Schema | null, type: Type): boolean =>
   ((schema?.type === 'ARRAY' && type.type === 'list') || (schema?.type === 'MAP' && type.type === 'map'))
 
 /**
- * Whether the field tells the type of its column. Until then it has a placeholder, for values such as `[]` and `{}`.
+ * Whether the field determines the type of its column. Until then it has a placeholder, for values such as `[]` and `{}`.
  */
 function hasContent({ schema, samples }: Part): boolean {
   const leaf = leafSchema(schema)

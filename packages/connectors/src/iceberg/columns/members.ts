@@ -1,4 +1,5 @@
-// The parts of a value, each with its schema. A part without one may have the mark of a whole float instead.
+// Lists the members of a value with their schemas. A schemaless member may instead carry the marker of an integral
+// float.
 
 import {
   type ConnectObject,
@@ -50,7 +51,7 @@ export function hasField({ schema, value }: SchemaAndValue, path: string, parent
 
 const declaredNames = new WeakMap<object, ReadonlySet<string>>()
 
-/** The further fields of a value of an open struct. */
+/** The undeclared fields of a value of an open struct. */
 export function undeclaredMembers({ fields = [] }: Schema, object: ConnectObject): Member[] {
   const declared = declaredNames.get(fields) ?? new Set(fields.map(({ name }) => name))
   declaredNames.set(fields, declared)

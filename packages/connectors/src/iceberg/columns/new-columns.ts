@@ -23,7 +23,7 @@ export interface FirstValues {
   readonly schema: Schema | null
   /** None is null. */
   readonly samples: readonly SchemaAndValue[]
-  /** False in Apache's way, where each fraction makes a double. */
+  /** False in Apache-compatible mode, where each fraction makes a double. */
   readonly fallsBackToText: boolean
 }
 

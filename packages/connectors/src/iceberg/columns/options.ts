@@ -1,4 +1,4 @@
-// The settings and the facts of a table by which records become its columns and rows.
+// The settings and table metadata that control how records become columns and rows.
 
 import type { ConnectValue, SchemaAndValue } from '@odradek/connect'
 import type { Advise, ColumnRules } from './rules.ts'
@@ -18,7 +18,7 @@ export interface SourceRow extends SchemaAndValue {
 }
 
 export interface ColumnOptions {
-  /** Whether columns are added, widened and renamed. Otherwise fields without a column are left out. */
+  /** Whether columns are added, widened and renamed. Otherwise fields without a column are ignored. */
   readonly evolves?: boolean
   /** Whether a column name disappears when the source drops or renames the column. */
   readonly dropsColumns?: boolean
@@ -34,7 +34,7 @@ export interface ColumnOptions {
   readonly fallsBackToText?: boolean
 
   readonly rules?: ColumnRules
-  /** The paths that have any rule, also `auto`. */
+  /** The paths that have any rule, including `auto`. */
   readonly decidedPaths?: ReadonlySet<string>
   /** The former name of a field, by its path. */
   readonly formerNames?: ReadonlyMap<string, string>
@@ -44,7 +44,7 @@ export interface ColumnOptions {
 
   /** The table's property `schema.name-mapping.default`. */
   readonly nameMapping?: string | undefined
-  /** Whether a person has made the table, and so has chosen its types. */
+  /** Whether a user created the table, and so has chosen its types. */
   readonly isHandMade?: boolean
   /** The columns of the key and of the partitions, which cannot be replaced. */
   readonly fixedIds?: readonly number[]

@@ -1,4 +1,4 @@
-// One place in a group of records, such as a field, with the values that the records have there.
+// One path in a group of records, such as a field or a list's elements, with the sample values at that path.
 
 import { isChangeEvent, isObject, type Schema, type SchemaAndValue, withoutMark } from '@odradek/connect'
 import { identifyDeclared, NO_VERSION, type SourceField } from './identify.ts'

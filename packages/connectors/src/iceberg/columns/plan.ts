@@ -1,5 +1,5 @@
-// Plans the next schema of a table: one that takes a record, and the records after it as far as they fit. Looking ahead
-// gives better types, and one change of the table where each record would need its own. A bad record changes nothing.
+// Plans the schema that a table needs for a record, and for as many of the following records as fit. Looking ahead
+// gives better types and fewer schema commits. An invalid record changes nothing.
 
 import { DataError, describeKind } from '@odradek/connect'
 import { highestFieldId } from '../data/schema.ts'
@@ -30,7 +30,7 @@ export function planSchema(
     return rows.filter((row) => converter && orUndefined(() => converter.convert(row)))
   }
 
-  // The second round leaves out the rows that have turned out to be bad.
+  // The second round skips the rows that proved invalid.
   let rows = [first, ...later]
   for (let round = 0; round < 2 && rows.length > 1; round++) {
     const plan = orUndefined(() => mergeRows(table, rows, options))
@@ -50,7 +50,7 @@ function beforeTypedMisfit(rows: readonly SourceRow[], fitting: ReadonlySet<Sour
   return rows.slice(0, end < 0 ? undefined : end).filter((row) => fitting.has(row))
 }
 
-/** The least change for one row, and the options with which it has succeeded. */
+/** The minimal change for one row, and the options with which it has succeeded. */
 function planFirst(table: TableSchema | undefined, row: SourceRow, given: EvolutionOptions) {
   const replacedIds = new Set<number>()
   const options = { ...given, replacedIds }

@@ -1,5 +1,5 @@
-// Makes the value of a row from a record: without the fields that are left out, with the fields that only its key has,
-// and with its time, key, place and headers where the table has columns for them.
+// Prepares a record's value for conversion: removes excluded fields, and adds key-only fields and the requested
+// metadata columns (timestamp, key, topic, partition, offset and headers).
 
 import {
   ConfigError,
@@ -51,7 +51,7 @@ function toHeader({ name, schema, value }: ConnectHeader): ConnectValue {
   return { key: name, value: isRaw ? value : Buffer.from(textOrJson(value, schema)) }
 }
 
-/** A left-out field within another one. `prefix` is the path of its parent, with the dot. */
+/** An excluded field within another one. `prefix` is the path of its parent, with the dot. */
 interface NestedOmit {
   readonly prefix: string
   readonly name: string
@@ -109,7 +109,7 @@ export class RowMaker {
     for (const [at, { schema, read }] of this.#recordFields.entries()) {
       const name = this.#recordNames[at]
       if (this.#hasField(given, name))
-        throw new DataError(`Field ${name} has the name of a column for the record itself`)
+        throw new DataError(`Field ${name} has the same name as a record metadata column`)
       added.push({ name, schema, value: read(record) })
     }
     if (added.length === 0 && this.#omitted.size === 0) return given
@@ -149,19 +149,19 @@ export class RowMaker {
     return schema
   }
 
-  /** Throws for a text of JSON, such as that of a jsonb column, which has a left-out field. */
+  /** Throws for a JSON string, such as that of a jsonb column, which has an excluded field. */
   #checkText(text: string, path: string): void {
     const isInText = (inner: string): boolean => text.includes(JSON.stringify(inner.slice(inner.lastIndexOf('.') + 1)))
     const inner = this.#omitted.values().find((each) => each.startsWith(`${path}.`) && isInText(each))
     if (inner === undefined || !/^\s*[[{]/.test(text)) return
 
-    const wayOn = this.#advise([COLUMN_SETTING + path, 'omit'])
+    const advice = this.#advise([COLUMN_SETTING + path, 'omit'])
     throw new ConfigError(
-      `The field ${inner} cannot be left out, because ${path} is a text. To leave out all of it, ${wayOn}`
+      `The field ${inner} cannot be excluded, because ${path} is a JSON string. To exclude the entire string, ${advice}`
     )
   }
 
-  /** `isItem` tells that the value is within the map at `path`, and is not that map. */
+  /** `isItem` means that the value is within the map at `path`, and is not that map. */
   #withoutOmitted(value: ConnectValue, schema: Schema | null, path: string, isItem = false): ConnectValue {
     if (!this.#omittedParents.has(path)) return value
     const item = (each: ConnectValue) => this.#withoutOmitted(each, schema?.values ?? null, path, true)
@@ -190,7 +190,7 @@ export class RowMaker {
     return isDeclared || (path !== '' && Object.keys(value).every((name) => /^\d+$/.test(name)))
   }
 
-  /** A left-out field may have moved deeper, as into a union or under an id. Only the user knows. */
+  /** An excluded field may have moved deeper, as into a union or under an id. Only the user knows. */
   #checkNamesakes(value: ConnectValue, schema: Schema | null, path: string, isItem = false): void {
     const checkItem = (item: ConnectValue) => this.#checkNamesakes(item, schema?.values ?? null, path, true)
     if (Array.isArray(value)) value.forEach(checkItem)
@@ -214,8 +214,8 @@ export class RowMaker {
     const parent = prefix.slice(0, -1)
     const asMap = this.#maps.has(parent) ? '' : `. If the names in ${parent} are ids, ${rule(parent, 'map')}`
     return new ConfigError(
-      `The field ${path} has the name of the left-out ${prefix}${name}. ` +
-        `To leave it out too, ${rule(path, 'omit')}. To keep it, ${rule(path, NO_RULE)}${asMap}`
+      `The field ${path} has the name of the excluded ${prefix}${name}. ` +
+        `To exclude it too, ${rule(path, 'omit')}. To keep it, ${rule(path, NO_RULE)}${asMap}`
     )
   }
 }

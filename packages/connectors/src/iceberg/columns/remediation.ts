@@ -1,4 +1,4 @@
-// The error for a value that its column cannot hold, and the advice on how to go on without a loss.
+// Errors for values that do not fit their columns, with advice on how to resume without data loss.
 
 import { hasReason, type ReasonOptions } from '@odradek/base'
 import {
@@ -107,7 +107,7 @@ export function describeSecondValue(
 export function describeMovedKey(former: string, name: string): ConfigError {
   return new ConfigError(
     `The key column ${former} is renamed to ${name}, and another column has its name. If the source sends all rows again ` +
-      'after a truncate, go on without the renames. Otherwise write a new table from a new snapshot in a new topic',
+      'after a truncate, resume without the rename settings. Otherwise write a new table from a new snapshot in a new topic',
     newTableReason()
   )
 }
@@ -141,7 +141,7 @@ function adviseOnValue(
     return { text: `To keep it as JSON, ${advise(retype, declare('json'))}` }
   // For a list or a map, `string` would be the type of its items.
   const textType = typeof column.type === 'string' ? 'string' : 'json'
-  if (rules?.has(path)) return { text: `To keep it in a new column of text, ${advise(retype, declare(textType))}` }
+  if (rules?.has(path)) return { text: `To keep it in a new string column, ${advise(retype, declare(textType))}` }
   if (mayRetype(options, path)) return undefined
 
   const isLongFraction = type === 'double' && value instanceof WrittenNumber && value.isFloat && value.toNumber() !== 0

@@ -1,5 +1,5 @@
-// Turns records into rows of one schema of a table. A value that does not fit its column throws a DataError with the
-// field's path. What has no column is left out, and `wantsChange` then says so.
+// Converts records to rows of one table schema. A value that does not fit its column throws a DataError with the
+// field's path. A field without a column is skipped, and sets `wantsChange`.
 
 import {
   type ConnectObject,
@@ -24,7 +24,7 @@ import { chosenBranch, entriesOf, isBlank, type Member, membersOf, undeclaredMem
 import { type ColumnOptions, childPath } from './options.ts'
 import { combineMisfits, describeMisfit, describeSecondValue, Misfit } from './remediation.ts'
 import { createResolver, type FieldResolver } from './resolver.ts'
-import { isByRule } from './rules.ts'
+import { satisfiesRule } from './rules.ts'
 import { leafSchema, sourceName, sourceType } from './source-types.ts'
 import { toJson } from './text.ts'
 
@@ -110,13 +110,13 @@ export class RowConverter {
     const convert = this.#keyConverters.get(keyIds.join()) ?? this.#struct(this.#schema, '', keyIds)
     this.#keyConverters.set(keyIds.join(), convert)
 
-    // The versions of keys are those of another subject.
+    // Key schemas are versioned under a different subject.
     this.#version = NO_VERSION
     let row = convert(value, schema)
     if (row === undefined && keyIds.length === 1) {
       checkTextKey(value)
       const [name] = fieldNames(requireColumn(this.#schema, keyIds[0]).field)
-      // A key's converter is another than that of the values, so its text may stand for any type.
+      // Keys have their own converter, so a string key may represent any type.
       const isText = schema === null || sourceName(schema) === 'string'
       row = convert({ [name]: value }, isText ? null : { type: 'STRUCT', fields: [{ name, schema }] })
     }
@@ -184,7 +184,7 @@ export class RowConverter {
     }
   }
 
-  /** The fields without a column go into the one for further fields, if the struct has it. */
+  /** The fields without a column go into the overflow column, if the struct has it. */
   #setOthers(row: Value[], others: readonly Member[], { path, overflow }: { path: string; overflow: number }): void {
     const { rules, fallsBackToText, evolves } = this.#options
     if (overflow >= 0)
@@ -275,7 +275,7 @@ export class RowConverter {
       return null
     }
 
-    const breaksRule = rule !== undefined && !isByRule(column, rule, this.#options)
+    const breaksRule = rule !== undefined && !satisfiesRule(column, rule, this.#options)
     if (breaksRule && place.keyIds === undefined) return wantChange
     if (rule?.kind === 'json' || column.origin?.role === 'json') return (value, schema) => toJson({ schema, value })
 
@@ -289,7 +289,7 @@ export class RowConverter {
     }
   }
 
-  /** Asks the table of conversions, once for each schema in a row of records. */
+  /** Consults the conversion matrix once for each run of records with the same schema. */
   #byDeclaredType(type: Type, place: Place): Convert {
     const { origin } = place.column
     const rule = origin?.isRetired ? undefined : this.#options.rules?.get(place.path)
@@ -316,7 +316,7 @@ export class RowConverter {
       return isFirstSource || isDeclared ? lenient : strict
     }
 
-    /** A union that was a plain field. In a column of text, the number 5 could not be told from the string "5". */
+    /** A union that was a plain field. In a column of text, the number 5 would be indistinguishable from the string "5". */
     const convertBranch: Convert = (union, schema) => {
       const branch = chosenBranch(schema as Schema, union)
       const becomesText = type === 'string' && typeof branch.value !== 'string' && !isChosen

@@ -1,5 +1,4 @@
-// What a user says about columns. A rule names a field by its path: the names of the fields from the record down, with
-// dots between them. Lists and maps on the way have no name.
+// Parses a user's column rules. A rule refers to a field by its dotted path, in which lists and maps add no segment.
 
 import type { ReasonOptions } from '@odradek/base'
 import { ConfigError, type Settings } from '@odradek/connect'
@@ -55,7 +54,7 @@ function parseRule(text: string): ColumnRule | undefined {
   return isFixed || TYPES.includes(text) ? { kind: 'type', type } : undefined
 }
 
-/** The rule by which a column has read its field. A column of timestamps has a unit also if no rule names one. */
+/** The rule by which a column has read its field. A column of timestamps has a unit even if no rule names one. */
 export function effectiveRule(text: string | undefined, type: Type | undefined): string | undefined {
   const hasPlainUnit = (type === 'timestamp' || type === 'timestamptz') && text !== 'omit' && !text?.includes(':')
   return hasPlainUnit ? `${type}:${formatUnits([PLAIN_UNIT])}` : text
@@ -72,8 +71,8 @@ export function withAllUnits(text: string, earlierTexts: readonly string[]): str
 
 function refuseRule(path: string, text: string): never {
   throw new ConfigError(
-    `${text} is no type for the field ${path}. The types are ${TYPES.join(', ')}, decimal(PRECISION,SCALE) with up to ` +
-      `${PRECISION_MAX} digits, json, map and struct. A time takes the unit of its numbers, as in timestamptz:s`
+    `${text} is not a valid type for the field ${path}. The types are ${TYPES.join(', ')}, decimal(PRECISION,SCALE) with up to ` +
+      `${PRECISION_MAX} digits, json, map and struct. A time type accepts a unit, as in timestamptz:s`
   )
 }
 
@@ -94,9 +93,9 @@ export const RETYPE_SETTING = 'iceberg.tables.retype.'
 export const REKEY_SETTING = 'iceberg.tables.rekey-enabled'
 
 /**
- * Whether a column is as the rule asks. In a table that a person has made, any column of text may be meant for JSON.
+ * Whether a column is as the rule asks. In a table that a user created, any column of text may be meant for JSON.
  */
-export function isByRule({ type, origin }: NestedField, rule: ColumnRule, { isHandMade = false }): boolean {
+export function satisfiesRule({ type, origin }: NestedField, rule: ColumnRule, { isHandMade = false }): boolean {
   if (rule.kind === 'omit' || rule.kind === 'record') return true
   if (rule.kind === 'json') return type === 'string' && (isHandMade || origin?.role === 'json')
   if (rule.kind === 'map') return typeof type !== 'string' && type.type === 'map'

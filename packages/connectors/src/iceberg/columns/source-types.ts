@@ -1,5 +1,5 @@
-// What a field's schema declares its values to be. Debezium and Avro wrap dates, times and decimals in numbers, texts
-// and structs, whose meaning is only in the schema's name.
+// The logical type that a field's schema declares. Debezium and Avro encode dates, times and decimals as numbers,
+// strings and structs, and only the schema's name identifies them.
 
 import { DATE, DECIMAL, type Schema, type SchemaType, TIME, TIMESTAMP } from '@odradek/connect'
 import { UNION as AVRO_UNION } from '../../converters/avro-types.ts'

@@ -1,4 +1,4 @@
-// Writes values of every type as text, for columns of the type string: by their meaning, and with all their digits.
+// Formats any value for a string column, by its logical type and without losing digits.
 
 import { isUtf8 } from 'node:buffer'
 import {
@@ -86,7 +86,7 @@ export function toJson({ schema, value: given }: SchemaAndValue, depth = 0): str
   const type = declaredType(schema)
   if (value instanceof Uint8Array && type !== 'uuid') return `"${Buffer.from(value).toString('base64')}"`
   const text = toText(value, schema)
-  if (text === undefined) throw new DataError(`A value is no valid ${type ?? 'time'}`)
+  if (text === undefined) throw new DataError(`A value is not a valid ${type ?? 'time'}`)
 
   const isFiniteNumber = value instanceof Decimal || typeof value === 'bigint' || Number.isFinite(value)
   const isBare = typeof value === 'boolean' || (isFiniteNumber && !isTemporal(type))

@@ -1,5 +1,5 @@
-// The units that a rule declares for the numbers of a time, as in `timestamptz:s`. A field whose producer has changed its
-// unit has several, as in `timestamptz:s,ms`, and the size of each number tells which one it counts.
+// The units that a rule declares for numeric times, as in `timestamptz:s`. With several units, as in
+// `timestamptz:s,ms`, the magnitude of each number selects one.
 
 import type { Decimal } from '@odradek/connect'
 import { UNIT_NANOS, type Unit } from './source-types.ts'

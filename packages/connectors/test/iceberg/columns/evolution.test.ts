@@ -113,7 +113,7 @@ test('with several units the size of a number tells its unit, unless two of them
 
   assert.throws(() => write(table, `{"at":${Date.UTC(1975, 0)}}`), /does not fit/)
   assert.throws(() => write(table, '{"at":1700000000123456}'), /If it counts microseconds, .*timestamptz:s,ms,us$/)
-  assert.throws(() => parseRules({ at: 'time:s,ms' }), /is no type for the field at/)
+  assert.throws(() => parseRules({ at: 'time:s,ms' }), /is not a valid type for the field at/)
 })
 
 test('the advice for a number in another unit keeps the milliseconds that the column has read', () => {
@@ -441,14 +441,17 @@ test('rules declare types with units, and keep subtrees as JSON or maps', () => 
     () => write(table, '{"fine":1723543200}'),
     /If it counts seconds, set iceberg.tables.column.fine=timestamptz:s,ms$/
   )
-  assert.throws(() => parseRules({ at: 'datetime' }), /datetime is no type for the field at/)
+  assert.throws(() => parseRules({ at: 'datetime' }), /datetime is not a valid type for the field at/)
 })
 
 test('a declared type does not change a column that exists, unless it may be retyped', () => {
   const table = new MemoryTable()
   write(table, '{"at":"2024-01-02"}')
   table.options = { ...COMMAND, rules: parseRules({ at: 'date' }) }
-  assert.throws(() => write(table, '{"at":"2024-01-02"}'), /exists with another type .* iceberg.tables.retype.at=true/)
+  assert.throws(
+    () => write(table, '{"at":"2024-01-02"}'),
+    /already exists with a type .* iceberg.tables.retype.at=true/
+  )
 
   table.options = { ...table.options, retypes: new Set(['at']) }
   assert.deepEqual(

@@ -1,5 +1,4 @@
-// Carries the rules of a renamed field to its new name. Otherwise a field that was left out would be written from then
-// on.
+// Copies the rules of a renamed field to its new name, so that an excluded field stays excluded.
 
 import type { Field, Schema, Settings } from '@odradek/connect'
 import type { NumberSpan } from '../../data/types.ts'
@@ -29,7 +28,7 @@ interface Place {
 const isWithin = (path: string, parent: string): boolean => path === parent || path.startsWith(`${parent}.`)
 
 export class CarriedRules {
-  /** By path, the oldest first. `auto` stays among them, so that a rule that was taken back is not carried again. */
+  /** By path, the oldest first. `auto` stays among them, so that a rule that was removed is not carried again. */
   readonly rules: Record<string, string>
   readonly notes: string[] = []
   /** Counts the changes of `rules` and `fields`. */
@@ -61,7 +60,7 @@ export class CarriedRules {
     return this.changes > changesBefore
   }
 
-  /** Goes only where rules lead, so it ends in a recursive type too. */
+  /** Visits only paths with rules, so it terminates for recursive types. */
   #visit(place: Place): void {
     const { struct, parent } = place
     if (struct.values) this.#visit({ ...place, struct: struct.values })

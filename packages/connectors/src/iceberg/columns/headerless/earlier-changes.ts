@@ -1,5 +1,5 @@
-// A source repeats its last records after a crash, also those from before a rename in its database. A later column may
-// have the former name too, so only the time of a change tells which column a name means.
+// After a crash, a source may redeliver records from before a column rename. A newer column may have reused the name,
+// so only the change's timestamp identifies the column.
 
 import { copyFloatMarks, isObject, objectFromEntries, type Schema } from '@odradek/connect'
 import type { NestedField, Origin, TableSchema } from '../../data/types.ts'
@@ -18,7 +18,7 @@ export function withEndedName(column: NestedField, untilMs: number): Origin {
 
 /**
  * The column that a record means by a name. A database's former name counts only for a change from before the rename.
- * Other producers may take turns, so theirs counts unless another column has it. A tombstone has no row that would show
+ * Other producers may alternate, so theirs counts unless another column has it. A tombstone has no row that would show
  * such a column, so for it the former name must be an alias or share a number in Protobuf.
  */
 export function findColumnAt(

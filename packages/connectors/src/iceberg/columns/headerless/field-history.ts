@@ -1,5 +1,5 @@
-// What a column remembers of the names and numbers of its field, with the versions of the schema that have had them. A
-// name or a number may later be given to another field, while producers of the older versions still write.
+// The history of a field's names and Protobuf numbers, by schema version. A name or number may be reassigned while
+// producers of older versions are still writing.
 
 import type { Field, Schema } from '@odradek/connect'
 import type { NestedField, NumberSpan, Origin } from '../../data/types.ts'
@@ -55,7 +55,7 @@ export function renamedIn({ origin }: NestedField, name: string): number | undef
   return origin?.renamedIn && Object.hasOwn(origin.renamedIn, name) ? origin.renamedIn[name] : undefined
 }
 
-/** When the column's field has given up the name, as seen from a version. Undefined unless an alias has told of it. */
+/** When the column's field has given up the name, as seen from a version. Undefined unless an alias declares it. */
 export function findRename(
   column: NestedField,
   name: string,
@@ -70,15 +70,18 @@ export function findRename(
 /** Takes the aliases as former names, so that the records of older versions find the column. */
 export function withAliases(column: NestedField, { aliases = [] }: Field, version: number): NestedField {
   const names = fieldNames(column)
-  const isNews = (alias: string): boolean => {
+  const isUnrecorded = (alias: string): boolean => {
     const known = renamedIn(column, alias)
     return known === undefined || (version !== NO_VERSION && (known === NO_VERSION || version < known))
   }
-  const news = aliases.filter((alias) => alias !== names[0] && isNews(alias))
-  if (news.length === 0) return column
+  const unrecorded = aliases.filter((alias) => alias !== names[0] && isUnrecorded(alias))
+  if (unrecorded.length === 0) return column
 
-  const versions = { ...column.origin?.renamedIn, ...Object.fromEntries(news.map((alias) => [alias, version])) }
-  return { ...column, origin: { ...column.origin, names: [...new Set([...names, ...news])], renamedIn: versions } }
+  const versions = { ...column.origin?.renamedIn, ...Object.fromEntries(unrecorded.map((alias) => [alias, version])) }
+  return {
+    ...column,
+    origin: { ...column.origin, names: [...new Set([...names, ...unrecorded])], renamedIn: versions }
+  }
 }
 
 // ---- both
@@ -92,7 +95,7 @@ export function withNewName(column: NestedField, name: string): Origin {
   return { ...column.origin, names, renamedIn: Object.fromEntries(others) }
 }
 
-/** Whether a record with this field is newer than all that have given the column a name. Undefined if nothing tells. */
+/** Whether a record with this field is newer than all that have given the column a name. Undefined if unknown. */
 export function isNewestName(
   column: NestedField,
   { name, number, version }: { name: string; number: string | undefined; version: number }

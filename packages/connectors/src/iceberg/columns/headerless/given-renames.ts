@@ -31,7 +31,7 @@ export function findDueRenames(
     columns.findIndex((column) => takesField(column) && fieldNames(column)[0] === name)
   const due = new Map<string, number>()
 
-  // A renamed column keeps its place, and a new one comes last. So a name after the former one is a column that was
+  // A renamed column keeps its position, and a new one comes last. So a name after the former one is a column that was
   // added beside it, unless a third column has taken the former name.
   const isRenamed = ([name, former]: [string, string]): boolean => {
     const isBeforeFormer = !rowNames.includes(former) || rowNames.indexOf(name) < rowNames.indexOf(former)

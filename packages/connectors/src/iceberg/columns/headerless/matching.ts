@@ -1,5 +1,4 @@
-// Decides which column of a struct takes a field of a record: by its name, its number in Protobuf, or its aliases in
-// Avro.
+// Matches declared fields to columns by name, Protobuf field number or Avro alias.
 
 import { DataError, type Field, type Schema } from '@odradek/connect'
 import { UNION as ONEOF } from '../../../converters/protobuf-schema.ts'
@@ -11,7 +10,7 @@ import type { DeclaredStruct } from '../parts.ts'
 import { adviseSettings, RENAME_SETTING } from '../rules.ts'
 import { findRename, isWithinSpan, renamedIn } from './field-history.ts'
 
-/** The field of a oneof is named after it and after its place among the oneofs, as in `payment_0`. */
+/** The field of a oneof is named after it and after its position among the oneofs, as in `payment_0`. */
 export const isOneof = ({ name }: Schema): boolean => name?.startsWith(ONEOF) === true
 const withoutPlace = (name: string): string => name.replace(/_\d+$/, '')
 
@@ -32,7 +31,7 @@ export class ColumnMatcher extends NameIndex {
     return names.some((each) => this.normalize(each) === this.normalize(name))
   }
 
-  /** The position of the column for each field that the struct declares. The surer evidence chooses first. */
+  /** The position of the column for each field that the struct declares. Stronger evidence takes precedence. */
   match(columns: readonly NestedField[], struct: DeclaredStruct): (number | undefined)[] {
     const { fields = [] } = struct.schema
     const names = this.#names(columns)
@@ -156,7 +155,7 @@ export class ColumnMatcher extends NameIndex {
     return { beforeRename, ofPresentName, ofAnyName }
   }
 
-  /** Where versions do not tell, a setting can. */
+  /** A setting decides where the versions are unordered. */
   #isRenamedLater(column: NestedField, name: string, struct: DeclaredStruct): boolean {
     const rename = findRename(column, name, struct.version)
     return (
@@ -169,7 +168,7 @@ export class ColumnMatcher extends NameIndex {
   }
 
   /**
-   * Throws for a name that two fields have had, in a record that has only one of them and no version that tells which.
+   * Throws for a name that two fields have had, in a record that has only one of them and no version that identifies it.
    */
   #refuseAmbiguous(
     columns: readonly NestedField[],
@@ -188,7 +187,7 @@ export class ColumnMatcher extends NameIndex {
       const [path, newName] = [childPath(struct.path, name), fieldNames(other)[0]]
       const rename = (to: string): string => advise([RENAME_SETTING + path, to])
       throw new DataError(
-        `Field ${path} may be the field that is ${newName} now, or the new field of its name, and the version of its schema does not tell. For the first, ${rename(newName)}; for the second, ${rename(name)}`
+        `Field ${path} may be the field that is ${newName} now, or the new field of its name, and its schema version does not identify which. For the first, ${rename(newName)}; for the second, ${rename(name)}`
       )
     }
   }
@@ -199,7 +198,7 @@ interface Names {
   present(name: string): number | undefined
   /** Also by former names. */
   all(name: string): readonly number[]
-  /** Also by the name for another place among the oneofs. */
+  /** Also by the name for another position among the oneofs. */
   oneofs(name: string): readonly number[]
 }
 

@@ -1,10 +1,10 @@
-// Keeps the values of a left-out field out of the table when the field gets another path that nothing links to the
-// first, as by a move into a oneof or a rename in a database.
+// Stops the sink if an excluded field may have reappeared under an unrelated path, for example after a move into a
+// oneof or a database rename.
 //
-// A table remembers the most left-out fields that one record has declared. A record that lacks one brings no new column
-// until its user has decided. Producers of several versions may take turns, so for them only the number of such fields
-// counts, which a rename keeps. For a database the names count, and each loss needs a decision. Plain JSON declares
-// nothing.
+// The table stores the largest set of excluded fields that one record has declared. A record that lacks one of them
+// cannot add a column until the user decides. Producers of several versions may alternate, so for them only the size of
+// that set matters, which a rename preserves. For a database, each missing name needs a decision. Plain JSON declares
+// no fields.
 
 import { ConfigError, type Field, type Schema, type Settings } from '@odradek/connect'
 import { TAG } from '../../../converters/protobuf-schema.ts'
@@ -20,9 +20,9 @@ const NAMED_MAX = 10
 interface Change {
   readonly before: StructType | undefined
   readonly after: StructType
-  /** Of a new table. They cannot be left out. */
+  /** Of a new table. They cannot be excluded. */
   readonly keyPaths: readonly string[]
-  /** Whether the records must have a left-out field even if no earlier one had. */
+  /** Whether the records must have an excluded field even if no earlier one had. */
   readonly expectsOne: boolean
 }
 
@@ -66,7 +66,7 @@ export class OmittedFields {
     if (isLacking && row.isChange) this.needsPlan = true
   }
 
-  /** Throws if a new column for these rows may get the values of a left-out field. */
+  /** Throws if a new column for these rows may get the values of an excluded field. */
   checkNewColumns(rows: readonly SourceRow[], { before, after, keyPaths, expectsOne }: Change): void {
     const paths = this.#paths()
     const isUnmet = expectsOne && !rows.some((row) => paths.some((path) => has(row, path) || isKeyOfMap(row, path)))
@@ -122,7 +122,7 @@ export class OmittedFields {
   #refuseDropped(gone: readonly string[]): Error {
     const consent = this.#advise(...gone.map((path) => [COLUMN_SETTING + path, NO_RULE] as const))
     return new ConfigError(
-      `The source no longer has the left-out field ${gone.join(', ')}. If another column has its values, leave that one out. Then take away the setting that leaves ${gone.join(', ')} out, and ${consent}`
+      `The source no longer has the excluded field ${gone.join(', ')}. If another column has its values, exclude that column. Then remove the setting that excludes ${gone.join(', ')}, and ${consent}`
     )
   }
 
@@ -135,13 +135,13 @@ export class OmittedFields {
     const named = suspects.slice(0, NAMED_MAX).join(', ') + (suspects.length > NAMED_MAX ? ' and more' : '')
 
     return new ConfigError(
-      `The left-out field ${gone.join(', ')} may have another name in some records. These new columns may have its values: ${named}. ` +
+      `The excluded field ${gone.join(', ')} may have another name in some records. These new columns may have its values: ${named}. ` +
         `Leave out each that has them; for ${likeliest.join(' and ')}, ${omitting}. If none has them, ${consent}`
     )
   }
 }
 
-/** The row of a database has all its columns, also without a schema. */
+/** The row of a database has all its columns, even without a schema. */
 const isDeclared = ({ schema, isChange }: SourceRow): boolean => schema?.fields !== undefined || isChange === true
 
 const has = (row: SourceRow, path: string): boolean => declaresField(row, path) || hasField(row, path)
@@ -150,7 +150,7 @@ const has = (row: SourceRow, path: string): boolean => declaresField(row, path) 
 const isKeyOfMap = ({ schema }: SourceRow, path: string): boolean =>
   path.includes('.') && findField(schema, path.slice(0, path.lastIndexOf('.')))?.schema.type === 'MAP'
 
-/** PostgreSQL puts a new column last. One that stands before others was renamed, and they may have been made anew. */
+/** PostgreSQL puts a new column last. One that stands before others was renamed, and they may have been recreated. */
 function columnsAfter({ schema, value, isChange }: SourceRow, name: string, among: readonly string[]): string[] {
   const names = schema?.fields?.map((field) => field.name) ?? Object.keys(Object(value))
   const later = isChange && names.includes(name) ? names.slice(names.indexOf(name)) : []
@@ -161,7 +161,7 @@ function declaresField({ schema, value }: SourceRow, path: string): boolean {
   return schema?.fields === undefined ? Object.hasOwn(Object(value), path) : findField(schema, path) !== undefined
 }
 
-/** Whether a record has a row's field beside the left-out ones. Its name alone may have been passed on by one of them. */
+/** Whether a record has a row's field beside the excluded ones. Its name alone may have been passed on by one of them. */
 function hasSameField(
   whole: SourceRow,
   { row, path, omitted }: { row: SourceRow; path: string; omitted: readonly string[] }
