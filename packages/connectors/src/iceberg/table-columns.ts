@@ -213,7 +213,7 @@ export class TableColumns {
   /** A key or a deleted row under the table's current field names. */
   project<T extends SourceRow>(record: SinkRecord, given: T): T {
     const shape = this.readShape(record)
-    return shape === undefined ? given : this.#shapes.project(shape, given, 'key')
+    return shape === undefined ? given : { ...this.#shapes.project(shape, given, 'key'), isNumbered: true }
   }
 
   /** The fields of the record's key, under the table's current field names. */
@@ -249,8 +249,9 @@ export class TableColumns {
     return this.#stored.keyIds !== undefined
   }
 
-  get converter(): RowConverter {
-    return this.#findConverter(false)
+  /** Converts keys, without rename heuristics if they come from `project` or `makeRow` with column numbers. */
+  get converter(): { convertKey(key: SourceRow, keyIds: readonly number[]): Row } {
+    return { convertKey: (key, keyIds) => this.#findConverter(key.isNumbered === true).convertKey(key, keyIds) }
   }
 
   #findConverter(isNumbered: boolean): RowConverter {
@@ -289,7 +290,7 @@ export class TableColumns {
       this.#reloadRules()
     }
 
-    const before = given.before && shapes.project(shape, given.before, 'key')
+    const before = given.before && { ...shapes.project(shape, given.before, 'key'), isNumbered: true }
     return { ...shapes.project(shape, given, 'row'), before, isNumbered: true }
   }
 

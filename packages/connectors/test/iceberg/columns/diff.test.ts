@@ -6,6 +6,7 @@ import { TAG } from '../../../src/converters/protobuf-schema.ts'
 import { apply } from '../../../src/iceberg/columns/apply.ts'
 import { identify } from '../../../src/iceberg/columns/identify.ts'
 import { bindColumns, diff } from '../../../src/iceberg/columns/numbered/diff.ts'
+import { planGeneration } from '../../../src/iceberg/columns/numbered/generation.ts'
 import type { ColumnOptions, SourceRow } from '../../../src/iceberg/columns/options.ts'
 import { rootPart } from '../../../src/iceberg/columns/parts.ts'
 import { createResolver } from '../../../src/iceberg/columns/resolver.ts'
@@ -82,3 +83,36 @@ for (const [evidence, row, options] of HEADERLESS) {
     assert.equal(evolve(true), 'a:1 b:2 own:3')
   })
 }
+
+test("a new generation keeps a user's column, partition columns and the representation of an unchanged type", () => {
+  const fields: NestedField[] = [
+    { ...column(1, 'micros'), type: 'long', origin: { source: 'timestamp in microseconds' } },
+    { ...column(2, 'at'), type: 'timestamptz' },
+    column(3, 'region'),
+    column(4, 'own'),
+    { ...column(5, 'stale'), origin: { source: 'string' } }
+  ]
+  const micros: Field = { name: 'micros', schema: { type: 'INT64', name: 'io.debezium.time.MicroTimestamp' } }
+  const row: SourceRow = {
+    schema: { type: 'STRUCT', fields: [micros], isOpen: true },
+    value: { micros: 1, at: '2024-01-02T03:04:05Z', region: 'eu' }
+  }
+  const { schema } = planGeneration({ type: 'struct', 'schema-id': 0, fields }, [row], {
+    evolves: true,
+    isNumbered: true,
+    dropsColumns: true,
+    hasLogicalTypes: true,
+    lastColumnId: 5,
+    fixedIds: [2, 3],
+    timeIds: [2],
+    partitionNames: new Map([
+      ['at_day', 2],
+      ['region', 3]
+    ])
+  })
+  assert.equal(format(schema.fields), 'micros:6 at:7 region:8 own:9')
+  assert.deepEqual(
+    schema.fields.map(({ type }) => type),
+    ['long', 'timestamptz', 'string', 'string']
+  )
+})

@@ -261,3 +261,12 @@ test('one error lists every retyped column, even one that is null, and its advic
   )
   assert.partialDeepStrictEqual(migrate(advised), { a: 'x', b: 'y', c: 'z' })
 })
+
+test("a new field with the key's former name is not part of the key, even if it has no column", () => {
+  const settings = { 'iceberg.tables.default-id-columns': 'id', 'iceberg.tables.evolve-schema-enabled': 'false' }
+  const target = new Target(settings, { hasSchemas: false })
+  target.write({ id: [1, 1] })
+  const record = target.write({ uid: [1, 2], id: [2, 9] }, { version: 2 })
+  const deleted = target.columns.project(record, { schema: null, value: record.value })
+  assert.deepEqual(target.columns.converter.convertKey(deleted, [1]), [2])
+})
