@@ -173,14 +173,14 @@ scenario(
   3
 )
 
-scenario('settings that no file names stay and are listed, and null resets one', async (scene) => {
+scenario('settings that no file declares stay and are listed, and null resets one', async (scene) => {
   const { apply, refuse, configure, configsOf } = scene
   await apply(ORDERS)
   await configure('orders', { 'segment.ms': 60_000, 'retention.ms': 1000 })
 
   const output = await apply(topic('orders', 'config: { retention.ms: null }'))
   assert.match(output, /retention.ms: 1000 \(1 second\) -> default 604800000 \(7 days\)/)
-  assert.match(output, /topic orders: keeps segment.ms=60000, which no file names/)
+  assert.match(output, /topic orders: keeps segment.ms=60000, which no file declares/)
   assert.deepEqual(await configsOf('orders'), { 'segment.ms': '60000' })
 
   await scene.cluster.admin.createTopics([{ name: 'restored', configs: { 'retention.ms': restoreMark(7) } }])
@@ -337,7 +337,7 @@ scenario('a plan names a level that stays, and a connector that begins anew', as
   await services.call('registry', 'PUT /config/item', { compatibility: 'NONE' })
   const item = subject('item', { schemaType: 'AVRO', schema: '"int"' })
   const output = await apply(item + connector('old', { class: 'idle' }), services.flags)
-  assert.match(output, /subject item: keeps compatibilityLevel=NONE, which no file names/)
+  assert.match(output, /subject item: keeps compatibilityLevel=NONE, which no file declares/)
 
   const renamed = connector('old deleted', { class: 'idle' }) + connector('new', { class: 'idle' })
   assert.match(await apply(renamed, `${services.flags} --allow-delete`), /connector new: begins anew, .* of old/)

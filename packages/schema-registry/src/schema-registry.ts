@@ -139,6 +139,11 @@ export class SchemaRegistry {
     )
   }
 
+  /** Deletes the subject's own configuration, so that it inherits the registry's compatibility level. */
+  async deleteConfig(subject: string, options?: RequestOptions): Promise<void> {
+    await this.#connection.request('DELETE', `/config/${encodeURIComponent(subject)}`, undefined, options)
+  }
+
   /** The id of the Kafka cluster that stores the schemas; undefined for a registry that does not report it. */
   async clusterId(options?: RequestOptions): Promise<string | undefined> {
     const found = await this.#connection.request('GET', '/v1/metadata/id', undefined, options).catch((error) => {

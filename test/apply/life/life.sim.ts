@@ -28,6 +28,7 @@ sweepSeeds('a cluster follows its file', { seeds: 8, simulation }, async (sim, s
   const services = seed % 3 === 0 ? await sim.complete(Services.start(sim)) : undefined
 
   const life = new Life(cluster, random, services)
+  life.file.isComplete = seed % 2 === 0
   life.state['brokers log.retention.hours'] = hours
   await sim.complete(live(life))
 })
@@ -40,6 +41,7 @@ async function live(life: Life): Promise<void> {
   await life.settle(state)
 
   writeFirstFile(life)
+  const firstCommit = structuredClone(life.file)
   await life.apply()
   await produce(life)
 
@@ -50,7 +52,8 @@ async function live(life: Life): Promise<void> {
     await (random.chance(0.5) ? life.checkExport() : life.preview('--check'))
   }
 
-  // Whatever was refused or has failed, there is a way on.
+  // Following the advice of the errors always leads to a successful run, even after reverting to the first commit.
+  if (life.file.isComplete) Object.assign(life.file, firstCommit)
   mend(life)
   await life.apply(life.prepare(life.file, ALL_FLAGS))
 }

@@ -22,6 +22,7 @@ import type { Services } from './services.ts'
 export interface Attempt {
   readonly flags: string
   readonly text: string
+  readonly isComplete?: boolean
   readonly expected: Expectation
   /** No state of the cluster lets it change anything. */
   readonly mustRefuse: boolean
@@ -58,11 +59,15 @@ export class Life {
     const lacksFlag =
       (expected.needsConsent && !flags.includes('loss')) || (expected.deletes && !flags.includes('delete'))
     const text = render(file, (ways) => this.random.pick(ways))
-    return { flags, text, expected, mustRefuse: expected.isWrong || lacksFlag }
+    return { flags, text, isComplete: file.isComplete, expected, mustRefuse: expected.isWrong || lacksFlag }
   }
 
-  async run({ flags, text }: Pick<Attempt, 'flags' | 'text'>, terminal?: Terminal): Promise<Run> {
-    const run = await odradek(this.cluster, `apply - ${flags} ${this.services?.flags ?? ''}`, text, terminal)
+  async run(
+    { flags, text, isComplete }: Pick<Attempt, 'flags' | 'text' | 'isComplete'>,
+    terminal?: Terminal
+  ): Promise<Run> {
+    const mode = isComplete ? '--complete' : ''
+    const run = await odradek(this.cluster, `apply - ${mode} ${flags} ${this.services?.flags ?? ''}`, text, terminal)
     this.cluster.sim.node('client').world.logger.log('INFO', 'life', `apply ${flags}: ${run.code}\n${run.text}`)
     assert.doesNotMatch(run.text, /sesame/, 'a password is shown')
     return run

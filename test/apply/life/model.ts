@@ -31,6 +31,8 @@ export interface ConnectorEntry {
 }
 
 export interface File {
+  /** The file is applied with --complete. */
+  isComplete?: boolean
   topics: Record<string, TopicEntry>
   users: Record<string, UserEntry>
   /** `order` refers to `item`. */
@@ -104,13 +106,29 @@ export function expect(file: File, before: State, records: Readonly<Record<strin
   const result = { state: { ...before }, isWrong: false, needsConsent: false, deletes: false, movesReplicas: false }
 
   for (const [name, topic] of Object.entries(file.topics)) {
-    if (!topic.isDeleted) expectTopic(result, name, topic, records[name] > 0)
+    if (!topic.isDeleted)
+      expectTopic(result, name, topic, { hasRecords: records[name] > 0, isComplete: file.isComplete })
     else if (remove(result.state, new RegExp(`^topic ${name} `))) result.deletes = true
   }
   for (const [name, user] of Object.entries(file.users)) expectUser(result, name, user)
   expectSubjects(result, file.subjects)
   for (const [name, connector] of Object.entries(file.connectors)) expectConnector(result, name, connector)
+  if (file.isComplete) expectComplete(result, file, before)
   return result
+}
+
+/** Undeclared secrets are removed with consent, and connectors run by default. */
+function expectComplete(result: Expectation, { users, connectors }: File, before: State): void {
+  for (const [name, { password }] of Object.entries(users)) {
+    if (password === undefined && remove(result.state, new RegExp(`^password ${name} `))) result.needsConsent = true
+  }
+  for (const [name, { configs, state = 'running', isDeleted }] of Object.entries(connectors)) {
+    if (isDeleted) continue
+    result.state[`connector ${name} state`] = state
+    if (configs.password) continue
+    delete result.state[`connector ${name} password`]
+    result.needsConsent ||= `connector ${name} password` in before
+  }
 }
 
 function setAll(state: State, owner: string, configs: TopicEntry['configs']): void {
@@ -120,7 +138,12 @@ function setAll(state: State, owner: string, configs: TopicEntry['configs']): vo
   }
 }
 
-function expectTopic(result: Expectation, name: string, topic: TopicEntry, hasRecords: boolean): void {
+function expectTopic(
+  result: Expectation,
+  name: string,
+  topic: TopicEntry,
+  { hasRecords, isComplete }: { hasRecords: boolean; isComplete?: boolean }
+): void {
   const { state } = result
   const { partitions, replicas, configs } = topic
   const before = { ...state }
@@ -128,6 +151,7 @@ function expectTopic(result: Expectation, name: string, topic: TopicEntry, hasRe
 
   state[key('partitions')] = String(partitions ?? before[key('partitions')] ?? 1)
   state[key('replicas')] = String(replicas ?? before[key('replicas')] ?? 1)
+  if (isComplete) remove(state, new RegExp(`^topic ${name} (?!partitions$|replicas$)`))
   setAll(state, `topic ${name}`, configs)
   result.isWrong ||= 'retention.hours' in configs || configs['compression.type'] === 'zip'
   if (!hasTopic(before, name)) return

@@ -1,4 +1,4 @@
-// odradek apply: makes a cluster as files declare it. Its work is loaded late, because completion reads `spec`.
+// odradek apply: updates a cluster to match files. The implementation loads lazily, because completion reads `spec`.
 import type { Outcome, Plan, SeenFiles } from '@odradek/operations/apply'
 import { type Arguments, type CommandSpec, readArguments, usageError } from './support/arguments.ts'
 import type { CommandIo } from './support/io.ts'
@@ -10,16 +10,21 @@ export const connectOption = { connect: { value: 'URL', help: 'the REST interfac
 export const spec: CommandSpec = {
   usage: 'apply FILE...',
   about:
-    "Creates and changes topics, queues, users, schemas and connectors, as files declare them. A FILE is Strimzi's YAML, a folder of it, - for standard input, or a TypeScript module that exports topic() objects and queues.",
+    'Creates and updates topics, queues, users, schemas and connectors to match their declarations. A FILE is rendered Strimzi YAML, a folder of such files, - for standard input, or a TypeScript module that exports topic() objects and queues.',
   options: {
-    'dry-run': { help: 'show the plan, change nothing' },
-    check: { help: 'like --dry-run, with exit code 2 if anything differs' },
-    'allow-loss': { help: 'do not ask before changes that remove records or move keys' },
-    'allow-delete': { help: 'delete what the files mark with odradek/delete' },
+    complete: { help: 'reset the settings that a declared resource omits; undeclared resources are kept' },
+    'dry-run': { help: 'show the plan without applying it' },
+    check: { help: 'like --dry-run, but exit with 2 if the cluster has drifted; needs no passwords' },
+    'allow-loss': { help: 'apply changes that can lose data, marked with ! in the plan, without asking' },
+    'allow-delete': { help: 'delete the resources that are annotated with odradek/delete' },
     throttle: { value: 'BYTES', help: 'bytes that each broker may copy per second for new replicas' },
     'print-schema': { help: 'print a JSON Schema of the YAML, for editors' },
     ...registryOption,
     ...connectOption
+  },
+  exitCodes: {
+    1: 'invalid input, missing consent, a failed write or a failed connector',
+    2: 'with --check: the cluster differs from the files, or a declared connector has failed'
   },
   most: Number.POSITIVE_INFINITY
 }
@@ -51,7 +56,10 @@ export async function apply(argv: readonly string[], io: CommandIo): Promise<num
 
   const needsRegistry = () => declarations.subjects.length > 0
   return await withApplyClients(args, io, needsRegistry, async (clients, address) => {
-    const plan = await planApply(clients, declarations)
+    const plan = await planApply(clients, declarations, {
+      isComplete: args.has('complete'),
+      isCheck: args.has('check')
+    })
     io.out(formatPlan(plan, { address }))
     return await carryOut(plan, { args, io, throttle, files })
   })

@@ -2,6 +2,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { setAsideTopic } from '@odradek/base'
 import { type AclBinding, queueLayout } from '@odradek/client'
+import { failedTopicSettings, KEEP_RECORDS } from '@odradek/client/admin'
 import { Refusal } from '../refusal.ts'
 import { type ShownSchema, schemaLines } from '../schema-difference.ts'
 
@@ -37,12 +38,16 @@ export interface DeclaredTopic extends Omit<DeclaredQueue, 'failedRetentionMs'> 
   readonly configs: Readonly<Record<string, string | null>>
   /** Its settings are those of the queue, and its records have no order. */
   readonly isOfQueue?: boolean
+  /** A `topic()` without `config`, such as a consumer's. It uses the topic, and does not define it. */
+  readonly isReference?: boolean
 }
 
 /** The name is that of the principal, without `User:`. */
 export interface DeclaredUser extends Declared {
   readonly authentication?: 'scram-sha-512' | 'tls' | 'tls-external' | undefined
   readonly password?: string | undefined
+  /** Why the declared password is not available. The planner reports this if it needs the password. */
+  readonly passwordProblem?: string
   readonly acls: readonly Required<AclBinding>[]
   readonly quotas: Readonly<Record<string, number>>
 }
@@ -51,6 +56,8 @@ export interface DeclaredSubject extends Declared {
   readonly schema: ShownSchema
   readonly level?: string | undefined
   readonly isNormalized: boolean
+  /** A serde cannot declare a compatibility level, so --complete does not reset it. */
+  readonly isFromSerde?: boolean
 }
 
 export interface DeclaredConnector extends Declared {
@@ -115,8 +122,9 @@ export function mergeDeclarations(parts: readonly Declarations[]): Declarations 
     connectors: withoutRepeats('connector', all('connectors'), problems),
     skipped: all('skipped')
   }
+  const topics = merged.topics.map((topic) => mergeWithQueue(topic, merged.queues, problems))
   requireNoProblems([...problems, ...findCollisions(merged)])
-  return merged
+  return { ...merged, topics }
 }
 
 /** True for a topic that states nothing but its name. */
@@ -126,13 +134,55 @@ export const isBare = ({ partitions, replicas, configs, isDeleted }: DeclaredTop
 /** A `topic()` that has only types leaves the partitions and settings to another declaration. */
 function withoutBare(topics: readonly DeclaredTopic[]): DeclaredTopic[] {
   const shaped = new Set(topics.filter((topic) => !isBare(topic) && !topic.isDeleted).map(({ name }) => name))
-  return topics.filter((topic) => !isBare(topic) || !shaped.has(topic.name))
+  const defined = new Set(topics.filter((topic) => !topic.isReference && !topic.isDeleted).map(({ name }) => name))
+  return topics.filter((topic) => !isBare(topic) || !(topic.isReference ? defined : shaped).has(topic.name))
+}
+
+/** An export lists the topics of a queue. Such a topic may add settings to its queue, but must not contradict it. */
+function mergeWithQueue(topic: DeclaredTopic, queues: readonly DeclaredQueue[], problems: Problem[]): DeclaredTopic {
+  const queue = queues.find((each) => allQueueTopics(each).includes(topic.name))
+  if (queue === undefined) return topic
+
+  const [jobs, failed] = queueTopics(queue)
+  const { replicas, failedRetentionMs } = queue
+  const partitions = topic.name === jobs ? queue.partitions : 1
+  let configs: Record<string, string> = { 'cleanup.policy': topic.name === failed ? 'delete' : 'compact' }
+  if (topic.name === jobs) configs = KEEP_RECORDS
+  if (topic.name === failed && failedRetentionMs !== undefined) {
+    const { 'retention.bytes': _, ...required } = failedTopicSettings(undefined, failedRetentionMs)
+    configs = required
+  }
+
+  const subject = `the topic ${topic.name} belongs to the queue at ${formatPlace(queue.place)}`
+  if (topic.isDeleted) problems.push({ place: topic.place, text: `${subject}, so it cannot be deleted` })
+
+  const declared: Record<string, unknown> = { partitions: topic.partitions, replicas: topic.replicas, ...topic.configs }
+  for (const [field, value] of Object.entries({ partitions, replicas, ...configs })) {
+    if (value === undefined || declared[field] === undefined || declared[field] === value) continue
+    problems.push({ place: fieldPlace(topic, field), text: `${subject}, which needs ${field}=${value}` })
+  }
+  return {
+    ...topic,
+    partitions: topic.partitions ?? partitions,
+    replicas: topic.replicas ?? replicas,
+    configs: { ...configs, ...topic.configs }
+  }
+}
+
+function allQueueTopics(queue: DeclaredQueue): string[] {
+  const [jobs, failed] = queueTopics(queue)
+  return [jobs, failed, setAsideTopic(jobs)]
 }
 
 /** A serde cannot state a compatibility level, and leaves it to another declaration. */
 function withSharedLevels(subjects: readonly DeclaredSubject[]): DeclaredSubject[] {
   const levels = new Map(subjects.flatMap(({ name, level }) => (level === undefined ? [] : [[name, level] as const])))
-  return subjects.map((subject) => ({ ...subject, level: subject.level ?? levels.get(subject.name) }))
+  const inYaml = new Set(subjects.filter(({ isFromSerde }) => !isFromSerde).map(({ name }) => name))
+  return subjects.map((subject) => ({
+    ...subject,
+    level: subject.level ?? levels.get(subject.name),
+    isFromSerde: !inYaml.has(subject.name)
+  }))
 }
 
 /** A serde has its schema in one line, and a file has the same one in many. */
@@ -169,26 +219,20 @@ function withoutRepeats<T extends Declared>(kind: string, all: readonly T[], pro
 
 /** A broker finds these only after it has created the first of the two. */
 function findCollisions({ topics, queues }: Declarations): Problem[] {
-  const ofQueues = queues.flatMap((queue) => {
-    const [jobs, failed] = queueTopics(queue)
-    return [jobs, failed, setAsideTopic(jobs)].map((name) => ({ ...queue, name }))
-  })
+  const ofQueues = queues.flatMap((queue) => allQueueTopics(queue).map((name) => ({ ...queue, name })))
   const seen = new Map<string, Declared>()
   const problems: Problem[] = []
 
   for (const topic of [...ofQueues, ...topics] as Declared[]) {
     const key = topic.name.replaceAll('.', '_')
     const first = seen.get(key)
-    const isOfQueue = first?.name === topic.name
-    if (topic.isDeleted && !isOfQueue) continue
+    if (topic.isDeleted || first?.name === topic.name) continue
 
     seen.set(key, topic)
     if (first === undefined) continue
 
     const where = formatPlace(first.place)
-    const text = isOfQueue
-      ? `the topic ${topic.name} belongs to the queue at ${where}, which sets it up: apply other settings in a run without the queue`
-      : `the topic ${topic.name} collides with ${first.name} at ${where}: Kafka takes . and _ for the same`
+    const text = `the topic ${topic.name} collides with ${first.name} at ${where}: Kafka treats . and _ as the same character`
     problems.push({ place: topic.place, text })
   }
   return problems

@@ -1,7 +1,7 @@
 // Carries out a plan, and then plans again: a run has succeeded only when nothing is left to do. It keeps no state, so
 // the next run continues one that has failed.
 import { counted } from '@odradek/base'
-import { sleep } from '@odradek/world'
+import { exactBackoffMs, sleep } from '@odradek/world'
 import { Refusal } from '../refusal.ts'
 import type { TaskOptions } from '../tasks/task.ts'
 import { formatProblems, type Problem } from './declarations.ts'
@@ -33,8 +33,9 @@ export interface Outcome {
   readonly differences: readonly Change[]
 }
 
-/** The pauses until the brokers and workers have learnt of the changes, about 25 s in all. */
-const PAUSES_MS = [50, 100, 200, 400, 800, 1600, 3200, 6400, 12_800]
+/** Brokers and workers get about 25 s in total to see the changes. */
+const BACKOFF = { initialMs: 50, maxMs: 12_800 }
+const RETRIES_MAX = 9
 /** These follow a wait: for a person, for moves, and for the result. */
 const STAGES_AFTER_WAITS: readonly Step['stage'][] = ['schemas', 'partitions', 'passwords']
 
@@ -95,11 +96,11 @@ async function awaitResult(plan: Plan, signal: AbortSignal): Promise<Plan> {
   const changed = plan.changes.filter(({ kind, action }) => kind === 'connector' && action === 'change')
   const mayRecover = ({ faults }: Plan) => faults.some((fault) => changed.some(({ name }) => name === fault.name))
 
-  for (const pauseMs of PAUSES_MS) {
+  for (let retries = 0; retries < RETRIES_MAX; retries++) {
     const result = await plan.planAgain()
     if (result.changes.length + result.problems.length === 0 && !mayRecover(result)) return result
 
-    await sleep(plan.world, pauseMs, signal)
+    await sleep(plan.world, exactBackoffMs(BACKOFF, retries), signal)
   }
   return await plan.planAgain()
 }

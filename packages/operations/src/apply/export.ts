@@ -15,7 +15,7 @@ import { MIN_ISR, withoutDeleted } from '../tasks/layout.ts'
 import { ignoring } from '../tasks/task.ts'
 import { formatAcl, isExpressible } from './plan/acls.ts'
 import { isHidden } from './plan/connectors.ts'
-import type { ApplyClients, Registry } from './plan/draft.ts'
+import { type ApplyClients, type Registry, registryLoginHint } from './plan/draft.ts'
 import { isBeingRestored, readReplicas, toResource } from './plan/topic-state.ts'
 import { JIKKOU, STRIMZI } from './read/resources.ts'
 import { ACL_OPERATIONS, ACL_RESOURCES, QUOTAS, strimziName } from './user-names.ts'
@@ -59,7 +59,12 @@ export async function exportCluster(
 
   const resources: object[] = []
   for (const kind of new Set(kinds)) {
-    for (const resource of await EXPORTERS[kind](exporting)) resources.push(resource)
+    const exported = await EXPORTERS[kind](exporting).catch((error) => {
+      const hint = registryLoginHint(error)
+      if (hint !== '') error.message += hint
+      throw error
+    })
+    for (const resource of exported) resources.push(resource)
   }
 
   const documents = resources.map(toYaml)

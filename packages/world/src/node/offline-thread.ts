@@ -6,6 +6,8 @@ export interface OfflineOptions<Data> {
   readonly data: Data
   readonly env: Readonly<Record<string, string | undefined>>
   readonly timeoutMs: number
+  /** A module that cannot find Odradek's packages from its own folder resolves them from this file. */
+  readonly installationUrl: string
 }
 
 export interface OfflineThread {
@@ -23,14 +25,17 @@ type Message<Result> = { readonly result: Result } | { readonly address: string 
 /** Rejects with what the job throws, or with the code ENETDOWN when it tries to connect. What it prints is dropped. */
 export async function runOffline<Data, Result>(
   job: Job<Data, Result>,
-  { data, env, timeoutMs }: OfflineOptions<Data>
+  { data, env, timeoutMs, installationUrl }: OfflineOptions<Data>
 ): Promise<Result> {
   const execArgv = [
     '--unhandled-rejections=strict',
     ...(process.features.typescript ? [] : ['--experimental-strip-types'])
   ]
   const options = { eval: true, workerData: data, env: { ...env }, execArgv, stdout: true, stderr: true }
-  const thread = new Worker(`(${hookImports})(); (${runJob})(${job}, (url) => import(url))`, options)
+  const thread = new Worker(
+    `(${hookImports})(${JSON.stringify(installationUrl)}); (${runJob})(${job}, (url) => import(url))`,
+    options
+  )
   thread.stdout.resume()
   thread.stderr.resume()
 
@@ -74,12 +79,18 @@ async function runJob(Job: Job<unknown, unknown>, load: OfflineThread['load']): 
   parentPort?.postMessage({ result: await new Job(workerData, { load, untilIdle }).run() })
 }
 
-function hookImports(): void {
+function hookImports(installationUrl: string): void {
+  const { resolve: resolveInstalled } = process.getBuiltinModule('node:module').createRequire(installationUrl)
+  const { pathToFileURL } = process.getBuiltinModule('node:url')
+
   process.getBuiltinModule('node:module').registerHooks?.({
     resolve(specifier, context, next) {
+      const canUseInstallation = /^@?odradek(\/|$)/.test(specifier) && context.parentURL !== installationUrl
       try {
         return next(specifier, context)
       } catch (error) {
+        if (canUseInstallation) return { url: pathToFileURL(resolveInstalled(specifier)).href, shortCircuit: true }
+
         const stem = specifier.replace(/\.[cm]?js$/, '')
         const endings = specifier.startsWith('.') ? ['.ts', '.mts', '.cts', '.js', '/index.ts', '/index.js'] : []
         for (const ending of endings) {

@@ -37,7 +37,7 @@ export async function planConnectors(draft: Draft, connectors: readonly Declared
     try {
       const present = await worker.read(connector.name)
       if (!connector.isDeleted) {
-        await planConnector(draft, connector, { worker, present })
+        await planConnector(draft, draft.isComplete ? withDefaults(connector, present) : connector, { worker, present })
         await markDeletedTopics(draft, connector, { worker, present })
       } else if (present !== undefined) planDeletion(draft, connector, worker)
     } catch (error) {
@@ -45,6 +45,12 @@ export async function planConnectors(draft: Draft, connectors: readonly Declared
     }
   }
   noteRenamings(draft)
+}
+
+/** A complete connector runs unless it declares another state, and has no undeclared secrets. */
+function withDefaults(connector: DeclaredConnector, present: Connector | undefined): DeclaredConnector {
+  const resets = Object.fromEntries(Object.keys(present?.configs ?? {}).map((setting) => [setting, null]))
+  return { ...connector, state: connector.state ?? 'running', configs: { ...resets, ...connector.configs } }
 }
 
 /** Offsets belong to the name of a connector. */
@@ -115,7 +121,7 @@ async function planConnector(draft: Draft, connector: DeclaredConnector, { worke
 
   const before = present?.configs ?? {}
   const { configs, secrets, changed } = mergeConfigs(connector, before)
-  if (secrets.length > 0) note(`keeps ${secrets.join(', ')}, which no file names; null removes a secret`)
+  if (secrets.length > 0) note(`keeps ${secrets.join(', ')}, which no file declares; null removes a secret`)
 
   const presentState = toTargetState(present)
   const state = connector.state === presentState ? undefined : connector.state
@@ -134,7 +140,12 @@ async function planConnector(draft: Draft, connector: DeclaredConnector, { worke
   if (state !== undefined) details.push(`state: ${present ? `${presentState} -> ` : ''}${state}`)
 
   const action = present === undefined ? 'create' : 'change'
-  if (details.length === 0 || !draft.add({ action, kind: 'connector', details }, connector)) return
+
+  // An export omits secrets, so the worker may have the only copy.
+  const losses = changed
+    .filter(([setting, value]) => draft.isComplete && value === null && isHidden(setting, before[setting]))
+    .map(([setting]) => `the secret ${setting} is removed`)
+  if (details.length === 0 || !draft.add({ action, kind: 'connector', details, losses }, connector)) return
 
   for (const { name: setting, error } of changed.length > 0 ? await worker.validate(configs) : []) {
     draft.refuse(connector, `${setting} of the connector ${name}: ${error}`, setting)

@@ -21,6 +21,7 @@ export interface Registry extends ProbedRegistry {
   ): Promise<{ isCompatible: boolean; messages: readonly string[] }>
   compatibilityLevel(subject: string, options?: { readonly defaultToGlobal?: boolean }): Promise<string | undefined>
   setCompatibilityLevel(subject: string, options: { level: string }): Promise<void>
+  deleteConfig(subject: string): Promise<void>
   deleteSubject(subject: string): Promise<unknown>
 }
 
@@ -98,6 +99,15 @@ export interface PlannedConnector {
   readonly startsTasks: boolean
 }
 
+export interface PlanOptions {
+  /** Creates missing resources and only reports other differences, so that an outdated file undoes nothing. */
+  readonly onlyMissing?: boolean
+  /** Resets whatever the declaration of a resource omits. */
+  readonly isComplete?: boolean
+  /** The plan only reports drift and is never executed, so it needs no passwords. */
+  readonly isCheck?: boolean
+}
+
 export class Draft {
   readonly changes: Change[] = []
   readonly differences: Change[] = []
@@ -109,10 +119,14 @@ export class Draft {
   passwordCount = 0
   readonly clients: ApplyClients
   readonly onlyMissing: boolean
+  readonly isComplete: boolean
+  readonly isCheck: boolean
 
-  constructor(clients: ApplyClients, { onlyMissing }: { readonly onlyMissing: boolean }) {
+  constructor(clients: ApplyClients, { onlyMissing = false, isComplete = false, isCheck = false }: PlanOptions) {
     this.clients = clients
     this.onlyMissing = onlyMissing
+    this.isComplete = isComplete
+    this.isCheck = isCheck
   }
 
   /** Returns whether the run makes the change. If not, it is listed as a difference. */
@@ -172,7 +186,17 @@ function toProblem(declared: Declared, what: string, error: unknown): Problem {
   const message = errorText(cause)
   // Foreign text: Kafka's protocol identifies the rejected setting only in the error message.
   const field = message.match(/[\w.]*\w/g)?.find((word) => word.includes('.') && declared.lines?.[word] !== undefined)
-  return { place: fieldPlace(declared, field), text: `${what}: ${message}`, code: cause.code }
+  return {
+    place: fieldPlace(declared, field),
+    text: `${what}: ${message}${registryLoginHint(cause)}`,
+    code: cause.code
+  }
+}
+
+/** Empty unless a schema registry has responded with 401. */
+export function registryLoginHint(error: object): string {
+  if (!('status' in error) || error.status !== 401) return ''
+  return '. To log in to the registry with your Kafka credentials, add -X basic.auth.credentials.source=SASL_INHERIT'
 }
 
 /** A controller takes at most 10,000 records at once. */

@@ -1,18 +1,13 @@
 // Compares declarations with a cluster, and lets the cluster validate each change. It writes nothing.
-import { sleep } from '@odradek/world'
+import { backoffMs, sleep } from '@odradek/world'
 import { type Declarations, type Problem, queueTopics } from '../declarations.ts'
 import { planConnectors } from './connectors.ts'
-import { type ApplyClients, type Change, Draft, type Fault, type Note, type Step } from './draft.ts'
+import { type ApplyClients, type Change, Draft, type Fault, type Note, type PlanOptions, type Step } from './draft.ts'
 import { markDeletedUsers, planRenewals } from './logins.ts'
 import { planQueues } from './queues.ts'
 import { planSubjects } from './subjects.ts'
 import { planTopics } from './topics.ts'
-import { planUsers } from './users.ts'
-
-export interface PlanOptions {
-  /** Creates what is missing, and only lists other differences, so that an old file undoes nothing. */
-  readonly onlyMissing?: boolean
-}
+import { noteUndeclaredUsers, planUsers } from './users.ts'
 
 export interface Plan {
   readonly clusterId: string | null
@@ -36,7 +31,7 @@ export interface Plan {
 /** The errors of a validation when a topic has changed since it was read, or a broker has not learnt of that yet. */
 const OVERTAKEN = ['TOPIC_ALREADY_EXISTS', 'UNKNOWN_TOPIC_OR_PARTITION', 'INVALID_PARTITIONS']
 const ATTEMPTS_MAX = 6
-const PAUSE_MS = 50
+const BACKOFF = { initialMs: 100, maxMs: 1600 }
 
 /** Rejects when the cluster does not respond. */
 export async function planApply(
@@ -49,19 +44,20 @@ export async function planApply(
     const isOvertaken = plan.problems.some(({ code = '' }) => OVERTAKEN.includes(code))
     if (!isOvertaken || attempt === ATTEMPTS_MAX) return plan
 
-    await sleep(clients.world, PAUSE_MS * 2 ** attempt)
+    await sleep(clients.world, backoffMs(BACKOFF, attempt - 1, clients.world))
   }
 }
 
 async function planOnce(clients: ApplyClients, declarations: Declarations, options: PlanOptions): Promise<Plan> {
   const { topics, queues, users, subjects, connectors, skipped } = declarations
   const { clusterId } = await clients.admin.describeCluster()
-  const draft = new Draft(clients, { onlyMissing: options.onlyMissing === true })
+  const draft = new Draft(clients, options)
 
-  const ofQueues = await planQueues(draft, queues)
+  const ofQueues = await planQueues(draft, queues, topics)
   await planTopics(draft, [...topics, ...ofQueues.filter(({ name }) => !topics.some((own) => own.name === name))])
   await planSubjects(draft, subjects)
   const logins = await planUsers(draft, users, [...topics.map(({ name }) => name), ...queues.flatMap(queueTopics)])
+  await noteUndeclaredUsers(draft, users)
   await planConnectors(draft, connectors)
   for (const connector of draft.connectors) markDeletedUsers(draft, connector)
   planRenewals(draft, logins)

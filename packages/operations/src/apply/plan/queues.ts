@@ -2,7 +2,7 @@
 
 import { setAsideTopic } from '@odradek/base'
 import { queueLayout } from '@odradek/client'
-import { failedTopicSettings, findDifferences, KEEP_RECORDS, READ_ALL_JOBS } from '@odradek/client/admin'
+import { failedTopicSettings, findDifferences, KEEP_RECORDS, ownSettings, READ_ALL_JOBS } from '@odradek/client/admin'
 import { findNeeds } from '../../cluster/topic-owners.ts'
 import { lookUpTopics } from '../../cluster/whole-lists.ts'
 import { type DeclaredQueue, type DeclaredTopic, queueTopics } from '../declarations.ts'
@@ -15,14 +15,18 @@ import { describeShape } from './topics.ts'
 type States = ReadonlyMap<string, TopicState | typeof MISSING>
 
 /** Returns the topics of existing queues, whose partitions and replicas are planned like those of any topic. */
-export async function planQueues(draft: Draft, queues: readonly DeclaredQueue[]): Promise<DeclaredTopic[]> {
+export async function planQueues(
+  draft: Draft,
+  queues: readonly DeclaredQueue[],
+  topics: readonly DeclaredTopic[]
+): Promise<DeclaredTopic[]> {
   const states = await readTopicStates(draft, queues.flatMap(toTopics))
   const shaped: DeclaredTopic[] = []
   const setAside = queues.map(({ name }) => setAsideTopic(queueLayout(name).topic))
   const { existing, forbidden } = await lookUpTopics(draft.clients.admin, setAside)
 
   for (const queue of queues.filter((each) => queueTopics(each).every((name) => states.has(name)))) {
-    await planQueue(draft, queue, states)
+    await planQueue(draft, draft.isComplete ? withDefaultRetention(queue, states, topics) : queue, states)
 
     const [jobs, failed] = toTopics(queue).map((topic) => ({ ...topic, configs: {}, isOfQueue: true }))
     shaped.push(...[jobs, { ...failed, partitions: undefined }].filter(({ name }) => states.get(name) !== MISSING))
@@ -33,6 +37,15 @@ export async function planQueues(draft: Draft, queues: readonly DeclaredQueue[])
     if ([...existing, ...forbidden].includes(name)) shaped.push({ ...jobs, name, partitions: undefined, configs })
   }
   return shaped
+}
+
+/** A complete queue keeps its failed jobs forever, unless it or its failed-jobs topic declares a retention. */
+function withDefaultRetention(queue: DeclaredQueue, states: States, topics: readonly DeclaredTopic[]): DeclaredQueue {
+  const { failedTopic } = queueLayout(queue.name)
+  const state = states.get(failedTopic)
+  const expires = state !== MISSING && Number(state?.own.get('retention.ms')?.value) >= 0
+  const isDeclared = queue.failedRetentionMs !== undefined || topics.some(({ name }) => name === failedTopic)
+  return expires && !isDeclared ? { ...queue, failedRetentionMs: Infinity } : queue
 }
 
 function toTopics(queue: DeclaredQueue): DeclaredTopic[] {
@@ -69,7 +82,9 @@ async function planQueue(draft: Draft, queue: DeclaredQueue, states: States): Pr
   })
   const ofGroup = Object.entries(findDifferences(READ_ALL_JOBS, described.entries))
 
-  const isNew = missing.length > 0 && wrong.length === 0
+  // At startup, the broker has already created the queue's topics if they are also declared as topics.
+  const isGroupMissing = draft.onlyMissing && ownSettings(described).size === 0
+  const isNew = (missing.length > 0 || isGroupMissing) && wrong.length === 0
   const details = [
     ...(missing.length === 2 ? [describeShape(queue)] : missing.map(({ name }) => `+ topic ${name}`)),
     ...wrong.flatMap(({ topic, state, settings }) =>

@@ -82,12 +82,15 @@ async function planSubject(draft: Draft, subject: DeclaredSubject, planning: Pla
   // A declared level becomes the subject's own, so that a change of the registry's level does not lift it.
   const presentLevel = level && (await registry.compatibilityLevel(name))
   const ownLevel = await registry.compatibilityLevel(name, { defaultToGlobal: false })
-  if (level === undefined && ownLevel !== undefined) {
-    draft.notes.push({ kind: 'subject', name, text: `keeps compatibilityLevel=${ownLevel}, which no file names` })
+  const hasUndeclaredLevel = level === undefined && ownLevel !== undefined
+  const resetsLevel = hasUndeclaredLevel && draft.isComplete && !subject.isFromSerde
+  if (hasUndeclaredLevel && !resetsLevel) {
+    draft.notes.push({ kind: 'subject', name, text: `keeps compatibilityLevel=${ownLevel}, which no file declares` })
   }
   const newLevel = level === ownLevel ? undefined : level
   const details =
     newLevel === undefined ? [] : [`compatibilityLevel: ${ownLevel ?? `default ${presentLevel}`} -> ${level}`]
+  if (resetsLevel) details.push(`compatibilityLevel: ${ownLevel} -> default`)
   const next = known === undefined ? await findNextVersion(registry, name) : undefined
   if (latest === undefined) details.unshift(`${schema.schemaType} schema${next === 1 ? '' : `, as version ${next}`}`)
   else if (known === undefined) details.push(`version ${next}`, ...describeDifference(latest, schema))
@@ -97,12 +100,17 @@ async function planSubject(draft: Draft, subject: DeclaredSubject, planning: Pla
 
   if (next !== undefined) {
     coming.set(name, next)
-    const otherLevel = latest === undefined || level === presentLevel ? undefined : level
-    if (awaited === undefined) await checkSchema(draft, subject, { registry, newLevel: otherLevel })
+    const otherLevel = resetsLevel ? 'default' : level === presentLevel ? undefined : level
+    if (awaited === undefined) await checkSchema(draft, subject, { registry, newLevel: latest && otherLevel })
     else draft.notes.push({ kind: 'subject', name, text: `it can be tested only when ${awaited} is registered` })
   }
 
   draft.step('schemas', async (report) => {
+    if (resetsLevel) {
+      await report.attempt(subject, `reset the compatibility of ${name}`, () =>
+        unlessAbsent(registry.deleteConfig(name))
+      )
+    }
     if (newLevel !== undefined) {
       const what = `set the compatibility of ${name} to ${newLevel}`
       await report.attempt(subject, what, () => registry.setCompatibilityLevel(name, { level: newLevel }))

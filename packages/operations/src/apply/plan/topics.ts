@@ -22,6 +22,7 @@ import { Refusal } from '../../refusal.ts'
 import { MIN_ISR } from '../../tasks/layout.ts'
 import { type DeclaredTopic, isBare } from '../declarations.ts'
 import { completeNewTopics, findUnmetNeeds, type Obstacle } from '../owned-topics.ts'
+import { addResets } from './complete.ts'
 import { type Draft, operational } from './draft.ts'
 import { countTopicRecords, describeDeletion, findLosses, type RiskyChange } from './topic-losses.ts'
 import { isBeingRestored, MISSING, readReplicas, readTopicStates, type TopicState, toResource } from './topic-state.ts'
@@ -52,6 +53,12 @@ export async function planTopics(draft: Draft, topics: readonly DeclaredTopic[])
   await planCreations(draft, await addCreations(draft, missing))
 
   const kept = found.filter(({ topic }) => !topic.isDeleted)
+  for (const each of draft.isComplete ? kept : []) {
+    // If the lookup fails, the topic may belong to a queue, and keeps the queue's settings.
+    const queue = await findOwningQueue(draft.clients.admin, each.topic.name).catch(operational)
+    each.topic = addResets(each.topic, { overrides: each.state.own, belongsToQueue: queue !== undefined })
+  }
+
   const needsReplicas = kept.some(
     (each) => each.topic.replicas !== undefined || MIN_ISR in each.topic.configs || hasOtherPartitions(each)
   )
@@ -100,6 +107,12 @@ async function addCreations(draft: Draft, missing: readonly DeclaredTopic[]): Pr
       else draft.refuse(topic, `the topic ${topic.name} ${cause}: declare it when it exists`)
       return []
     }
+    if (topic.isReference) {
+      const effect = draft.isComplete ? 'is missing, and is not created' : "gets the brokers' defaults"
+      const text = `${effect}, because its topic() has no config: add one, or apply the owner's declaration first`
+      draft.notes.push({ kind: 'topic', name: topic.name, text })
+      if (draft.isComplete) return []
+    }
     draft.problems.push(...problems)
 
     const hidden = forbidden.find((name) => name === findQueueSibling(topic.name))
@@ -132,7 +145,13 @@ function compare(
 
   const unnamed = [...state.own.values()].filter(({ name }) => !Object.hasOwn(topic.configs, name))
   const listed = unnamed.map(({ name, value }) => `${name}=${value ?? '(hidden)'}`)
-  if (listed.length > 0 && !topic.isOfQueue) note(`keeps ${listed.sort().join(', ')}, which no file names`)
+  if (listed.length > 0 && !topic.isOfQueue) {
+    const isManaged = draft.isComplete && !topic.isReference
+    const hint = draft.onlyMissing || topic.isReference ? '' : ' (see --complete)'
+    note(
+      `keeps ${listed.sort().join(', ')}, which ${isManaged ? 'another feature manages' : `no file declares${hint}`}`
+    )
+  }
 
   refuseUnknownResets(draft, topic, [...state.entries.keys()])
   for (const { cause } of findKeptFaults({ topic, state })) note(`it ${cause}`)

@@ -28,6 +28,8 @@ interface UserState {
 interface UserChange extends AclChange {
   readonly state: UserState
   readonly quotas: Readonly<Record<string, number | null>>
+  /** With --complete, the user has a password but declares no SCRAM authentication. */
+  readonly losesPassword: boolean
 }
 
 /**
@@ -49,9 +51,13 @@ export async function planUsers(
 
   const risks = await checkLockOut(draft, { acls: access.acls ?? [], changes, topics })
   for (const { change, outline } of planned) {
-    if (outline !== undefined)
-      draft.add({ ...outline, kind: 'user', losses: risks.get(change.user) ?? [] }, change.user)
+    if (outline === undefined) continue
+
+    const losses = [...(risks.get(change.user) ?? [])]
+    if (change.losesPassword) losses.push('the password is deleted, because the user declares no SCRAM authentication')
+    draft.add({ ...outline, kind: 'user', losses }, change.user)
   }
+  for (const change of changes) noteForeignRevocations(draft, change, topics)
 
   const renewed = draft.onlyMissing ? [] : compared.filter((each) => hasPassword(each) && !isFirstPassword(each))
   await validate(draft, { changes, renewed })
@@ -61,7 +67,35 @@ export async function planUsers(
   return renewed
 }
 
-const hasPassword = ({ user }: UserChange): boolean => user.password !== undefined
+/** Without stored state, a user that was removed from the files looks like another team's, so it is only reported. */
+export async function noteUndeclaredUsers(draft: Draft, users: readonly DeclaredUser[]): Promise<void> {
+  if (!draft.isComplete && !(draft.isCheck && users.length > 0)) return
+
+  // A caller that manages only topics does not need permission to read ACLs.
+  const acls = await draft.clients.admin.describeAcls().catch(operational)
+  if (acls instanceof Error) return
+
+  const known = new Set([draft.clients.caller, ...users.map(({ name }) => `User:${name}`)])
+  const principals = new Set(acls.map(({ principal }) => principal).filter((each) => each.startsWith('User:')))
+  for (const principal of [...principals].filter((each) => !known.has(each)).sort()) {
+    const text = 'has ACLs, but is not declared in these files. To remove a user, declare it with odradek/delete'
+    draft.notes.push({ kind: 'user', name: principal.slice('User:'.length), text })
+  }
+}
+
+/** Two teams that declare the same user revoke each other's ACLs. */
+function noteForeignRevocations(draft: Draft, { user, removed }: UserChange, topics: readonly string[]): void {
+  const isDeclared = ({ resourceName, patternType }: Acl) =>
+    topics.some((name) => (patternType === 'PREFIXED' ? name.startsWith(resourceName) : name === resourceName))
+  if (user.isDeleted || removed.every((acl) => acl.resourceType !== 'TOPIC' || isDeclared(acl))) return
+
+  const text =
+    'loses ACLs on topics outside these files. If another team also declares this user, merge the declarations'
+  draft.notes.push({ kind: 'user', name: user.name, text })
+}
+
+const hasPassword = ({ user }: Pick<UserChange, 'user'>): boolean =>
+  (user.password ?? user.passwordProblem) !== undefined
 const isFirstPassword = (change: UserChange): boolean => hasPassword(change) && change.state.credentials.length === 0
 
 const hasOnlySha256 = ({ credentials }: UserState): boolean =>
@@ -156,13 +190,20 @@ function compare(draft: Draft, user: DeclaredUser, access: Access): UserChange {
     note('its quotas limit no other user: * is a wildcard only in ACLs')
   }
   if (!isPresent(state)) checkName(draft, user)
-  if (!isDeleted) checkPassword(draft, user, state)
+
+  const losesPassword =
+    draft.isComplete && !isDeleted && user.authentication !== 'scram-sha-512' && state.credentials.length > 0
+  if (losesPassword && draft.clients.caller === `User:${name}`) {
+    draft.refuse(user, `this run would delete its own password: add authentication.type: scram-sha-512 to ${name}`)
+  }
+  if (!isDeleted && !losesPassword) checkPassword(draft, user, state)
 
   const acls = isDeleted || lacksAuthorizer ? [] : user.acls
   const none = Object.fromEntries(Object.keys(state.quotas).map((quota) => [quota, null]))
   return {
     user,
     state,
+    losesPassword,
     added: findLackingAcls(acls, state.acls),
     removed: findLackingAcls(state.acls, [...acls, ...kept]),
     quotas: findDifferences<number | null>({ ...none, ...(isDeleted ? {} : user.quotas) }, toPresent(state.quotas))
@@ -181,15 +222,20 @@ function checkName(draft: Draft, user: DeclaredUser): void {
 }
 
 function checkPassword(draft: Draft, user: DeclaredUser, state: UserState): void {
-  const { name, authentication, password } = user
+  const { name, authentication, passwordProblem } = user
   const note = (text: string) => draft.notes.push({ kind: 'user', name, text })
+
+  const needsPassword = !draft.isCheck && (!draft.onlyMissing || !isPresent(state))
+  if (passwordProblem !== undefined && needsPassword) {
+    draft.refuse(user, `the password of ${name} ${passwordProblem}`, 'authentication')
+  }
 
   if (authentication === 'tls') note('no certificate is issued: get one with this name from your authority')
   if (state.credentials.length > 0) {
     const only = hasOnlySha256(state) ? ', and which works only with SCRAM-SHA-256' : ''
-    if (password === undefined) note(`keeps its password, which no file names${only}`)
+    if (!hasPassword({ user })) note(`keeps its password, which no file declares${only}`)
     else note(`Kafka cannot show a password, so it is not compared${draft.onlyMissing ? '' : '; each run sets it'}`)
-  } else if (authentication === 'scram-sha-512' && password === undefined) {
+  } else if (authentication === 'scram-sha-512' && !hasPassword({ user })) {
     const advice = `add password: \${env:NAME} or password.valueFrom.secretKeyRef to its authentication`
     draft.refuse(user, `the user ${name} has no password yet, and none is generated: ${advice}`, 'authentication')
   }
@@ -201,7 +247,7 @@ function outline(change: UserChange) {
   const details = [
     ...(isFirstPassword(change) ? ['+ password'] : []),
     ...(gainsSha512(change) ? ['+ password for SCRAM-SHA-512'] : []),
-    ...(user.isDeleted && state.credentials.length > 0 ? ['- password'] : []),
+    ...(change.losesPassword || (user.isDeleted && state.credentials.length > 0) ? ['- password'] : []),
     ...added.map((acl) => `+ ${formatAcl(acl)}`),
     ...removed.map((acl) => `- ${formatAcl(acl)}`),
     ...Object.entries(quotas).map(
@@ -241,8 +287,10 @@ async function validate(draft: Draft, { changes, renewed }: Writes): Promise<voi
   }
 
   // Kafka cannot validate ACLs and passwords.
-  const needsAlter = ({ user, state, added, removed }: UserChange) =>
-    added.length + removed.length > 0 || (user.isDeleted ? state.credentials.length > 0 : user.password !== undefined)
+  const needsAlter = ({ user, state, added, removed, losesPassword }: UserChange) =>
+    losesPassword ||
+    added.length + removed.length > 0 ||
+    (user.isDeleted ? state.credentials.length > 0 : user.password !== undefined)
   const first = [...changes, ...renewed].find(needsAlter)?.user
   if (first === undefined) return
 
@@ -265,7 +313,7 @@ function addSteps(draft: Draft, changes: readonly UserChange[]): void {
   draft.step('grants', (report) => writePasswords(draft, changes.filter(gainsSha512), report, ['SCRAM-SHA-512']))
 
   // A deleted user must not log in without its denials.
-  const deleted = changes.filter(({ user }) => user.isDeleted)
+  const deleted = changes.filter(({ user, losesPassword }) => user.isDeleted || losesPassword)
   draft.step('revocations', (report) => writePasswords(draft, deleted, report))
   addRevocations(draft, changes)
 }

@@ -26,7 +26,7 @@ export async function readModule({ file, path, text, env }: Module, problems: Pr
 
   let found: Exports
   try {
-    found = await runOffline(ExportFinder, { data, env, timeoutMs: TIMEOUT_MS })
+    found = await runOffline(ExportFinder, { data, env, timeoutMs: TIMEOUT_MS, installationUrl: import.meta.url })
   } catch (error) {
     const line = Number.parseInt((error as Error).stack?.split(`${url}:`)[1] ?? '', 10) || undefined
     problems.push({ place: { file, line }, text: `the module cannot be loaded: ${describeFailure(error)}` })
@@ -51,7 +51,13 @@ export async function readModule({ file, path, text, env }: Module, problems: Pr
     topics: found.topics.map((topic) => toTopic(topic, findPlace(topic.name), problems)),
     queues: found.queues.map((queue) => toQueue(queue, findPlace(queue.name), problems)),
     subjects: found.subjects.map(({ subject, isNormalized, ...schema }) => {
-      return { name: subject, place: findPlace(subject.replace(/-(key|value)$/, '')), schema, isNormalized }
+      return {
+        name: subject,
+        place: findPlace(subject.replace(/-(key|value)$/, '')),
+        schema,
+        isNormalized,
+        isFromSerde: true
+      }
     })
   }
 }

@@ -59,6 +59,7 @@ export function toTopic({ name, config }: TopicObject, place: Place, problems: P
   return {
     name,
     place,
+    ...(Object.values(config).every((value) => value === undefined) && { isReference: true }),
     partitions: toCount('numPartitions', config.numPartitions, refuse),
     replicas: toCount('replicationFactor', config.replicationFactor, refuse),
     configs: Object.fromEntries(given.map(([setting, value]) => [setting, toSetting(setting, value, refuse)]))
