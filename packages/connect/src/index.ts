@@ -69,6 +69,7 @@ export {
   type Shape,
   type ShapeColumn
 } from './keyed/generations/headers.ts'
+export { findRecoveryOffsets, type LossNote, surveyTopic } from './keyed/generations/recovery.ts'
 export { diffShapes, restrictShape, type ShapeChange } from './keyed/generations/shapes.ts'
 export { type Checkpoint, type Loss, LossWatch, readTombstoneMs, recreatedTopicLoss } from './keyed/loss-watch.ts'
 export {
@@ -77,7 +78,8 @@ export {
   followsColumns,
   formatConsent,
   formatResnapshot,
-  keyedCopySettings
+  keyedCopySettings,
+  sharesTopics
 } from './keyed/settings.ts'
 export { TimeOrder } from './keyed/time-order.ts'
 export { hasOwnTimestamp } from './keyed/truncates.ts'

@@ -14,9 +14,11 @@ import {
 } from '@odradek/client'
 import { type KeyedCopy, RetriableError } from '../connector.ts'
 import { list, type Settings } from '../settings.ts'
+import { createSinkNotes } from '../worker/sink-notes.ts'
 import { clientSettings, createAdminLike, type TaskHost } from '../worker/task.ts'
 import type { TopicProgress } from './generations/barrier.ts'
 import type { TopicEnds } from './generations/decision.ts'
+import { LossError, LossRecovery } from './loss-recovery.ts'
 import { type Checkpoint, type Loss, LossWatch, readTombstoneMs } from './loss-watch.ts'
 import { acceptsLoss, formatConsent, sharesTopics } from './settings.ts'
 import { TableNotes } from './table-notes.ts'
@@ -67,6 +69,7 @@ export class KeyedReading {
   readonly #options: Options
   readonly #admin: Admin
   readonly #order: TimeOrder
+  readonly #recovery: LossRecovery
   /** By partition, from the oldest that a commit may need. */
   readonly #checkpoints = new Map<string, Checkpoint[]>()
   readonly #committed = new Map<string, OffsetAndMetadata>()
@@ -96,6 +99,15 @@ export class KeyedReading {
       readTombstoneMs: (topic) => this.#readTombstoneMs(topic),
       onLoss: (loss) => this.#onLoss(loss),
       warn: (message) => this.#warnOnce(message)
+    })
+    this.#recovery = new LossRecovery({
+      clock: host.world.clock,
+      signal,
+      consumer,
+      reader: asker,
+      notes: createSinkNotes(host.offsets, connector, options.warn),
+      missingForSwap: options.copy.missingForSwap,
+      describe: (topic) => this.#describe(topic)
     })
     this.notes = new TableNotes({
       offsets: host.offsets,
@@ -167,6 +179,24 @@ export class KeyedReading {
     }
   }
 
+  /**
+   * Resumes the topic of a loss at a newer generation, and rethrows any other error. `rewind` makes the task read all
+   * uncommitted records again, because the loss has interrupted their delivery.
+   */
+  async recover(error: unknown, rewind: () => void): Promise<void> {
+    if (!(error instanceof LossError) || !this.#wholeTopics.has(error.loss.topic)) throw error
+    const { consumer, host, warn } = this.#options
+    const offsets = await this.#recovery.findOffsets(error, formatConsent(host.world.clock.now())).catch((failure) => {
+      throw failure instanceof LossError ? failure : error
+    })
+
+    rewind()
+    await consumer.commitSync(offsets)
+    this.revoke(offsets)
+    for (const { offset, ...partition } of offsets) consumer.seek(partition, { offset })
+    warn(`${error.loss.cause}. The sink resumes at a newer snapshot, which repairs the table`)
+  }
+
   onCommitted(position: TopicPartitionOffset): void {
     this.#committed.set(topicPartitionKey(position), position)
   }
@@ -210,6 +240,9 @@ export class KeyedReading {
       return { ...partition, stored: committed && parseCheckpoint(committed) }
     })
     await this.losses.begin(partitions)
+    for (const topic of new Set(added.map(({ topic }) => topic))) {
+      if (this.losses.hasUndecidedLoss(topic)) await this.#recovery.noteIfExpired(topic)
+    }
   }
 
   async #describe(topic: string): Promise<{ topicId: string | undefined; partitions: TopicPartition[] }> {
@@ -232,6 +265,8 @@ export class KeyedReading {
   async #readPositions(topic: string): Promise<number[]> {
     const { consumer, signal } = this.#options
     const { partitions } = await this.#describe(topic)
+    if (this.losses.hasUndecidedLoss(topic)) return []
+
     const isShared = this.#owned(topic).length < partitions.length
     const committed = isShared ? await consumer.committed(partitions, { signal }) : undefined
     const consumed = new Map(consumer.consumedOffsets().map((each) => [topicPartitionKey(each), each.offset]))
@@ -289,7 +324,8 @@ export class KeyedReading {
       : Number.POSITIVE_INFINITY
   }
 
-  #onLoss({ kind, cause }: Loss): void {
+  #onLoss(loss: Loss): void {
+    const { kind, cause } = loss
     const { host, settings, copy } = this.#options
     const nowMs = host.world.clock.now()
     const reset = clientSettings(host.worker, settings, 'consumer')['auto.offset.reset'] ?? 'earliest'
@@ -302,7 +338,7 @@ export class KeyedReading {
     }
 
     const consent = formatConsent(nowMs)
-    const wayOn = {
+    const remedies = {
       changes: `${copy.emptying}, set ${consent}, and have the source send all rows again`,
       tombstones: `stop the connector, ${copy.emptying}, and delete the connector's offsets`,
       snapshot: `set ${consent}, and have the source send all rows again`,
@@ -310,7 +346,7 @@ export class KeyedReading {
       recreated: `${copy.emptying}, and have the source send all rows to the new topic`,
       emptied: "stop the connector, and delete the connector's offsets"
     }
-    const asItIs = {
+    const alternatives = {
       changes: 'The setting alone accepts the loss',
       snapshot: 'The setting alone accepts the loss',
       tombstones: `If no row was deleted, set ${consent}`,
@@ -318,7 +354,7 @@ export class KeyedReading {
       recreated: `To keep the rows, set ${consent}`,
       emptied: `To go on without those rows, set ${consent}`
     }
-    throw new Error(`${cause}. For a true copy, ${wayOn[kind]}. ${asItIs[kind]}`)
+    throw new LossError(`${cause}. For a true copy, ${remedies[kind]}. ${alternatives[kind]}`, loss)
   }
 
   #waitAfter(error: unknown): never[] {

@@ -34,11 +34,13 @@ export interface Checkpoint {
 
 export interface Loss {
   readonly kind: 'changes' | 'tombstones' | 'snapshot' | 'moved' | 'recreated' | 'emptied'
+  readonly topic: string
   readonly cause: string
 }
 
 export const recreatedTopicLoss = (topic: string, table: string): Loss => ({
   kind: 'recreated',
+  topic,
   cause: `${topic} was deleted and created again. The table ${table} has rows of the earlier topic, whose last changes it may lack, and which the new one may never delete`
 })
 
@@ -95,6 +97,13 @@ export class LossWatch {
 
   has(partition: TopicPartition): boolean {
     return this.#partitions.has(topicPartitionKey(partition))
+  }
+
+  /** Whether the topic lacks records that may turn out to be a loss. */
+  hasUndecidedLoss(topic: string): boolean {
+    return this.#partitions
+      .values()
+      .some((each) => each.topic === topic && (each.missedBefore > 0 || each.start !== undefined))
   }
 
   /** A partition without a checkpoint is new to the copy. */
@@ -193,7 +202,7 @@ export class LossWatch {
       if (isDatabase === undefined) continue
 
       const cause = `${key} has the changes of a database, but none before offset ${progress.missedBefore}, so a new copy lacks the rows that have not changed since`
-      if (isDatabase) this.#options.onLoss({ kind: 'snapshot', cause })
+      if (isDatabase) this.#options.onLoss({ kind: 'snapshot', topic: progress.topic, cause })
       progress.missedBefore = 0
     }
   }
@@ -235,7 +244,7 @@ export class LossWatch {
     const hasMovedKeys = this.#movedKeys.has(topic, { isDatabase }) || partitions.some((each) => each.hasMovedKeys)
     if (hasMovedKeys && partitions.some(({ hasGaps }) => hasGaps)) {
       const cause = `keys of ${topic} have got another partition or type, and the topic was compacted. Compaction keeps their earlier records, but not their tombstones, so the copy may get rows that were deleted`
-      this.#options.onLoss({ kind: 'moved', cause })
+      this.#options.onLoss({ kind: 'moved', topic, cause })
     }
 
     const isAtEnd = partitions.every(({ hasReachedEnd }) => hasReachedEnd)
@@ -285,11 +294,15 @@ export class LossWatch {
     const keptMs = this.#tombstones.get(topic)?.keptMs ?? Number.POSITIVE_INFINITY
     const mayLackTombstones = clock.now() > Math.max(safeMs + keptMs, progress.trustedUntilMs)
     if (!isMarker && start !== undefined) {
-      onLoss({ kind: 'changes', cause: `${key} has lost the offsets ${next} to ${start - 1} before they were read` })
+      onLoss({
+        kind: 'changes',
+        topic,
+        cause: `${key} has lost the offsets ${next} to ${start - 1} before they were read`
+      })
     } else if (!isMarker && mayLackTombstones) {
       const since = new Date(safeMs).toISOString()
       const cause = `${key} was compacted ahead of the copy, which was last up to date at ${since}. The topic keeps tombstones for ${keptMs} ms (delete.retention.ms), so the copy may keep rows that were deleted`
-      onLoss({ kind: 'tombstones', cause })
+      onLoss({ kind: 'tombstones', topic, cause })
     }
 
     progress.hasGaps ||= !isMarker

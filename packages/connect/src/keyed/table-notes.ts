@@ -66,7 +66,7 @@ export class TableNotes implements CopyWatch {
     const isInMidTopic = !isOtherTopic && (known !== undefined || isContinued(topic))
     if (event !== undefined && isInMidTopic && isWhole(topic)) {
       const cause = `the table ${table} ${event}, but the connector's offsets of ${topic} have stayed, so it would lack earlier changes`
-      onLoss({ kind: 'emptied', cause })
+      onLoss({ kind: 'emptied', topic, cause })
     }
 
     // The table counts as one of these settings only with its first commit, as the topic does.

@@ -9,6 +9,7 @@ import { topicPartitionKey } from '@odradek/base'
 import type { ConsumerRecord, TopicPartition } from '@odradek/client'
 import { keyForm } from './key-form.ts'
 import { KeyHomes, leastPartitionCount } from './key-homes.ts'
+import { isLaterInLog } from './log-position.ts'
 
 /** A partition pauses while this much of it waits, or its share of the limit for all. */
 const PARTITION_BYTES_MAX = 2 << 20
@@ -44,10 +45,14 @@ const sizeOf = ({ rawKey, rawValue }: OrderedRecord): number =>
   RECORD_BYTES + (rawKey?.length ?? 0) + (rawValue?.length ?? 0)
 
 /**
- * Whether the displaced record may be the later one all the same: a broker has set its timestamp, or its producer has
- * another partitioner, or did not know of the new partitions yet.
+ * Whether the displaced record may nevertheless be the later one. The source's log position decides where both records
+ * have one. Otherwise it may be later if a broker set its timestamp, or if its producer has another partitioner or stale
+ * metadata.
  */
 function mayBeLater(displaced: OrderedRecord, other: OrderedRecord, homes: KeyHomes): boolean {
+  const isLater = isLaterInLog(displaced, other)
+  if (isLater !== undefined) return isLater
+
   const leadMs = displaced.timestamp - other.timestamp
   if (leadMs > 0 && displaced.timestampType === 'LogAppendTime') return true
 

@@ -96,7 +96,7 @@ export class SinkTask implements RunningTask {
         settings,
         copy,
         consumer: this.#consumer,
-        asker: this.#createConsumer({}),
+        asker: this.#createConsumer({ 'fetch.max.wait.ms': '10' }),
         signal: this.#abort.signal,
         warn: (message) => this.#warn(message)
       })
@@ -225,8 +225,16 @@ export class SinkTask implements RunningTask {
     // The waiting records of a paused task keep waiting.
     if (polled.length === 0 && !this.#gate.isOpen) return
 
-    const records = await keyed.admit(polled)
-    if (records.length > 0) await this.#deliver(records)
+    try {
+      const records = await keyed.admit(polled)
+      if (records.length > 0) await this.#deliver(records)
+    } catch (error) {
+      return await keyed.recover(error, () => {
+        this.#isRetrying = false
+        this.#rewind()
+        this.#delivered.clear()
+      })
+    }
     if (this.#abort.signal.aborted) return
 
     for (const position of keyed.settledPositions()) this.#delivered.set(topicPartitionKey(position), position)

@@ -11,7 +11,9 @@ const withoutMark = (comment: Comment): string => (comment ?? '').replace(VALUES
 
 export const withValuesMark = (comment: Comment): string => `${VALUES_MARK} ${withoutMark(comment)}`.trim()
 
+export const quoteLiteral = (text: string): string => `E'${text.replace(/['\\]/g, '$&$&')}'`
+
 /** `table` is quoted already. */
 export function commentStatement({ table, name }: { table: string; name: string }, text: string): string {
-  return `COMMENT ON COLUMN ${table}.${quoteName(name)} IS E'${text.replace(/['\\]/g, '$&$&')}'`
+  return `COMMENT ON COLUMN ${table}.${quoteName(name)} IS ${quoteLiteral(text)}`
 }

@@ -125,6 +125,13 @@ export class RestoreWatch {
     }
   }
 
+  /** Accepts the table as it is, before and after the sink itself replaces its rows. */
+  async accept(database: Database, table: string): Promise<void> {
+    const [facts] = await this.#ask<TableFacts>(database, TABLE_FACTS, [table])
+    if (facts !== undefined) await this.#options.notes.put(table, { id: facts.id, file: facts.file })
+    for (const known of [this.#tables, this.#recent, this.#unnoted]) known.delete(table)
+  }
+
   /** Another task may change these rows from now on. */
   forgetChanges(): void {
     this.#recent.clear()

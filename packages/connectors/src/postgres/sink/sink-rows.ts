@@ -18,6 +18,8 @@ import type { SinkSettings } from './sink-settings.ts'
 
 export interface Cell {
   readonly name: string
+  /** The name in the record, before case folding. */
+  readonly field?: string
   readonly schema: Schema | null
   readonly value: ConnectValue
 }
@@ -28,6 +30,10 @@ export interface Row {
   readonly table: TableNames
   /** Whether the record had an envelope. */
   readonly isChange?: boolean
+  /** Whether the record's headers describe its columns. */
+  readonly isDescribed?: boolean
+  /** Whether `table` is a staging table. */
+  readonly isStaged?: boolean | undefined
   readonly key: readonly Cell[]
   readonly others: readonly Cell[]
   /** The fields that have a placeholder. */
@@ -45,7 +51,9 @@ export function toRow(record: SinkRecord, settings: SinkSettings): Row | undefin
     settings.keyMode === 'record_value' || settings.nameParts.some((part) => part.includes('{source.'))
   if (record.value === null && needsValue()) return undefined
   const named = (cell: Cell): Cell => ({
-    ...cell,
+    schema: cell.schema,
+    value: cell.value,
+    field: cell.name,
     name: checkedName(settings.isFolding ? cell.name.toLowerCase() : cell.name)
   })
   const { valueSchema } = record
@@ -73,6 +81,12 @@ export function toRow(record: SinkRecord, settings: SinkSettings): Row | undefin
   const omitted = others.length < wanted.length ? wanted.filter((cell) => !others.includes(cell)) : undefined
   const action = mode === 'upsert' && omitted !== undefined ? 'patch' : mode
   return { action, table: table(), isChange: event !== undefined, key, others, omitted }
+}
+
+/** The table of a record that `toRow` ignores. Undefined if the name depends on the record's value. */
+export function ignoredRecordTable({ topic }: SinkRecord, settings: SinkSettings): TableNames | undefined {
+  if (settings.nameParts.some((part) => part.includes('{source.'))) return undefined
+  return tableNames(topic, (name) => sourceVariable(undefined, name), settings)
 }
 
 function toCells(schema: Schema | null, object: ConnectObject): Cell[] {

@@ -6,13 +6,15 @@ import {
   caseless,
   defineSettings,
   flag,
+  followsColumns,
   keyedCopySettings,
   list,
   localTime,
   missingSetting,
   type Settings,
   type SettingsOrigin,
-  setting
+  setting,
+  sharesTopics
 } from '@odradek/connect'
 import { type Address, SSL_MODES } from '../database.ts'
 import {
@@ -102,7 +104,7 @@ const sinkSettings = defineSettings(
     },
     'auto.evolve': {
       ...setting.boolean(false),
-      doc: 'Whether missing columns are added. Types are never altered: a value that its column would change is refused.'
+      doc: 'Whether missing columns are added. A new snapshot from PostgresSource can also change types and the key. Otherwise, a value that its column would change is rejected.'
     },
     'quote.sql.identifiers': {
       ...setting.hidingDefault(setting.oneOf(['always', 'never'], 'always')),
@@ -208,6 +210,8 @@ export function readSinkSettings(given: Settings, { isStored = false }: Settings
     canDelete,
     absentFields: read.get('absent.fields'),
     canTruncate: read.get('truncate.enabled'),
+    followsColumns: followsColumns(given),
+    sharesTopics: sharesTopics(given),
     canCreate: read.get('auto.create'),
     canEvolve: read.get('auto.evolve'),
     /** Nobody may have chosen the type of a column, so it must not change a value. */

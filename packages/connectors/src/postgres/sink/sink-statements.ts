@@ -2,6 +2,7 @@
 // records.
 
 import { type Database, parameters, quoteName, quoteNames, SqlError } from '../database.ts'
+import { keepOneRow } from './sink-heuristics.ts'
 import type { FittedRow } from './sink-tables.ts'
 
 const NO_UNIQUE_INDEX = '42P10'
@@ -61,22 +62,6 @@ export async function execute(database: Database, run: readonly FittedRow[]): Pr
 }
 
 const toNulls = (columns: readonly string[]): string[] => columns.map((name) => `${quoteName(name)} = NULL`)
-
-/**
- * A record from before the key has grown may be delivered again, and then finds rows that the later records will write
- * again.
- */
-async function keepOneRow(database: Database, row: FittedRow, widerKey: readonly string[]): Promise<void> {
-  const { table, key, others } = row
-  const names = [...key, ...others]
-  const values = [...key, ...widerKey].map((name) => row.values[names.indexOf(name)] ?? null)
-  const primary = quoteNames(widerKey)
-  await database.query(
-    `DELETE FROM ${table} WHERE (${primary}) IN (SELECT ${primary} FROM ${table} WHERE (${quoteNames(key)}) = (${parameters(key.length)})
-       ORDER BY (${primary}) = (${parameters(widerKey.length, key.length)}) DESC OFFSET 1)`,
-    values
-  )
-}
 
 function buildStatement(run: readonly FittedRow[]): string {
   const [{ action, table, key, others, cleared = [], values, widerKey = key }] = run

@@ -2,30 +2,20 @@
 // so that the sink notices the changes that others make to a table.
 
 import type { Schema, SinkRecord } from '@odradek/connect'
-import { DataError } from '@odradek/connect'
+import { DataError, RetriableError } from '@odradek/connect'
 import { type Database, quoteName, quoteNames, type Text } from '../database.ts'
-import { type ClearableColumn, findCleared } from './sink-absent.ts'
-import { commentStatement, VALUES_MARK } from './sink-comments.ts'
+import { findCleared } from './sink-absent.ts'
+import { type Columns, describeTable, type TargetColumn, type UniqueIndex, uniqueIndexes } from './sink-catalog.ts'
+import { commentStatement, quoteLiteral, VALUES_MARK } from './sink-comments.ts'
 import { debeziumColumnType, type TableNames } from './sink-dialect.ts'
-import { findWiderKey, UNIQUE_INDEXES, type UniqueIndex } from './sink-keys.ts'
+import { DriftWarnings, findWiderKey } from './sink-heuristics.ts'
 import { adapt, findWiderType, hasType, isDeclaredRounding, type Typed, wideningStatement } from './sink-misfits.ts'
+import { isCanonicalKey } from './sink-reduction.ts'
 import type { Cell, Row } from './sink-rows.ts'
 import type { SinkSettings } from './sink-settings.ts'
 import { inZone, sqlColumnType, type Target, toSqlText } from './sink-types.ts'
 
-interface TargetColumn extends Target, ClearableColumn {
-  readonly comment?: string | null
-  /** The type as SQL spells it. */
-  readonly declared: string
-  /** Those of the table, with its first column. */
-  readonly indexes?: readonly UniqueIndex[] | null
-}
-
-const OLD_ROWS = 'rows without a later change or snapshot'
-
-type Columns = ReadonlyMap<string, TargetColumn>
-
-export interface FittedRow extends Pick<Row, 'action'> {
+export interface FittedRow extends Pick<Row, 'action' | 'isStaged'> {
   /** The quoted name. */
   readonly table: string
   readonly record: SinkRecord
@@ -39,6 +29,8 @@ export interface FittedRow extends Pick<Row, 'action'> {
   readonly omitted?: string | undefined
   /** The table's primary key, where `key` is only a part of it. */
   readonly widerKey?: readonly string[] | undefined
+  /** Whether its order relative to rows with other keys has no effect. */
+  readonly canReorder?: boolean
 }
 
 export async function inTransaction<T>(database: Database, work: () => Promise<T>): Promise<T> {
@@ -59,32 +51,37 @@ export class SinkTables {
   readonly #settings: SinkSettings
   readonly #known = new Map<string, Columns>()
   readonly #indexes = new Map<string, readonly UniqueIndex[]>()
-  /** By table: the schema of the last change whose columns were compared. */
-  readonly #compared = new Map<string, Schema>()
+  readonly #orderFree = new Set<string>()
+  readonly #drift: DriftWarnings
   readonly #chosen = new Map<string, string>()
   readonly #warn: (message: string) => void
 
   constructor(database: Database, settings: SinkSettings, warn: (message: string) => void) {
     this.#warn = warn
+    this.#drift = new DriftWarnings(settings, warn)
     this.#database = database
     this.#settings = settings
+  }
+
+  /** The quoted name of the table to write. */
+  resolve(names: TableNames): string | Promise<string> {
+    const [first] = names.existing
+    return names.existing.length === 1 ? first : (this.#chosen.get(first) ?? this.#choose(names))
   }
 
   /** Undefined for a removal from a table that is not created yet. */
   async fit(record: SinkRecord, given: Row): Promise<FittedRow | undefined> {
     const { action, table: names } = given
-    const table =
-      names.existing.length === 1
-        ? names.existing[0]
-        : (this.#chosen.get(names.existing[0]) ?? (await this.#choose(names)))
-    const { canEvolve } = this.#settings
+    const table = await this.resolve(names)
+    const canEvolve = this.#settings.canEvolve || given.isStaged
     let columns = this.#known.get(table) ?? (await this.#describe(table))
     const row = this.#settings.prefersLowerCase ? withColumnNames(given, columns) : given
-    if (columns === undefined) this.#requireAutoCreate(table)
+    if (columns === undefined && row.isStaged) throw new RetriableError(`the staging table ${table} is gone`)
+    if (columns === undefined) requireAutoCreate(table, this.#settings)
     if (columns === undefined && (action === 'delete' || action === 'truncate')) return undefined
     if (missingCells(row, columns).length > 0 && (columns === undefined || canEvolve))
       columns = await this.#extend(table, row)
-    if (columns !== undefined) this.#reportDifferences(record, row, { table, columns })
+    if (columns !== undefined) this.#drift.reportDifferences(record, row, { table, columns })
 
     const key = row.key.map(({ name }) => name)
     const isUpsert = this.#settings.mode === 'upsert' && action !== 'truncate'
@@ -114,7 +111,13 @@ export class SinkTables {
       key,
       others: others.map(({ name }) => name),
       values,
-      widerKey
+      widerKey,
+      isStaged: row.isStaged,
+      canReorder:
+        isUpsert &&
+        widerKey === undefined &&
+        this.#orderFree.has(table) &&
+        key.every((name, i) => isCanonicalKey(columns?.get(name), values[i]))
     }
   }
 
@@ -147,43 +150,10 @@ export class SinkTables {
     return format(adapted, column)
   }
 
-  /**
-   * The log of a database has no changes for the rows that ALTER TABLE has changed, so the copy can only name the
-   * columns.
-   */
-  #reportDifferences(
-    { valueSchema }: SinkRecord,
-    row: Row,
-    { table, columns }: { table: string; columns: Columns }
-  ): void {
-    if (!row.isChange || !this.#settings.choosesTypes || !valueSchema || this.#compared.get(table) === valueSchema)
-      return
-    this.#compared.set(table, valueSchema)
-
-    const cells = [...row.key, ...row.others, ...(row.omitted ?? [])]
-    for (const column of columns.values()) {
-      const cell = cells.find(({ name }) => name === column.name)
-      const type = cell && sqlColumnType(cell.schema, cell.value)
-      const subject = `the column ${quoteName(column.name)} of ${table}`
-      if (type === undefined && !column.isGenerated)
-        this.#warn(`${subject} is not in the records: if the source has dropped or renamed it, it keeps its old values`)
-      else if (type !== undefined && !hasType(column, type))
-        this.#warn(
-          `${subject} has the type ${column.declared}, and its field ${type}: if the source has altered it, ${OLD_ROWS} keep their old values`
-        )
-    }
-  }
-
-  /** A missing table is no fault of the record, and must not send a whole topic to the dead letter queue. */
-  #requireAutoCreate(table: string): void {
-    if (!this.#settings.canCreate)
-      throw new Error(`the table ${table} does not exist: create it, or set auto.create=true`)
-  }
-
   async #choose({ existing, created }: TableNames): Promise<string> {
     const found: string[] = []
     for (const name of existing) {
-      if ((await this.#describe(name)) !== undefined) found.push(name)
+      if ((await describeTable(this.#database, name)) !== undefined) found.push(name)
     }
     if (found.length > 1) this.#warn(`the tables ${found.join(' and ')} both fit a topic, and the first is written`)
     for (const name of found.length === 0 ? created : []) {
@@ -205,19 +175,16 @@ export class SinkTables {
     await inTransaction(database, async () => {
       await database.query('SELECT pg_advisory_xact_lock(hashtextextended($1, 0))', [`odradek ${table}`])
       const columns = await this.#describe(table)
-      if (columns === undefined) this.#requireAutoCreate(table)
+      if (columns === undefined) requireAutoCreate(table, this.#settings)
       const added = missingCells(row, columns).map((cell) =>
         columnDefinition(cell, row, this.#settings, columns === undefined)
       )
       const primary = key.length === 0 ? [] : [`PRIMARY KEY (${quoteNames(key.map(({ name }) => name))})`]
       if (columns === undefined)
         await database.query(`CREATE TABLE IF NOT EXISTS ${table} (${[...added, ...primary].join()})`)
-      else if (added.length > 0 && this.#settings.canEvolve) {
+      else if (added.length > 0 && (this.#settings.canEvolve || row.isStaged)) {
         await database.query(`ALTER TABLE ${table} ${added.map((column) => `ADD IF NOT EXISTS ${column}`).join()}`)
-        for (const { name } of row.isChange ? missingCells(row, columns) : [])
-          this.#warn(
-            `the column ${quoteName(name)} is new in ${table}: ${OLD_ROWS} lack its default, or its values from before a rename`
-          )
+        this.#drift.reportAdded(row, table, missingCells(row, columns))
       } else return
 
       for (const { name, schema, value } of missingCells(row, columns)) {
@@ -229,30 +196,22 @@ export class SinkTables {
   }
 
   async #describe(table: string): Promise<Columns | undefined> {
-    const found = await this.#database.objects<TargetColumn>(
-      `SELECT attname AS name, attgenerated <> '' AS "isGenerated", t.typcategory = 'A' AS "isArray", t.typdelim AS delimiter,
-         e.typcategory AS category, greatest(atttypmod, t.typtypmod) AS modifier, format_type(atttypid, atttypmod) AS declared,
-         atthasdef OR attidentity <> '' AS "hasDefault", col_description(attrelid, attnum) AS comment,
-         strpos(col_description(attrelid, attnum), '${VALUES_MARK}') > 0 AS "holdsValues",
-         CASE WHEN row_number() OVER () = 1 THEN ${UNIQUE_INDEXES} END AS indexes,
-         (WITH RECURSIVE bases AS (SELECT e.typname, e.typbasetype UNION ALL SELECT b.typname, b.typbasetype FROM pg_type b, bases
-           WHERE b.oid = bases.typbasetype) SELECT typname FROM bases WHERE typbasetype = 0) AS type
-       FROM pg_attribute JOIN pg_type t ON t.oid = atttypid JOIN pg_type e ON e.oid = CASE t.typcategory WHEN 'A' THEN coalesce(nullif(t.typelem, 0), t.oid) ELSE t.oid END
-       WHERE attrelid = to_regclass($1) AND attnum > 0 AND NOT attisdropped`,
-      [table]
-    )
-    this.#indexes.set(
-      table,
-      found.flatMap(({ indexes }) => indexes ?? [])
-    )
-    if (found.length > 0) this.#known.set(table, new Map(found.map((column) => [column.name, column])))
+    const columns = await describeTable(this.#database, table)
+    this.#indexes.set(table, uniqueIndexes(columns))
+    if (columns?.values().some(({ isOrderFree }) => isOrderFree)) this.#orderFree.add(table)
+    if (columns !== undefined) this.#known.set(table, columns)
     else this.#known.delete(table)
-    return this.#known.get(table)
+    return columns
   }
 }
 
-/** Names are in small letters, unless the table has only the exact one. */
-function withColumnNames(row: Row, columns: Columns | undefined): Row {
+/** A missing table is not the record's fault, and must not send a whole topic to the dead letter queue. */
+export function requireAutoCreate(table: string, { canCreate }: SinkSettings): void {
+  if (!canCreate) throw new Error(`the table ${table} does not exist: create it, or set auto.create=true`)
+}
+
+/** Names are lowercase, unless the table has only the exact spelling. */
+export function withColumnNames(row: Row, columns: Columns | undefined): Row {
   const named = (cell: Cell): Cell => {
     const name = cell.name.toLowerCase()
     return name === cell.name || (columns?.has(cell.name) && !columns.has(name)) ? cell : { ...cell, name }
@@ -268,6 +227,21 @@ function withoutTimes(schema: Schema | null): Schema | null {
   return schema?.name?.startsWith('io.debezium.') && schema.type !== 'STRUCT' ? { ...schema, name: undefined } : schema
 }
 
+function dialectSchema(
+  schema: Schema | null,
+  row: Pick<Row, 'isChange'>,
+  settings: Pick<SinkSettings, 'dialect'>
+): Schema | null {
+  const known = knowsTimes(row, settings) ? schema : withoutTimes(schema)
+  return settings.dialect === 'odradek' || known === null ? known : { ...known, avroType: undefined }
+}
+
+export function newColumnType(cell: Cell, row: Pick<Row, 'isChange'>, settings: Pick<SinkSettings, 'dialect'>): string {
+  const schema = dialectSchema(cell.schema, row, settings)
+  const usual = sqlColumnType(schema, cell.value)
+  return settings.dialect === 'debezium' ? debeziumColumnType(schema, usual) : usual
+}
+
 /**
  * Under the class PostgresSink all columns accept null. An added column does so too, unless a default fills the
  * existing rows.
@@ -278,16 +252,15 @@ export function columnDefinition(
   { dialect }: Pick<SinkSettings, 'dialect'>,
   isNewTable: boolean
 ): string {
-  const known = knowsTimes(row, { dialect }) ? schema : withoutTimes(schema)
-  const seen = dialect === 'odradek' || known === null ? known : { ...known, avroType: undefined }
+  const seen = dialectSchema(schema, row, { dialect })
   const usual = sqlColumnType(seen, value)
-  const parts = [quoteName(name), dialect === 'debezium' ? debeziumColumnType(seen, usual) : usual]
+  const parts = [quoteName(name), newColumnType({ name, schema, value }, row, { dialect })]
   if (dialect === 'odradek' || seen === null) return parts.join(' ')
   const target = { type: usual, category: '', modifier: 0, isArray: usual.endsWith('[]'), delimiter: ',' }
   const byDefault = usual === 'varbit' ? null : toSqlText(seen, seen.default ?? null, target)
   if (byDefault !== null)
     parts.push(
-      `DEFAULT ${/^\d+$/.test(byDefault) && /^(?:smallint|integer|bigint)$/.test(usual) ? byDefault : `E'${byDefault.replace(/['\\]/g, '$&$&')}'`}`
+      `DEFAULT ${/^\d+$/.test(byDefault) && /^(?:smallint|integer|bigint)$/.test(usual) ? byDefault : quoteLiteral(byDefault)}`
     )
   if (!seen.optional && (byDefault === null ? isNewTable : dialect === 'debezium')) parts.push('NOT NULL')
   return parts.join(' ')

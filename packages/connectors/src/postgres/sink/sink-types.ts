@@ -143,6 +143,13 @@ export function sqlColumnType(schema: Schema | null, value: ConnectValue): strin
   return typeof value === 'string' ? 'text' : typeof value === 'boolean' ? 'boolean' : 'jsonb'
 }
 
+/** The traits of a column that the sink is about to create with this type. */
+export function plainTarget(declared: string): Target {
+  const [, type = declared, length = -1] = /^([a-z ]+)(?:\((\d+))?/.exec(declared) ?? []
+  const category = type === 'text' ? 'S' : /^(?:smallint|integer|bigint)$/.test(type) ? 'N' : ''
+  return { type, category, modifier: Number(length), isArray: declared.endsWith('[]'), delimiter: ',' }
+}
+
 export interface Zone {
   toLocalMs(timeMs: number): number
   readonly hasDates: boolean

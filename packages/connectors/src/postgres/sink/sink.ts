@@ -10,15 +10,22 @@ import {
   formatConsent,
   isChangeEvent,
   list,
-  RetriableError
+  RetriableError,
+  readGeneration,
+  readShape
 } from '@odradek/connect'
 import type { World } from '@odradek/world'
 import { checkInstalled, PG } from '../../optional-package.ts'
 import { type Access, Database, loadDriver, quoteName, SqlError } from '../database.ts'
+import { GenerationRouter, splitAtAdoption } from './generations/router.ts'
+import type { Target } from './generations/store.ts'
+import { Swapper } from './generations/swapper.ts'
+import type { Change, TransitionContext } from './generations/transitions.ts'
 import { WatchedCopies } from './sink-copies.ts'
 import { SINK_CLASSES } from './sink-dialect.ts'
+import { reduceRows } from './sink-reduction.ts'
 import { RestoreWatch } from './sink-restores.ts'
-import { toRow } from './sink-rows.ts'
+import { ignoredRecordTable, toRow } from './sink-rows.ts'
 import { readSinkSettings, SINK_DEFINITIONS, type SinkSettings } from './sink-settings.ts'
 import { execute, groupIntoRuns } from './sink-statements.ts'
 import { type FittedRow, inTransaction, SinkTables } from './sink-tables.ts'
@@ -39,6 +46,7 @@ interface Delivery {
   readonly faults: Map<SinkRecord, Error>
   readonly unfilled: Set<FittedRow>
   readonly copies: WatchedCopies | undefined
+  readonly router: GenerationRouter | undefined
 }
 
 /** The input functions of some types, such as tsvector, report a bad value as a syntax error. */
@@ -59,9 +67,10 @@ export function postgresSink(world: World, version: string): SinkConnector {
     },
     tasks: equalTasks,
     keyedCopy(settings) {
-      const { mode, keyMode, canDelete } = readSinkSettings(settings, { isStored: true })
+      const { mode, keyMode, canDelete, canTruncate } = readSinkSettings(settings, { isStored: true })
       const isKeyed = keyMode !== 'kafka' && (mode !== 'insert' || canDelete)
-      return isKeyed ? { appliesTombstones: canDelete, emptying: 'empty its table' } : undefined
+      const missingForSwap = canDelete && !canTruncate ? 'truncate.enabled=true' : undefined
+      return isKeyed ? { appliesTombstones: canDelete, missingForSwap, emptying: 'empty its table' } : undefined
     },
     open: async (context) => new TableSink({ world, driver: await loadDriver() }, context)
   }
@@ -74,6 +83,8 @@ class TableSink implements Sink {
   readonly #abort = new AbortController()
   readonly #unfilled: UnfilledRows
   readonly #restores: RestoreWatch | undefined
+  /** Only for a sink that upserts by key in a worker. */
+  readonly #swapper: Swapper | undefined
   #database: Database | undefined
   #stopTimer: { cancel(): void } | undefined
   #retries = 0
@@ -102,6 +113,9 @@ class TableSink implements Sink {
         onEmptied: (table) => this.#onEmptied(table),
         warn: this.#warn
       })
+    const { progress, settings } = context
+    if (progress !== undefined && this.#settings.mode === 'upsert')
+      this.#swapper = new Swapper({ connector: settings.name ?? '', progress, clock: access.world.clock })
     context.signal.addEventListener('abort', this.#onStop)
     for (const name of this.#settings.unknown)
       this.#warn(`the setting ${name} is unknown or not supported, and has no effect`)
@@ -109,21 +123,26 @@ class TableSink implements Sink {
 
   async write(records: readonly SinkRecord[]): Promise<void> {
     try {
-      await this.#write(this.#database ?? (await this.#connect()), records)
+      const database = this.#database ?? (await this.#connect())
+      for (const part of this.#swapper ? splitAtAdoption(records) : [records]) await this.#write(database, part)
       this.#retries = 0
     } catch (error) {
-      await this.#database?.close()
-      this.#database = undefined
-      if (!(error instanceof RetriableError)) throw error
-      const { retriesMax, retryDelayMs } = this.#settings
-      if (this.#retries++ >= retriesMax)
-        throw new Error(`${error.message} (max.retries is ${retriesMax})`, { cause: error })
-      throw new RetriableError(error.message, { cause: error, retryAfterMs: retryDelayMs })
+      await this.#disconnect()
+      throw this.#countRetry(error)
     }
   }
 
   async tick(): Promise<void> {
     if (this.#unfilled.isOverdue) await this.#rejectUnfilled()
+    if (this.#swapper === undefined || !(this.#settings.canTruncate || this.#swapper.hasComplete)) return
+
+    try {
+      await this.#swapper.swapDue(async () => this.#transitionContext(this.#database ?? (await this.#connect())))
+    } catch (error) {
+      await this.#disconnect()
+      // An idle sink does not depend on its database. The next write reports the error.
+      if (this.#swapper.hasComplete) throw this.#countRetry(error)
+    }
   }
 
   /** Only a worker delivers held records again. */
@@ -145,6 +164,36 @@ class TableSink implements Sink {
     this.#context.signal.removeEventListener('abort', this.#onStop)
     this.#stopTimer?.cancel()
     await this.#database?.close()
+  }
+
+  async #disconnect(): Promise<void> {
+    await this.#database?.close()
+    this.#database = undefined
+  }
+
+  /** Returns the error to throw. */
+  #countRetry(error: unknown): unknown {
+    if (!(error instanceof RetriableError)) return error
+    const { retriesMax, retryDelayMs } = this.#settings
+    if (this.#retries++ >= retriesMax)
+      return new Error(`${error.message} (max.retries is ${retriesMax})`, { cause: error })
+    return new RetriableError(error.message, { cause: error, retryAfterMs: retryDelayMs })
+  }
+
+  #transitionContext(database: Database): TransitionContext {
+    const replacing = async ({ table, topic, state }: Target, transaction: () => Promise<Target>): Promise<Target> => {
+      const note = async (hasRows: boolean): Promise<void> => {
+        await this.#context.copyWatch?.note({ topic, topicId: state.topicId }, { table, hasRows })
+        await this.#restores?.accept(database, table)
+      }
+
+      // The first note covers a crash right after the commit.
+      await note(false)
+      const target = await transaction()
+      await note(!target.state.awaitsFirstRow && (await database.query(`SELECT 1 FROM ${table} LIMIT 1`)).length > 0)
+      return target
+    }
+    return { database, settings: this.#settings, warn: this.#warn, replacing }
   }
 
   #rejectUnfilled(): Promise<void> {
@@ -185,9 +234,7 @@ class TableSink implements Sink {
   /** A truncate is in one partition, and needs an order with the records of the others. */
   async #checkTruncate(record: SinkRecord): Promise<void> {
     const { topic, originalTopic = topic } = record
-    const { canTruncate, dialect } = this.#settings
-    if (!canTruncate)
-      return this.#warn(`the topic ${topic} has a truncate, which empties no table without truncate.enabled=true`)
+    const { dialect } = this.#settings
     if (this.#sharesTable(record))
       throw new DataError(
         `the truncate in the topic ${topic} would also remove the rows that other topics have written to its table: give each topic its own table, or set truncate.enabled=false`
@@ -212,39 +259,83 @@ class TableSink implements Sink {
     return isJoined || (hasOneTable && (list(topics).length > 1 || this.#routes.size > 1))
   }
 
-  async #write(database: Database, records: readonly SinkRecord[]): Promise<void> {
-    const tables = new SinkTables(database, this.#settings, this.#warn)
-    const faults = new Map<SinkRecord, Error>()
-    const rows: FittedRow[] = []
+  /** Converts the records to rows, and alters their tables as needed. Adds to `faults`. */
+  async #fit(
+    records: readonly SinkRecord[],
+    tables: SinkTables,
+    { faults, router }: Pick<Delivery, 'faults' | 'router'>
+  ): Promise<FittedRow[]> {
+    for (const { topic, originalTopic = topic } of records) {
+      if (this.#routes.size < ROUTES_MAX) this.#routes.set(originalTopic, topic)
+    }
+
+    const changes: { change: Change; table: string }[] = []
     for (const record of records) {
-      if (this.#routes.size < ROUTES_MAX) this.#routes.set(record.originalTopic ?? record.topic, record.topic)
       try {
         const row = toRow(record, this.#settings)
-        if (record.value === null && !this.#settings.canDelete)
-          this.#warn(`the topic ${record.topic} has tombstones, which delete no rows without delete.enabled=true`)
-        if (isChangeEvent(record.value) && record.value.op === 't') await this.#checkTruncate(record)
-        const fitted = row && (await tables.fit(record, row))
-        if (fitted !== undefined) rows.push(fitted)
+        if (row === undefined) this.#warnOfIgnored(record)
+        const change = { record, row, generation: router && readGeneration(record), shape: router && readShape(record) }
+        const names = row?.table ?? (change.generation && ignoredRecordTable(record, this.#settings))
+        if (names === undefined) continue
+
+        const table = await tables.resolve(names)
+        await router?.advance(change, table)
+        changes.push({ change, table })
       } catch (error) {
-        if (!isRowFault(error)) throw error
+        // A failed ALTER TABLE is not the record's fault.
+        if (!(error instanceof DataError)) throw error
         faults.set(record, error)
       }
     }
 
-    const { copyWatch } = this.#context
+    const rows: FittedRow[] = []
+    for (const { change, table } of changes) {
+      try {
+        const row = router === undefined ? change.row : await router.route(change, table)
+        if (row?.action === 'truncate') await this.#checkTruncate(change.record)
+        const fitted = row && (await tables.fit(change.record, row))
+        if (fitted !== undefined) rows.push(fitted)
+      } catch (error) {
+        if (!isRowFault(error)) throw error
+        faults.set(change.record, error)
+      }
+    }
+    return rows
+  }
+
+  #warnOfIgnored({ topic, value }: SinkRecord): void {
+    if (value === null && !this.#settings.canDelete)
+      this.#warn(`the topic ${topic} has tombstones, which delete no rows without delete.enabled=true`)
+    if (isChangeEvent(value) && value.op === 't')
+      this.#warn(`the topic ${topic} has a truncate, which empties no table without truncate.enabled=true`)
+  }
+
+  async #write(database: Database, records: readonly SinkRecord[]): Promise<void> {
+    const { copyWatch, settings: connectorSettings } = this.#context
     const sharesTable = (record: SinkRecord): boolean => this.#sharesTable(record)
+    const router =
+      this.#swapper && new GenerationRouter({ ...this.#transitionContext(database), connectorSettings, sharesTable })
+    const tables = new SinkTables(database, this.#settings, this.#warn)
+    const faults = new Map<SinkRecord, Error>()
+    const rows = await this.#fit(records, tables, { faults, router })
+
+    const visible = rows.filter(({ isStaged }) => !isStaged)
     const isRouted = this.#settings.nameParts.some((part) => part.includes('{source.'))
-    const copies = copyWatch && new WatchedCopies(database, copyWatch, { rows, isRouted, sharesTable })
+    const copies = copyWatch && new WatchedCopies(database, copyWatch, { rows: visible, isRouted, sharesTable })
     await copies?.beforeWrite()
-    for (const table of new Set(rows.map(({ table }) => table))) await this.#restores?.checkTable(database, table)
+    for (const table of new Set(visible.map(({ table }) => table))) await this.#restores?.checkTable(database, table)
 
     const unfilled = new Set<FittedRow>()
-    await this.#commit(database, records, { rows, faults, unfilled, copies })
-    const accepted = faults.size === 0 ? rows : rows.filter(({ record }) => !faults.has(record))
+    await this.#commit(database, records, { rows, faults, unfilled, copies, router })
+    this.#swapper?.onWritten(router?.targets ?? [])
+    // While a generation is loading, an update can precede the snapshot's complete row.
+    const awaitsSnapshot = (row: FittedRow): boolean =>
+      unfilled.has(row) && readGeneration(row.record)?.isComplete === false
+    const accepted = rows.filter((row) => !faults.has(row.record) && !awaitsSnapshot(row))
     this.#unfilled.onWritten(records, accepted, unfilled)
     await copies?.afterCommit()
 
-    const written = unfilled.size === 0 ? accepted : accepted.filter((row) => !unfilled.has(row))
+    const written = accepted.filter((row) => !row.isStaged && !unfilled.has(row))
     await this.#restores?.afterCommit(database, written, tables)
   }
 
@@ -252,7 +343,7 @@ class TableSink implements Sink {
   async #commit(
     database: Database,
     records: readonly SinkRecord[],
-    { rows, faults, unfilled, copies }: Delivery
+    { rows, faults, unfilled, copies, router }: Delivery
   ): Promise<void> {
     const executeAll = async (some: readonly FittedRow[]): Promise<void> => {
       for (const run of groupIntoRuns(some, this.#settings.batchSize)) {
@@ -263,7 +354,11 @@ class TableSink implements Sink {
 
     try {
       if (faults.size === 0)
-        return await inTransaction(database, () => executeAll(rows).then(() => copies?.beforeCommit()))
+        return await inTransaction(database, async () => {
+          await router?.hold()
+          await executeAll(reduceRows(rows))
+          await copies?.beforeCommit()
+        })
     } catch (error) {
       if (!isRowFault(error)) throw error
     }
@@ -284,6 +379,7 @@ class TableSink implements Sink {
       }
     }
     await inTransaction(database, async () => {
+      await router?.hold()
       // A deferred constraint would fail at the commit, which names no row.
       await database.query('SET CONSTRAINTS ALL IMMEDIATE')
       await sift(rows)

@@ -1,0 +1,122 @@
+// Finds where a sink can resume after lost records: at the start of the topic's newest generation, provided that the
+// topic still has all of it. Generation ids never decrease within a partition, so a binary search finds that start.
+
+import { topicPartitionKey } from '@odradek/base'
+import type { Consumer, ConsumerRecord, TopicPartition } from '@odradek/client'
+import { RetriableError } from '../../connector.ts'
+import { readGeneration } from './headers.ts'
+
+const POLL_MS = 100
+const READ_TIMEOUT_MS = 30_000
+const NO_GENERATION = -1
+
+export interface PartitionSurvey {
+  readonly start: number
+  readonly end: number
+  /** The offset after the last record that precedes the newest generation, or `start` if there is none. */
+  readonly from: number
+  /** The newest generation's first record here. `opening` is the truncate before its snapshot. */
+  readonly first?: 'opening' | 'loading' | 'complete' | undefined
+  readonly firstOffset?: number | undefined
+}
+
+export interface TopicSurvey {
+  /** The newest generation's id, or -1. */
+  readonly newest: number
+  readonly partitions: readonly PartitionSurvey[]
+}
+
+/** The topic at the time of a loss. A generation that begins later has no record before `ends`. */
+export type LossNote = { readonly atMs: number; readonly newest: number; readonly ends: readonly number[] }
+
+type Reader = Pick<Consumer, 'assign' | 'seek' | 'poll' | 'position' | 'beginningOffsets' | 'endOffsets'>
+type ReadOptions = { readonly clock: { monotonicMs(): number }; readonly signal?: AbortSignal }
+
+/** The offsets to resume at, by partition. `positions` are the sink's committed offsets. */
+export function findRecoveryOffsets(
+  { newest, partitions }: TopicSurvey,
+  { positions, note }: { positions: readonly number[]; note?: LossNote | undefined }
+): number[] | undefined {
+  const hasOpening = partitions.some(({ first }) => first === 'opening')
+  const hasSnapshot = hasOpening || partitions.some(({ first }) => first === 'loading')
+  const isAfterNote = note !== undefined && newest > note.newest && (hasOpening || newest > note.atMs)
+
+  const isIntact = ({ start, from, first }: PartitionSurvey, partition: number): boolean =>
+    start === 0 || from > start || first === 'opening' || (isAfterNote && start <= (note.ends[partition] ?? 0))
+  const isUnread = ({ firstOffset = Number.POSITIVE_INFINITY }: PartitionSurvey, partition: number): boolean =>
+    firstOffset >= (positions[partition] ?? 0)
+  const canResume = hasSnapshot && partitions.every(isIntact) && partitions.every(isUnread)
+  return canResume ? partitions.map(({ from }) => from) : undefined
+}
+
+/** `partitions` are all of one topic, in order. Reassigns the consumer. */
+export async function surveyTopic(
+  reader: Reader,
+  partitions: readonly TopicPartition[],
+  options: ReadOptions
+): Promise<TopicSurvey> {
+  const starts = await reader.beginningOffsets(partitions, { signal: options.signal })
+  const ends = await reader.endOffsets(partitions, { signal: options.signal })
+  const logs = partitions.map((partition) => {
+    const [start = 0, end = 0] = [starts, ends].map((offsets) => offsets.get(topicPartitionKey(partition)))
+    return { start, end, read: (offset: number) => readFirst(reader, { ...partition, offset, end }, options) }
+  })
+
+  let newest = NO_GENERATION
+  for (const log of logs) newest = Math.max(newest, generationId(await findLast(log, () => true)))
+
+  const surveys: PartitionSurvey[] = []
+  for (const log of logs) {
+    const { start, end, read } = log
+    const older = newest === NO_GENERATION ? undefined : await findLast(log, (record) => generationId(record) < newest)
+    const from = older === undefined ? start : older.offset + 1
+    const first = await read(from)
+    surveys.push({ start, end, from, first: classify(first), firstOffset: first?.offset })
+  }
+  reader.assign([])
+  return { newest, partitions: surveys }
+}
+
+const generationId = (record: ConsumerRecord | undefined): number =>
+  (record && readGeneration(record))?.id ?? NO_GENERATION
+
+/** In a topic with keys, only a truncate has none. */
+function classify(record: ConsumerRecord | undefined): PartitionSurvey['first'] {
+  const generation = record && readGeneration(record)
+  if (generation === undefined) return undefined
+  if (generation.isComplete) return 'complete'
+  return record?.rawKey === null ? 'opening' : 'loading'
+}
+
+/** The last matching record, where all matching records precede the others. */
+async function findLast(
+  { start, end, read }: { start: number; end: number; read(offset: number): Promise<ConsumerRecord | undefined> },
+  matches: (record: ConsumerRecord) => boolean
+): Promise<ConsumerRecord | undefined> {
+  let found: ConsumerRecord | undefined
+  let [low, high] = [start, end]
+  for (let probe = high - 1; low < high; probe = Math.floor((low + high) / 2)) {
+    const record = await read(probe)
+    if (record !== undefined && matches(record)) [found, low] = [record, record.offset + 1]
+    else high = probe
+  }
+  return found
+}
+
+async function readFirst(
+  reader: Reader,
+  { offset, end, ...partition }: TopicPartition & { offset: number; end: number },
+  { clock, signal }: ReadOptions
+): Promise<ConsumerRecord | undefined> {
+  if (offset >= end) return undefined
+  reader.assign([partition])
+  reader.seek(partition, { offset })
+
+  const deadlineMs = clock.monotonicMs() + READ_TIMEOUT_MS
+  while (clock.monotonicMs() < deadlineMs) {
+    const [record] = (await reader.poll({ timeoutMs: POLL_MS, signal })).toArray()
+    if (record !== undefined) return record.offset < end ? record : undefined
+    if ((await reader.position(partition)) >= end) return undefined
+  }
+  throw new RetriableError(`timed out reading ${topicPartitionKey(partition)} at offset ${offset}`)
+}

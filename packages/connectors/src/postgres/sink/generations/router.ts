@@ -1,0 +1,140 @@
+// Routes the records of one delivery. `advance` first applies the generations and shapes of all records. `route` then
+// places each row according to the final state, exactly as it would place a late row from a slower partition.
+
+import {
+  decideGeneration,
+  formatResnapshot,
+  GENERATION_HEADER,
+  list,
+  type Settings,
+  type Shape,
+  type SinkRecord
+} from '@odradek/connect'
+import { describeTable } from '../sink-catalog.ts'
+import type { Row } from '../sink-rows.ts'
+import { withExistingAliases } from './alter.ts'
+import { createProjection, type Layout } from './layout.ts'
+import { holdTarget, loadTarget, type Target, updateTarget } from './store.ts'
+import { type Change, enterGeneration, enterShape, type TransitionContext } from './transitions.ts'
+
+interface Options extends TransitionContext {
+  readonly connectorSettings: Settings
+  sharesTable(record: SinkRecord): boolean
+}
+
+interface Entry {
+  target: Target
+  readonly projections: Map<Shape, (row: Row) => Row>
+}
+
+const entryKey = ({ topic, originalTopic = topic }: SinkRecord, table: string): string => `${originalTopic} ${table}`
+
+export class GenerationRouter {
+  readonly #options: Options
+  /** Undefined for a table that is written without generations. */
+  readonly #entries = new Map<string, Entry | undefined>()
+
+  constructor(options: Options) {
+    this.#options = options
+  }
+
+  get targets(): Target[] {
+    return [...this.#entries.values()].flatMap((entry) => entry?.target ?? [])
+  }
+
+  async advance(change: Change, table: string): Promise<void> {
+    const key = entryKey(change.record, table)
+    if (!this.#entries.has(key)) this.#entries.set(key, await this.#load(change, table))
+    const entry = this.#entries.get(key)
+    if (entry === undefined) return
+
+    entry.target = await enterGeneration(this.#options, entry.target, change)
+    entry.target = await enterShape(this.#options, entry.target, change)
+  }
+
+  /** Undefined for a row that has no effect. */
+  async route({ record, row, generation, shape }: Change, table: string): Promise<Row | undefined> {
+    const entry = this.#entries.get(entryKey(record, table))
+    if (entry === undefined || row === undefined) return row
+
+    const { staging, state } = entry.target
+    const { action } = decideGeneration(state.generations, generation, record)
+    // Where no swap replaces the rows, the changes of an older generation still count.
+    const { staged, swappedAt } = state.generations
+    if (action === 'ignore' && (staged !== undefined || swappedAt !== undefined)) return undefined
+    if (generation === undefined) return row
+
+    const isOpening = row.action === 'truncate' && !generation.isComplete
+    const isStaged = action === 'stage'
+    const layout = isStaged ? state.stagedLayout : state.layout
+    const hasNoRows = isStaged ? layout === undefined : state.awaitsFirstRow
+    if (isOpening || hasNoRows) return undefined
+
+    const isComparable = shape !== undefined && layout !== undefined && shape.tableId === layout.tableId
+    const project =
+      isComparable && (entry.projections.get(shape) ?? (await this.#project(entry, { shape, generation, layout })))
+    const projected = project ? project(row) : row
+    if (!isStaged) return { ...projected, isDescribed: isComparable }
+    return { ...projected, isDescribed: true, isStaged, table: { existing: [staging], created: [] } }
+  }
+
+  /** Call first in the transaction that writes the rows. */
+  async hold(): Promise<void> {
+    for (const target of this.targets) await holdTarget(this.#options.database, target)
+  }
+
+  async #project(
+    { target, projections }: Entry,
+    { shape, generation, layout }: { shape: Shape; generation: { id: number }; layout: Layout }
+  ): Promise<(row: Row) => Row> {
+    const hasAliases = layout.columns.some(({ aliases }) => aliases?.length)
+    const columns = hasAliases ? await describeTable(this.#options.database, target.table) : undefined
+    const version = generation.id < layout.generation ? -1 : shape.version
+    const project = createProjection({ ...shape, version }, withExistingAliases(layout, columns))
+    projections.set(shape, project)
+    return project
+  }
+
+  async #load({ record, row, generation }: Change, table: string): Promise<Entry | undefined> {
+    const { database, connectorSettings, sharesTable, warn } = this.#options
+    const { name: connector = '', topics = '' } = connectorSettings
+    const topic = record.originalTopic ?? record.topic
+    const canCreate = generation !== undefined && !sharesTable(record)
+    const loaded = await loadTarget(database, { table, topic, connector }, { canCreate })
+    if (loaded === undefined) {
+      if (canCreate && row?.action === 'truncate' && !generation.isComplete)
+        warn(
+          `readers see ${table} incomplete during this snapshot. For an atomic swap, grant the sink's role CREATE on the schema, and access to its table odradek_generations`
+        )
+      return undefined
+    }
+
+    const { target, others } = loaded
+    const isUnsubscribed = (other: (typeof others)[number]): boolean =>
+      other.connector === connector && topics !== '' && !list(topics).includes(other.topic)
+    if (!sharesTable(record) && others.every(isUnsubscribed)) {
+      const isUntracked = generation === undefined && target.revision === 0
+      return isUntracked ? undefined : { target, projections: new Map() }
+    }
+
+    if ([target, ...others].some(({ state }) => state.generations.staged !== undefined))
+      throw new Error(
+        `a snapshot is about to replace all rows of ${table}, but several topics write to that table. Give each topic its own table, and run \`${formatResnapshot(topic)}\``
+      )
+    // Registering this topic tells the table's other writers that they must not replace its rows.
+    if (target.revision === 0 && others.length > 0) await updateTarget(database, target, async () => target.state)
+    return undefined
+  }
+}
+
+/** Splits a delivery where a topic's headers begin, so that the earlier rows are in the table before it is altered. */
+export function splitAtAdoption(records: readonly SinkRecord[]): SinkRecord[][] {
+  const parts: SinkRecord[][] = [[]]
+  const headerless = new Set<string>()
+  for (const record of records) {
+    if (!record.headers.some(({ name }) => name === GENERATION_HEADER)) headerless.add(record.topic)
+    else if (headerless.delete(record.topic)) parts.push([])
+    parts[parts.length - 1].push(record)
+  }
+  return parts
+}

@@ -1,0 +1,77 @@
+// Reduces a delivery to the last change of each key, so that deletes and repeated keys do not split its statements.
+// This reorders rows, so it applies only where nothing in the database can observe the order.
+
+import type { Text } from '../database.ts'
+import type { TargetColumn } from './sink-catalog.ts'
+import type { FittedRow } from './sink-tables.ts'
+
+const INTEGER = /^(?:0|-?[1-9]\d*)$/
+const CANONICAL: Readonly<Record<string, RegExp>> = {
+  int2: INTEGER,
+  int4: INTEGER,
+  int8: INTEGER,
+  numeric: INTEGER,
+  bool: /^(?:true|false)$/,
+  uuid: /^[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}$/,
+  bytea: /^\\x[0-9a-f]*$/,
+  date: /^\d{4}-\d\d-\d\d$/,
+  timestamp: /^\d{4}-\d\d-\d\d (?!24)\d\d:\d\d:[0-5]\d\.\d{6}\+00$/,
+  timestamptz: /^\d{4}-\d\d-\d\d (?!24)\d\d:\d\d:[0-5]\d\.\d{6}Z$/,
+  text: /^/,
+  // PostgreSQL removes trailing spaces that exceed the length, and ignores them in char(n).
+  varchar: /(?<! )$/,
+  bpchar: /(?<! )$/
+}
+
+/** Whether two keys that pass this test are equal in the column only if they are equal as strings. */
+export function isCanonicalKey(column: TargetColumn | undefined, text: Text): boolean {
+  if (column === undefined || text === null || column.isArray || !text.isWellFormed()) return false
+  const rounds = column.category === 'D' && column.modifier >= 0 && column.modifier < 6
+  return column.category === 'E' || (!rounds && CANONICAL[column.type]?.test(text) === true)
+}
+
+interface Pending {
+  readonly key: readonly string[]
+  readonly deletes: Map<string, FittedRow>
+  readonly upserts: Map<string, FittedRow>
+}
+
+const isSameList = (a: readonly string[] = [], b: readonly string[] = []): boolean =>
+  a.length === b.length && a.every((name, i) => name === b[i])
+
+/** A delete before an upsert of its key is kept, because it resets the columns that the upsert does not write. */
+export function reduceRows(rows: readonly FittedRow[]): FittedRow[] {
+  const reduced: FittedRow[] = []
+  const tables = new Map<string, Pending>()
+  const flush = (): void => {
+    for (const { deletes, upserts } of tables.values()) {
+      for (const row of [...deletes.values(), ...upserts.values()]) reduced.push(row)
+    }
+    tables.clear()
+  }
+
+  for (const row of rows) {
+    const { action, table, key, values } = row
+    if (!row.canReorder || (action !== 'upsert' && action !== 'delete')) {
+      flush()
+      reduced.push(row)
+      continue
+    }
+
+    const id = values.slice(0, key.length).join('\0')
+    const earlier = tables.get(table)?.upserts.get(id) ?? row
+    const supersedes =
+      action === 'delete' || (isSameList(earlier.others, row.others) && isSameList(earlier.cleared, row.cleared))
+    if (!supersedes || !isSameList(tables.get(table)?.key ?? key, key)) flush()
+
+    const pending = tables.get(table) ?? { key, deletes: new Map(), upserts: new Map() }
+    tables.set(table, pending)
+    if (action === 'upsert') pending.upserts.set(id, row)
+    else {
+      pending.upserts.delete(id)
+      pending.deletes.set(id, row)
+    }
+  }
+  flush()
+  return reduced
+}
