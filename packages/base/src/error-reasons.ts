@@ -34,6 +34,10 @@ export interface ErrorReasons {
   SETTING_MISSING: { readonly setting: string }
   /** A source record of `bytes` bytes is too large for `topic`. `origin` describes its file or table, and its key. */
   SOURCE_RECORD_TOO_LARGE: { readonly topic: string; readonly origin: string; readonly bytes: number }
+  /** An upsert sink stopped, because its table would lack records of `topic`. `kind` classifies the loss. */
+  SINK_RECORDS_LOST: { readonly topic: string; readonly kind: string }
+  /** The PostgreSQL sink cannot change `table`, because of the views or foreign keys in `dependents`. */
+  TARGET_TABLE_BLOCKED: { readonly table: string; readonly dependents: readonly string[] }
   /** The signature of a JSON Web Token does not match the key. */
   TOKEN_SIGNATURE_INVALID: Record<never, never>
   /**

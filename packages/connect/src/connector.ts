@@ -268,6 +268,8 @@ export interface KeyedCopy {
   readonly appliesTombstones: boolean
   /** How a user gets an empty copy, for messages: `empty its table`. Without it, lost records only get a warning. */
   readonly emptying?: string
+  /** The settings that the sink lacks for a new generation to remove stale rows, for messages. */
+  readonly missingForSwap?: string | undefined
 }
 
 export interface SinkConnector extends Plugin {

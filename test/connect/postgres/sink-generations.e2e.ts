@@ -80,7 +80,7 @@ async function setUp(database: TestDatabase, context: TestContext) {
   })
   context.after(() => worker[Symbol.asyncDispose]())
   const [admin, producer] = [worker.kafka.admin(), worker.kafka.producer()]
-  await admin.createTopics([{ name: topic, partitions: 3 }])
+  await admin.createTopics([{ name: topic, numPartitions: 3 }])
 
   let timestamp = Date.now()
   const send = (table: Table, isComplete: boolean, all: readonly (Values | undefined)[]) =>

@@ -14,7 +14,7 @@ export class LossError extends ConnectError {
   readonly loss: Loss
 
   constructor(message: string, loss: Loss) {
-    super(message)
+    super(message, { reason: 'SINK_RECORDS_LOST', details: { topic: loss.topic, kind: loss.kind } })
     this.loss = loss
   }
 }

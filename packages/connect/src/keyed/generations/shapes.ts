@@ -16,12 +16,16 @@ export function diffShapes({ current, next }: { current: Shape; next: Shape }): 
   const names = new Map(current.columns.map(({ number, name }) => [number, name]))
   const kept = new Set(next.columns.map(({ number }) => number))
   const changes: ShapeChange[] = []
-  for (const column of current.columns) if (!kept.has(column.number)) changes.push({ kind: 'drop', column })
+  for (const column of current.columns) {
+    if (!kept.has(column.number)) changes.push({ kind: 'drop', column })
+  }
   for (const column of next.columns) {
     const from = names.get(column.number)
     if (from !== undefined && from !== column.name) changes.push({ kind: 'rename', column, from })
   }
-  for (const column of next.columns) if (!names.has(column.number)) changes.push({ kind: 'add', column })
+  for (const column of next.columns) {
+    if (!names.has(column.number)) changes.push({ kind: 'add', column })
+  }
   return changes
 }
 

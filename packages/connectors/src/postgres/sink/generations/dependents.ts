@@ -1,5 +1,6 @@
 // Finds the views and foreign keys that depend on a target table, so that an error can list all of them.
 
+import { OdradekError } from '@odradek/base'
 import { type Database, quoteNames } from '../../database.ts'
 
 export interface ForeignKey {
@@ -38,7 +39,9 @@ export async function requireNoDependents(
 }
 
 export function blocked(table: string, change: string, dependents: readonly string[]): Error {
-  return new Error(
-    `cannot ${change} in the table ${table} because of ${dependents.join(' and ')}. The table is unchanged. Drop the dependent objects, restart the task, and then recreate them`
+  return new OdradekError(
+    'CONNECTOR_FAILED',
+    `cannot ${change} in the table ${table} because of ${dependents.join(' and ')}. The table is unchanged. Drop the dependent objects, restart the task, and then recreate them`,
+    { reason: 'TARGET_TABLE_BLOCKED', details: { table, dependents } }
   )
 }
