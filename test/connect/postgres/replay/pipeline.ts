@@ -107,6 +107,7 @@ export async function startPipeline(
   await worker.start()
 
   const guide = guideSettings('connector.class=PostgresSource')
-  const sourceSettings = { ...guide, ...database.source, 'table.include.list': 'public[.].*' }
+  const { 'schema.exclude.list': _, ...connection } = database.source
+  const sourceSettings = { ...guide, ...connection, 'table.include.list': 'public[.].*' }
   return { kafka, worker, database, sourceSettings }
 }

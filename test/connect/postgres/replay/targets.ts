@@ -23,7 +23,8 @@ function commonSettings(name: string, table: string | undefined): Record<string,
       ? { 'topics.regex': `${TOPIC_PREFIX}.*`, 'consumer.override.metadata.max.age.ms': '500' }
       : { topics: TOPIC_PREFIX + table }),
     'columns.follow.source': 'true',
-    // After a kill, a static member does not wait for the session timeout.
+    // After a kill, a static member of a classic group does not wait for the session timeout.
+    'consumer.override.group.protocol': 'classic',
     'consumer.override.group.instance.id': name
   }
 }
