@@ -11,6 +11,7 @@ import type { Row } from './meaning.ts'
 export interface RawRecord {
   readonly key: Buffer | null
   readonly value: Buffer | null
+  readonly headers?: readonly { readonly key: string; readonly value: string }[]
 }
 
 /** What a user sees of a table. */
@@ -29,8 +30,12 @@ export interface History extends Partial<AsyncDisposable> {
   readonly isKeyed: boolean
   /** The copies that take such records at all. */
   readonly copies: readonly ('iceberg' | 'jdbc' | 'avro' | 'parquet')[]
-  /** Changes the source, and returns when the topic has the records. */
-  step(): Promise<void>
+  /** Whether the records have generations and the sinks follow their columns. A sink must then never need help. */
+  readonly isMirrored?: boolean
+  /** Whether the topic ends in the middle of a snapshot. */
+  readonly isLoading?: boolean
+  /** Changes the source, and returns when the topic has the records. `isRead` is whether the sinks have caught up. */
+  step(state: { isRead: boolean }): Promise<void>
   /**
    * Names the way on of a refusal that only the source can help, if this history has given a cause for it. The copy
    * then ends.
@@ -98,7 +103,8 @@ export class Topic {
       const key = await converter.toConnect(this.records[offset].key, this.name)
       const { schema: valueSchema, value } = await converter.toConnect(this.records[offset].value, this.name)
       const place = { topic: this.name, partition: 0, offset, timestamp: offset }
-      records.push({ ...place, headers: [], keySchema: key.schema, key: key.value, valueSchema, value })
+      const headers = (this.records[offset].headers ?? []).map(({ key, value }) => ({ name: key, schema: null, value }))
+      records.push({ ...place, headers, keySchema: key.schema, key: key.value, valueSchema, value })
     }
     return records
   }

@@ -19,6 +19,7 @@ const shellWords = (line: string): string[] =>
 export function icebergCopy(history: History, { folder, env, dice, reader }: Options): Copy {
   const command = ['table', history.topic.name, '--to', folder, '--exit-at-end']
   if (history.isKeyed) command.push('--upsert')
+  if (history.isMirrored) command.push('--follow-columns')
   let tableCount = 1
   let hasTable = false
   let warnings: string[] = []
@@ -54,7 +55,8 @@ export function icebergCopy(history: History, { folder, env, dice, reader }: Opt
         secret = picked.names
         flags = ['--omit', picked.name]
       }
-      if (hasTable && flags.length === 0 && history.topic.hasAllRecords && dice.oneIn(4)) await moveToNewTable()
+      const canRebuild = history.topic.hasAllRecords && !history.isLoading
+      if (hasTable && flags.length === 0 && canRebuild && dice.oneIn(4)) await moveToNewTable()
 
       const renames = history.takeRenames?.() ?? []
       if (hasTable && renames.length === 1 && !dice.oneIn(3)) flags.push('--rename', renames[0])

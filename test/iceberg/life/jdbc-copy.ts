@@ -17,6 +17,7 @@ export function jdbcCopy(history: History, { name, dice, database }: Options): C
     ...guideSettings('connector.class=PostgresSink'),
     ...database.sink,
     ...(!history.isKeyed && { 'pk.mode': 'kafka', 'delete.enabled': 'false' }),
+    'columns.follow.source': String(history.isMirrored === true),
     'table.name.format': name
   }
   const warnings: string[] = []
@@ -25,14 +26,19 @@ export function jdbcCopy(history: History, { name, dice, database }: Options): C
   return {
     async run() {
       const records = await history.topic.read(committed)
+      const end = history.topic.records.length
       const task = await sink.open({
         settings,
+        progress: { ends: async () => ({ offsets: [end] }), positions: () => [end - records.length] },
         signal: new AbortController().signal,
         reject: (_, error) => Promise.reject(error),
         log: (message) => warnings.push(message)
       })
       try {
-        while (records.length > 0) await task.write(records.splice(0, 1 + dice.below(12)))
+        while (records.length > 0) {
+          await task.write(records.splice(0, 1 + dice.below(12)))
+          await task.tick?.()
+        }
         // A worker that is killed has not committed its last offsets.
         if (!dice.oneIn(5)) committed = history.topic.records.length
         return undefined

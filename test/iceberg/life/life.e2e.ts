@@ -80,8 +80,8 @@ class Life {
     let isRead = false
     for (let step = 1; step <= STEPS && copies.size > 0; step++) {
       await this.#care?.step({ isRead })
-      await history.step()
-      isRead = step === STEPS || dice.oneIn(step === 1 ? 2 : 3)
+      await history.step({ isRead })
+      isRead = step === STEPS || history.isLoading || dice.oneIn(step === 1 ? 2 : 3)
       if (!isRead) continue
 
       for (const [kind, copy] of copies) {
@@ -106,15 +106,19 @@ class Life {
         this.#count(`${kind}: ${wayAtSource}`)
         return false
       }
+      const isTable = kind === 'iceberg' || kind === 'jdbc'
+      assert.ok(!isTable || !history.isMirrored, `the sink needs intervention: ${message}`)
       const advice = await copy.follow(message)
       assert.ok(advice !== undefined, `no way on: ${message}`)
       assert.ok(refusals < REFUSALS_MAX, `the advice does not help: ${message}`)
       this.#count(`${kind}: ${advice}`)
     }
 
-    assert.ok(kind !== 'iceberg' || !this.#care?.hasLostRecords, 'the copy has passed lost records')
+    // A later generation makes up for lost records.
+    const hasGap = kind === 'iceberg' && this.#care?.hasLostRecords && !history.isMirrored
+    assert.ok(!hasGap, 'the sink has skipped lost records')
     await copy.check()
-    this.#count(`${kind}: equal`)
+    this.#count(`${kind}: equal${history.isLoading ? ' during a snapshot' : ''}`)
     return true
   }
 

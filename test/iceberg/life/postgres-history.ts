@@ -1,8 +1,8 @@
 // Random DML and DDL on a table that the PostgreSQL source reads with the settings of its guide.
 //
-// The truth is the table itself. With the default of unlogged.changes an ALTER TABLE gives no records, so the model
-// adds what the log has told about each row: where the two differ a copy may have the older value, once it has warned
-// about that column.
+// The model is the table itself. With generations, a target has exactly its columns and values, and keeps the previous
+// ones during a snapshot. With unlogged.changes=warn, an ALTER TABLE produces no records, so the model also tracks the
+// last logged values of each row. A target may keep those, provided that it has warned about the column.
 import assert from 'node:assert/strict'
 import { type ConnectObject, JsonConverter, type SourceRecord, withPrefix } from '@odradek/connect'
 import type { Kafka } from 'odradek'
@@ -19,6 +19,14 @@ const TYPES = Object.keys(COLUMN_TYPES)
 const RENAME = 6
 /** The log may omit a value of this length from an update that leaves it as it is. */
 const LARGE = 2000
+/** The source needs one round each to finish a catalog poll, start another, apply it, and report the result. */
+const QUIET_ROUNDS = 4
+
+/** A record, and the row that it must contain. */
+interface Captured {
+  readonly raw: RawRecord
+  readonly row: Row | undefined
+}
 
 /** Where the records of one delivery begin. */
 interface Delivery {
@@ -43,14 +51,13 @@ interface Options {
 export class PostgresHistory implements History {
   readonly topic: Topic
   readonly isKeyed = true
+  readonly isMirrored: boolean
   readonly copies = ['iceberg', 'jdbc', 'avro', 'parquet'] as const
   readonly #options: Options
   readonly #dice: Dice
   readonly #table: string
   readonly #settings: Record<string, string>
   readonly #converter: JsonConverter
-  /** Whether the source has the guide's unlogged.changes, and not the default. */
-  readonly #copiesAgain: boolean
   /** Whether two rows may share the key within a transaction. */
   readonly #isDeferrable: boolean
   /** Beside these, `n` names a row for ever, `version` names a write, and `id` and `tenant` are for keys. */
@@ -72,6 +79,8 @@ export class PostgresHistory implements History {
   readonly #log: Row[] = []
   readonly #renames: string[] = []
   #lastDelivery: Delivery = { offset: 0, logLength: 0 }
+  /** The end of a snapshot that the topic does not have yet, and the rows that readers see until then. */
+  #withheld: { readonly records: Captured[]; readonly visible: Row[] } | undefined
   #source: Reader | undefined
   #offset: ConnectObject | undefined
 
@@ -82,15 +91,17 @@ export class PostgresHistory implements History {
     this.#table = `public.${name}`
 
     const isDebezium = dice.oneIn(3)
-    this.#copiesAgain = !dice.oneIn(3)
+    this.isMirrored = !dice.oneIn(3)
     this.#isDeferrable = dice.oneIn(4)
     note(isDebezium ? "Debezium's class" : 'PostgresSource')
     this.#settings = {
       ...guideSettings('connector.class=PostgresSource'),
       ...(isDebezium ? database.debezium : database.source),
       'table.include.list': this.#table,
-      ...(!this.#copiesAgain && { 'unlogged.changes': 'warn' }),
+      ...(!this.isMirrored && { 'unlogged.changes': 'warn' }),
       'table.poll.interval.ms': '1',
+      'heartbeat.interval.ms': '1',
+      'incremental.snapshot.chunk.size': dice.pick(['2', '1024']),
       'slot.name': name,
       'publication.name': name
     }
@@ -100,23 +111,45 @@ export class PostgresHistory implements History {
     this.topic = new Topic(`shop.${this.#table}`, producer, { name: 'JsonConverter', settings })
   }
 
-  async step(): Promise<void> {
+  get isLoading(): boolean {
+    return this.#withheld !== undefined
+  }
+
+  async step({ isRead }: { isRead: boolean }): Promise<void> {
     const dice = this.#dice
     if (this.#count === 0) return await this.#create()
+    if (this.isMirrored && isRead && !this.isLoading && dice.oneIn(3)) return await this.#interruptSnapshot()
 
+    await this.#send(this.#withheld?.records ?? [])
+    this.#withheld = undefined
     if (dice.oneIn(6)) await this.#stopSource()
     const before = { key: this.#key, delivery: this.#lastDelivery }
-    const isAltered = !dice.oneIn(3)
-    if (isAltered) await (this.#copiesAgain && dice.oneIn(5) ? this.#changeUnlogged() : this.#alter())
-    for (let left = 1 + dice.below(3); left > 0; left--) await this.#change()
+    if (!dice.oneIn(3)) await (this.isMirrored && dice.oneIn(5) ? this.#changeUnlogged() : this.#alter())
 
-    // The source has looked at the catalog between two deliveries.
-    for (let left = isAltered ? 2 : 1; left > 0; left--) {
+    // With generations, a migration reaches the sinks even without a later write.
+    if (!this.isMirrored || !dice.oneIn(4)) {
+      for (let left = 1 + dice.below(3); left > 0; left--) await this.#change()
       await this.#insert()
-      await this.#deliver()
     }
+    await this.#send(await this.#capture())
 
-    if (this.#key === before.key && dice.oneIn(5)) await this.#repeat(before.delivery)
+    // The source stores its offset before the headers change, so it cannot repeat records from before that.
+    const states = new Set(
+      this.topic.records.slice(before.delivery.offset).map(({ headers }) => JSON.stringify(headers))
+    )
+    if (dice.oneIn(5) && this.#key === before.key && states.size === 1) await this.#repeat(before.delivery)
+  }
+
+  async #interruptSnapshot(): Promise<void> {
+    const visible = this.#truth
+    await this.#sql(`ALTER TABLE ${this.#table} ALTER id TYPE bigint USING -1 - abs(id)`)
+    const records = await this.#capture()
+    const loadingCount = records.findIndex(({ raw }) => raw.headers?.some(({ value }) => value.startsWith('complete:')))
+    assert.ok(loadingCount > 0, 'a rewrite starts and completes a generation')
+
+    this.#options.note('the topic gets only the start of the snapshot')
+    await this.#send(records.splice(0, 1 + this.#dice.below(loadingCount)))
+    this.#withheld = { records, visible }
   }
 
   /** A source that is killed before it has stored its offsets sends its last records again. */
@@ -128,11 +161,12 @@ export class PostgresHistory implements History {
   }
 
   takeRenames(): string[] {
-    return this.#renames.splice(0)
+    return this.isMirrored ? [] : this.#renames.splice(0)
   }
 
   findWayAtSource(message: string): string | undefined {
-    const asksForSnapshot = /new table from a new snapshot|new snapshot to a new topic/.test(message)
+    if (this.isMirrored) return undefined
+    const asksForSnapshot = /new table from a new snapshot|new snapshot to a new topic|odradek resnapshot/.test(message)
     if (asksForSnapshot && this.#needsSnapshot) return 'new snapshot'
 
     const omitted = /Field (\w+) is omitted as unchanged, but .* cannot tell .*reselect=true/.exec(message)?.[1]
@@ -141,17 +175,20 @@ export class PostgresHistory implements History {
 
   checkTable({ rows, warnings }: TableView): void {
     const numbers = (some: readonly Row[]): Value[] => some.map(({ n }) => n).sort()
-    assert.deepEqual(numbers(rows), numbers(this.#truth), 'the copy has other rows than the table')
+    const visible = this.#withheld?.visible ?? this.#truth
+    assert.deepEqual(numbers(rows), numbers(visible), 'the target has different rows')
 
     const isWarned = (name: string): boolean => warnings.some((text) => new RegExp(`\\b${name}\\b`).test(text))
     for (const row of rows) {
-      const truth = this.#truth.find(({ n }) => n === row.n) ?? {}
+      const truth = visible.find(({ n }) => n === row.n) ?? {}
+      if (this.isMirrored) assert.equal(String(Object.keys(row).sort()), String(Object.keys(truth).sort()))
       const told = this.#told.get(row.n) ?? {}
       for (const [name, expected] of Object.entries(truth)) {
         const found = newestValue(row, name)
         if (isSame(expected, found)) continue
 
         const difference = `row ${row.n} has ${show(found)} in ${name}, and the table ${show(expected)}`
+        assert.ok(!this.isMirrored, difference)
         assert.ok(isWarned(name), `${difference}, without a warning`)
 
         // The row keeps the last value that the log has told. `--rename` may have moved it to a later name of its column.
@@ -207,7 +244,7 @@ export class PostgresHistory implements History {
     if (this.#isDeferrable || dice.oneIn(5)) await this.#sql(`ALTER TABLE ${this.#table} REPLICA IDENTITY FULL`)
 
     for (let left = 1 + dice.below(4); left > 0; left--) await this.#insert()
-    await this.#deliver()
+    await this.#send(await this.#capture())
   }
 
   get #keyConstraint(): string {
@@ -238,16 +275,14 @@ export class PostgresHistory implements History {
       await alter(`ALTER ${name} DROP DEFAULT, ALTER ${name} TYPE ${type} USING ${using.replace('@', name)}`)
     } else if (choice < 6) {
       await alter(`ADD ${this.#newColumn()}`)
-      await this.#expectCopy()
     } else if (choice < 8) {
       // A migration may be rolled back.
-      const takenBack = this.#copiesAgain && dice.oneIn(2) ? column.formerNames.at(-1) : undefined
+      const takenBack = this.isMirrored && dice.oneIn(2) ? column.formerNames.at(-1) : undefined
       column.formerNames.push(column.name)
       column.name = takenBack ?? `c${++this.#count}`
       this.#newNames.add(column.name)
       this.#renames.push(`${column.formerNames.at(-1)}=${column.name}`)
       await alter(`RENAME ${column.formerNames.at(-1)} TO ${column.name}`)
-      await this.#expectCopy()
     } else if (choice === 8 && this.#columns.length > 1) {
       this.#columns.splice(this.#columns.indexOf(column), 1)
       await alter(`DROP ${column.name}`)
@@ -281,13 +316,6 @@ export class PostgresHistory implements History {
     } else {
       await this.#sql(`ALTER TABLE ${table} DROP ${column.name}, ADD ${column.name} ${column.type}`)
     }
-    await this.#expectCopy()
-  }
-
-  /** The source copies the table again, so an older value is no longer excused. */
-  async #expectCopy(): Promise<void> {
-    if (!this.#copiesAgain) return
-    for (const row of await readTable(this.#options.database, this.#table)) this.#told.set(row.n, row)
   }
 
   async #changeKey(): Promise<void> {
@@ -385,41 +413,60 @@ export class PostgresHistory implements History {
     this.#source = undefined
   }
 
-  /**
-   * Sends the source's records up to that of the last write, and to the end of the snapshots that have been asked for.
-   */
-  async #deliver(): Promise<void> {
+  /** Reads the source until it has reached the end of the WAL and has no snapshot left. */
+  async #capture(): Promise<Captured[]> {
+    const { database } = this.#options
+    this.#truth = await readTable(database, this.#table)
     this.#source ??= new Reader(this.#settings, this.#offset)
-    this.#lastDelivery = { offset: this.topic.records.length, logLength: this.#log.length }
-    const records: RawRecord[] = []
-    for (let hasLast = false; !hasLast || this.#source.offset?.requests || this.#source.offset?.partial; ) {
-      const [record] = await this.#source.take(1)
-      records.push({
-        key: this.#converter.fromConnect(record.keySchema ?? null, record.key ?? null),
-        value: this.#converter.fromConnect(record.valueSchema ?? null, record.value)
-      })
-      hasLast ||= eventOf(record)?.after?.version === this.#count
-      this.#expectInLog(record)
+    const records: Captured[] = []
+    for (let quietRounds = 0; quietRounds < QUIET_ROUNDS; quietRounds++) {
+      const [lsn] = await database.sql("SELECT pg_logical_emit_message(true, 'round', '')")
+      let record: SourceRecord
+      do {
+        record = await this.#source.next()
+        const isChange = !record.isOffsetOnly && record.topic === this.topic.name
+        if (isChange) records.push({ raw: this.#serialize(record), row: this.#expectedRow(record) })
+        if (isChange || record.offset.requests || record.offset.partial) quietRounds = 0
+      } while (record.offset.requests || parseLsn(String(record.offset.lsn)) < parseLsn(lsn))
     }
 
     if (!this.#isReplaced) assert.deepEqual([...this.#writes.keys()], [], 'the topic lacks writes')
     this.#isReplaced = false
     this.#writes.clear()
-    await this.topic.send(records)
+    return records
   }
 
-  /** A record has a write, or a row that was read from the table. */
-  #expectInLog(record: SourceRecord): void {
-    if (record.value === null) return
+  #serialize({ keySchema = null, key = null, valueSchema = null, value, headers = [] }: SourceRecord): RawRecord {
+    return {
+      key: this.#converter.fromConnect(keySchema, key),
+      value: this.#converter.fromConnect(valueSchema, value),
+      headers: headers
+        .filter(({ name }) => name.startsWith('odradek.'))
+        .map((header) => ({ key: header.name, value: String(header.value) }))
+    }
+  }
+
+  async #send(records: readonly Captured[]): Promise<void> {
+    if (records.length === 0) return
+    this.#lastDelivery = { offset: this.topic.records.length, logLength: this.#log.length }
+    this.#log.push(...records.flatMap(({ row }) => row ?? []))
+    await this.topic.send(records.map(({ raw }) => raw))
+  }
+
+  /** A record contains a write, or a row that was read from the table. */
+  #expectedRow(record: SourceRecord): Row | undefined {
+    if (record.value === null) return undefined
     const { op, before, after } = eventOf(record)
-    if (after === null) return
+    if (after === null) return undefined
 
     const version = `number ${after.version}`
     const isRead = op === 'r' || before?.version === after.version
     const row = isRead ? this.#truth.find((found) => found.version === version) : this.#writes.get(version)
     assert.ok(row !== undefined, `the record ${op} of the version ${after.version} is made up, or doubled`)
-    this.#log.push(row)
     if (isRead) this.#told.set(row.n, { ...this.#told.get(row.n), ...row })
     else this.#writes.delete(version)
+    return row
   }
 }
+
+const parseLsn = (text: string): bigint => text.split('/').reduce((all, half) => (all << 32n) + BigInt(`0x${half}`), 0n)

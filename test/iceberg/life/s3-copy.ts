@@ -53,6 +53,7 @@ export function s3Copy(history: History, { format, folder, dice, reader }: Optio
   return {
     async run() {
       const records = await history.topic.read(committed, converterSettings)
+      if (records.length === 0) return undefined
       const task = await sink.open({
         settings,
         signal: new AbortController().signal,

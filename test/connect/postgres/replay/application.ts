@@ -6,6 +6,7 @@ interface Column {
   /** Quoted for SQL. */
   readonly name: string
   readonly type: string
+  /** False for a time with a default, such as `created_at`, on which data migrations rely. */
   readonly isNullable: boolean
   readonly isKey: boolean
   readonly isSerial: boolean
@@ -27,7 +28,8 @@ const TABLES = `
   SELECT json_build_object('name', relname,
     'key', coalesce(json_agg(attname) FILTER (WHERE attnum = ANY(k.conkey)), '[]'),
     'columns', json_agg(json_build_object(
-      'name', quote_ident(attname), 'type', format_type(atttypid, atttypmod), 'isNullable', NOT attnotnull,
+      'name', quote_ident(attname), 'type', format_type(atttypid, atttypmod),
+      'isNullable', NOT attnotnull AND NOT (atthasdef AND typcategory = 'D'),
       'isKey', attnum = ANY(k.conkey), 'isSerial', pg_get_serial_sequence(c.oid::regclass::text, attname) IS NOT NULL,
       'isEnum', EXISTS (SELECT FROM pg_enum WHERE enumtypid IN (t.oid, t.typelem)),
       'parent', (SELECT format('SELECT %I AS id FROM %s', p.attname, confrelid::regclass) FROM pg_constraint f

@@ -72,6 +72,7 @@ const dice = new Dice(`replay ${options.seed}`)
 const application = new Application(database, dice)
 
 const topics = new Set<string>()
+const fingerprints = new Map<string, string>()
 const faults = new Set<string>()
 /** The rows of each target table at its last successful comparison. */
 const verified = new Map<string, Row[]>()
@@ -137,17 +138,19 @@ async function compare(target: Target, table: Table, source: Row[]): Promise<str
 async function awaitSinks(tables: readonly Table[]): Promise<void> {
   const pending = new Map<string, { target: Target; table: Table; source: Row[] }>()
   for (const table of tables) {
+    const [digest] = await database.sql(`SELECT md5(string_agg(t::text, '')) FROM ${quote(table.name)} t`)
+    const fingerprint = digest + JSON.stringify(table)
+    if (fingerprints.get(table.name) === fingerprint) continue
+
+    fingerprints.set(table.name, fingerprint)
     const source = await readTable(database, quote(table.name))
-    for (const target of targets) {
-      const label = `${target.name} ${table.name}`
-      if (JSON.stringify(verified.get(label)) !== JSON.stringify(source)) pending.set(label, { target, table, source })
-    }
+    for (const target of targets) pending.set(`${target.name} ${table.name}`, { target, table, source })
   }
 
   const deadlineMs = Date.now() + Number(options.timeout) * 1000
   for (let round = 1; pending.size > 0; round++) {
-    await sleep(150)
-    const failures = round % 8 === 0 ? await worker.failures() : new Map<string, string>()
+    await sleep(250)
+    const failures = round % 12 === 0 ? await worker.failures() : new Map<string, string>()
     if (failures.has('source')) throw new Error(`The source failed: ${failures.get('source')}`)
 
     const isLate = Date.now() > deadlineMs
@@ -199,7 +202,7 @@ async function replayMigration(sql: string, before: readonly Table[]): Promise<T
   return tables
 }
 
-/** The topics that got a new generation during each migration. The first generation of a topic does not count. */
+/** The topics that completed a new generation during each migration. The first generation of a topic does not count. */
 async function findResnapshots(): Promise<Map<string, string[]>> {
   await using consumer = kafka.consumer({ 'auto.offset.reset': 'earliest' })
   consumer.assign(
@@ -208,15 +211,16 @@ async function findResnapshots(): Promise<Map<string, string[]>> {
   const starts = new Map([...topics].map((topic) => [topic, new Map<number, number>()]))
   do {
     for (const record of await consumer.poll(200)) {
-      const id = readGeneration(record)?.id
+      const generation = readGeneration(record)
       const times = starts.get(record.topic)
-      if (id === undefined) report(`${record.topic} has a record without a generation`)
-      else times?.set(id, Math.min(times.get(id) ?? Infinity, record.timestamp))
+      if (generation?.isComplete)
+        times?.set(generation.id, Math.min(times.get(generation.id) ?? Infinity, record.timestamp))
     }
   } while (consumer.lag().some(({ lag }) => lag !== 0))
 
   const found = new Map<string, string[]>()
   for (const [topic, times] of starts) {
+    if (times.size === 0) console.log(`${topic} has no complete generation`)
     for (const timeMs of [...times.values()].sort((a, b) => a - b).slice(1)) {
       const { file } = steps.findLast(({ startMs }) => startMs <= timeMs) ?? steps[0]
       found.set(file, [...(found.get(file) ?? []), topic])
@@ -232,7 +236,7 @@ let tables = await followTables()
 await application.fill(tables)
 await worker.ensureConnector('source', {
   ...sourceSettings,
-  'table.poll.interval.ms': '300',
+  'table.poll.interval.ms': '700',
   'incremental.snapshot.chunk.size': '4'
 })
 await awaitSinks(tables)
@@ -244,7 +248,7 @@ for (const [index, file] of files.entries().drop(skipped)) {
 }
 
 // A final write to every table shows that all sinks still work.
-verified.clear()
+fingerprints.clear()
 for (const table of tables) await application.change(table)
 await awaitSinks(tables)
 for (const [name, failure] of await worker.failures()) report(`${name}: ${failure}`)
