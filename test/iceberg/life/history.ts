@@ -1,4 +1,4 @@
-// The two sides of a life. A history changes a source and knows what its user believes; a copy follows the history's
+// The two sides of a life. A history changes a source and knows what its user believes; a target follows the history's
 // topic.
 import { crc32 } from 'node:zlib'
 import type { Settings, SinkRecord } from '@odradek/connect'
@@ -18,7 +18,7 @@ export interface RawRecord {
 export interface TableView {
   readonly rows: readonly Row[]
   readonly warnings: readonly string[]
-  /** Whether the copy promises to rename a column by Avro's aliases and Protobuf's numbers. */
+  /** Whether the target promises to rename a column by Avro's aliases and Protobuf's numbers. */
   readonly followsRenames: boolean
   /** All names of a field whose values must not be in the table. */
   readonly secret?: readonly string[] | undefined
@@ -26,10 +26,10 @@ export interface TableView {
 
 export interface History extends Partial<AsyncDisposable> {
   readonly topic: Topic
-  /** Whether a copy has the last row of each key, and not each record. */
+  /** Whether a target has the last row of each key, and not each record. */
   readonly isKeyed: boolean
-  /** The copies that take such records at all. */
-  readonly copies: readonly ('iceberg' | 'jdbc' | 'avro' | 'parquet')[]
+  /** The targets that take such records at all. */
+  readonly targets: readonly ('iceberg' | 'jdbc' | 'avro' | 'parquet')[]
   /** Whether the records have generations and the sinks follow their columns. A sink must then never need help. */
   readonly isMirrored?: boolean
   /** Whether the topic ends in the middle of a snapshot. */
@@ -37,21 +37,21 @@ export interface History extends Partial<AsyncDisposable> {
   /** Changes the source, and returns when the topic has the records. `isRead` is whether the sinks have caught up. */
   step(state: { isRead: boolean }): Promise<void>
   /**
-   * Names the way on of a refusal that only the source can help, if this history has given a cause for it. The copy
+   * Names the way on of a refusal that only the source can help, if this history has given a cause for it. The target
    * then ends.
    */
-  findWayAtSource?(message: string): string | undefined
+  findSourceRemedy?(message: string): string | undefined
   /** The present name of a field that a user may leave out, and the list that gets all its names. */
   pickSecret?(dice: Dice): { name: string; names: readonly string[] } | undefined
   /** The renames since the last call that no record tells, each as `OLD=NEW`. */
   takeRenames?(): string[]
   checkTable(view: TableView): void
-  /** For files that have each record. `leftOut` are the names of the fields that a setting of the copy has dropped. */
+  /** For files that have each record. `leftOut` are the names of the fields that a setting of the target has dropped. */
   checkLog(rows: readonly Row[], leftOut: readonly string[]): void
 }
 
-export interface Copy extends Partial<AsyncDisposable> {
-  /** Starts the copy, lets it reach the end of the topic, and stops it. Returns the message of a refusal. */
+export interface Target extends Partial<AsyncDisposable> {
+  /** Starts the target, lets it reach the end of the topic, and stops it. Returns the message of a refusal. */
   run(): Promise<string | undefined>
   /** Does what the message advises, and names the kind of advice. Undefined if there is none. */
   follow(message: string): Promise<string | undefined>

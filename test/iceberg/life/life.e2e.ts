@@ -1,8 +1,8 @@
-// A table's life: a source changes at random, copies follow it with restarts, and independent readers compare every
+// A table's life: a source changes at random, targets follow it with restarts, and independent readers compare every
 // value.
 //
-// The rule: a run of a copy gives what the model says, or refuses with a way on, which the life takes. `SEEDS=1-500`
-// runs more lives, and `COPIES=jdbc,avro` only some copies. A failed life prints its steps.
+// The rule: a run of a target gives what the model says, or refuses with a way on, which the life takes. `SEEDS=1-500`
+// runs more lives, and `COPIES=jdbc,avro` only some targets. A failed life prints its steps.
 import assert from 'node:assert/strict'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -13,18 +13,18 @@ import { postgresTest, TestDatabase } from '../../connect/postgres/server.ts'
 import { pythonWithClients, toolchain } from '../../interop/support/toolchains.ts'
 import { avro } from './avro.ts'
 import { Dice } from './dice.ts'
-import type { Copy, History } from './history.ts'
-import { icebergCopy } from './iceberg-copy.ts'
-import { jdbcCopy } from './jdbc-copy.ts'
+import type { History, Target } from './history.ts'
+import { icebergTarget } from './iceberg-target.ts'
+import { jdbcTarget } from './jdbc-target.ts'
 import { jsonSchema, plainJson } from './json.ts'
 import { PostgresHistory } from './postgres-history.ts'
 import { protobuf } from './protobuf.ts'
 import { type FileReader, startReader } from './reader.ts'
-import { s3Copy } from './s3-copy.ts'
+import { s3Target } from './s3-target.ts'
 import { SchemaHistory } from './schema-history.ts'
-import { TopicCare } from './topic-care.ts'
+import { TopicChanges } from './topic-changes.ts'
 
-const LIVES = 16
+const SEED_COUNT = 16
 const STEPS = 9
 /** The seeds take turns. A seed without a format changes a table of PostgreSQL. */
 const FORMATS = [plainJson, undefined, avro, undefined, protobuf, undefined, jsonSchema, avro]
@@ -40,14 +40,14 @@ interface Servers {
   readonly reader: FileReader
 }
 
-class Life {
+class Scenario {
   readonly steps: string[] = []
-  /** By copy. A copy leaves the life at its first failure. */
+  /** By target. A target leaves the life at its first failure. */
   readonly failures = new Map<string, string>()
   readonly #servers: Servers
   readonly #seed: number
   readonly #count: (outcome: string) => void
-  #care: TopicCare | undefined
+  #topicChanges: TopicChanges | undefined
 
   constructor(servers: Servers, seed: number, count: (outcome: string) => void) {
     this.#servers = servers
@@ -55,7 +55,7 @@ class Life {
     this.#count = count
   }
 
-  async live(): Promise<void> {
+  async run(): Promise<void> {
     await using stack = new AsyncDisposableStack()
     const folder = stack.adopt(mkdtempSync(join(tmpdir(), 'odradek-life-')), (path) =>
       rmSync(path, { recursive: true })
@@ -65,59 +65,59 @@ class Life {
     await admin.createTopics([{ name: history.topic.name }])
     stack.defer(async () => void (await admin.deleteTopics([history.topic.name])))
 
-    const copies = new Map<string, Copy>()
-    for (const kind of history.copies.filter((kind) => process.env.COPIES?.includes(kind) ?? true))
-      copies.set(
+    const targets = new Map<string, Target>()
+    for (const kind of history.targets.filter((kind) => process.env.COPIES?.includes(kind) ?? true))
+      targets.set(
         kind,
-        stack.adopt(this.#createCopy(kind, history, folder), (used) => used[Symbol.asyncDispose]?.())
+        stack.adopt(this.#createTarget(kind, history, folder), (used) => used[Symbol.asyncDispose]?.())
       )
 
     const dice = new Dice(`runs ${this.#seed}`)
     const note = (step: string): void => void this.steps.push(step)
     if (history.isKeyed)
-      this.#care = new TopicCare(history.topic, { admin, dice: new Dice(`topic ${this.#seed}`), note })
+      this.#topicChanges = new TopicChanges(history.topic, { admin, dice: new Dice(`topic ${this.#seed}`), note })
 
     let isRead = false
-    for (let step = 1; step <= STEPS && copies.size > 0; step++) {
-      await this.#care?.step({ isRead })
+    for (let step = 1; step <= STEPS && targets.size > 0; step++) {
+      await this.#topicChanges?.step({ isRead })
       await history.step({ isRead })
       isRead = step === STEPS || history.isLoading || dice.oneIn(step === 1 ? 2 : 3)
       if (!isRead) continue
 
-      for (const [kind, copy] of copies) {
-        const goesOn = await this.#runToEnd(kind, copy, history).catch((error) => {
+      for (const [kind, target] of targets) {
+        const canContinue = await this.#runToEnd(kind, target, history).catch((error) => {
           this.failures.set(kind, error instanceof assert.AssertionError ? error.message : error.stack)
           return false
         })
-        if (!goesOn) copies.delete(kind)
+        if (!canContinue) targets.delete(kind)
       }
     }
   }
 
-  /** Returns false for a copy that only its source can help. */
-  async #runToEnd(kind: string, copy: Copy, history: History): Promise<boolean> {
+  /** Returns false for a target that only its source can help. */
+  async #runToEnd(kind: string, target: Target, history: History): Promise<boolean> {
     for (let refusals = 0; ; refusals++) {
-      const message = await copy.run()
+      const message = await target.run()
       this.steps.push(`${kind} ${message === undefined ? 'runs' : `refuses: ${message.trim()}`}`)
       if (message === undefined) break
 
-      const wayAtSource = this.#care?.explains(message) ? 'lost records' : history.findWayAtSource?.(message)
-      if (wayAtSource !== undefined) {
-        this.#count(`${kind}: ${wayAtSource}`)
+      const sourceRemedy = this.#topicChanges?.explains(message) ? 'lost records' : history.findSourceRemedy?.(message)
+      if (sourceRemedy !== undefined) {
+        this.#count(`${kind}: ${sourceRemedy}`)
         return false
       }
       const isTable = kind === 'iceberg' || kind === 'jdbc'
       assert.ok(!isTable || !history.isMirrored, `the sink needs intervention: ${message}`)
-      const advice = await copy.follow(message)
+      const advice = await target.follow(message)
       assert.ok(advice !== undefined, `no way on: ${message}`)
       assert.ok(refusals < REFUSALS_MAX, `the advice does not help: ${message}`)
       this.#count(`${kind}: ${advice}`)
     }
 
     // A later generation makes up for lost records.
-    const hasGap = kind === 'iceberg' && this.#care?.hasLostRecords && !history.isMirrored
+    const hasGap = kind === 'iceberg' && this.#topicChanges?.hasLostRecords && !history.isMirrored
     assert.ok(!hasGap, 'the sink has skipped lost records')
-    await copy.check()
+    await target.check()
     this.#count(`${kind}: equal${history.isLoading ? ' during a snapshot' : ''}`)
     return true
   }
@@ -133,26 +133,26 @@ class Life {
     return new SchemaHistory({ ...common, format, registryUrl: String(broker.schemaRegistryUrl) })
   }
 
-  #createCopy(kind: History['copies'][number], history: History, folder: string): Copy {
+  #createTarget(kind: History['targets'][number], history: History, folder: string): Target {
     const { broker, reader, target } = this.#servers
     const dice = new Dice(`${kind} ${this.#seed}`)
-    if (kind === 'jdbc') return jdbcCopy(history, { name: `copy${this.#seed}`, dice, database: target })
+    if (kind === 'jdbc') return jdbcTarget(history, { name: `copy${this.#seed}`, dice, database: target })
     if (kind !== 'iceberg')
-      return s3Copy(history, { format: kind === 'avro' ? 'AvroFormat' : 'ParquetFormat', folder, dice, reader })
+      return s3Target(history, { format: kind === 'avro' ? 'AvroFormat' : 'ParquetFormat', folder, dice, reader })
 
     const env = { ODRADEK_BROKERS: broker.bootstrapServers, ODRADEK_SCHEMA_REGISTRY: broker.schemaRegistryUrl }
-    return icebergCopy(history, { folder, env, dice, reader })
+    return icebergTarget(history, { folder, env, dice, reader })
   }
 }
 
-postgresTest('copies stay true while their source changes, or refuse with a way on', async (source, context) => {
+postgresTest('targets stay true while their source changes, or refuse with a way on', async (source, context) => {
   const python = toolchain(context, 'Python with DuckDB, Arrow and fastavro', () => pythonWithClients('iceberg.txt'))
   if (python === undefined) return
   await using reader = startReader(python)
   await using broker = await startKafka({ schemaRegistry: true })
   await using kafka = new Kafka({ brokers: broker.bootstrapServers })
-  await using target = new TestDatabase(source.server, 'copies')
-  await source.sql('CREATE DATABASE copies')
+  await using target = new TestDatabase(source.server, 'targets')
+  await source.sql('CREATE DATABASE targets')
   await source.sql("SET TimeZone = 'UTC'")
   await target.sql("SET TimeZone = 'UTC'")
   const servers = { broker, kafka, producer: kafka.producer(), source, target, reader }
@@ -160,15 +160,15 @@ postgresTest('copies stay true while their source changes, or refuse with a way 
   const outcomes = new Map<string, number>()
   const count = (outcome: string): void => void outcomes.set(outcome, (outcomes.get(outcome) ?? 0) + 1)
   const failed: number[] = []
-  for (const seed of testSeeds(LIVES)) {
-    const life = new Life(servers, seed, count)
-    await life.live().catch((error) => life.failures.set('source', error.stack))
-    if (process.env.SEEDS !== undefined && life.failures.size === 0) console.log(`life ${seed} is clean`)
-    if (life.failures.size === 0) continue
+  for (const seed of testSeeds(SEED_COUNT)) {
+    const scenario = new Scenario(servers, seed, count)
+    await scenario.run().catch((error) => scenario.failures.set('source', error.stack))
+    if (process.env.SEEDS !== undefined && scenario.failures.size === 0) console.log(`life ${seed} is clean`)
+    if (scenario.failures.size === 0) continue
 
     failed.push(seed)
-    console.log(life.steps.map((step) => `    ${step}`).join('\n'))
-    for (const [kind, failure] of life.failures) {
+    console.log(scenario.steps.map((step) => `    ${step}`).join('\n'))
+    for (const [kind, failure] of scenario.failures) {
       count(`${kind}: failed`)
       console.log(`seed ${seed}, ${kind}: ${failure}`)
     }

@@ -1,4 +1,4 @@
-// What a value means, apart from how a source or a copy stores it, and when two values mean the same.
+// What a value means, apart from how a source or a target stores it, and when two values mean the same.
 //
 // A scalar is its kind and its text: `number 2.5`, `text 01067`, `boolean true`, `bytes 00ff`, `json {"a":1}`,
 // `date DAYS`, `time MICROSECONDS` and `timestamp MICROSECONDS`. The last three count from midnight and from 1970, or
@@ -12,7 +12,7 @@ export interface Row {
 
 const DAY_US = 86_400_000_000n
 /**
- * The last day of the year 9999 and the first of the year 1. A copy without infinity has these or more distant ones.
+ * The last day of the year 9999 and the first of the year 1. A target without infinity has these or more distant ones.
  */
 const LAST_DAY = 2_932_896n
 const FIRST_DAY = -719_162n

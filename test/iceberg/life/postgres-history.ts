@@ -52,7 +52,7 @@ export class PostgresHistory implements History {
   readonly topic: Topic
   readonly isKeyed = true
   readonly isMirrored: boolean
-  readonly copies = ['iceberg', 'jdbc', 'avro', 'parquet'] as const
+  readonly targets = ['iceberg', 'jdbc', 'avro', 'parquet'] as const
   readonly #options: Options
   readonly #dice: Dice
   readonly #table: string
@@ -72,7 +72,7 @@ export class PostgresHistory implements History {
   #count = 0
   #truth: Row[] = []
   /** By `n`: the last value that the log has had under each name of a column. */
-  readonly #told = new Map<Value, Row>()
+  readonly #logged = new Map<Value, Row>()
   /** By `version`, until the topic has it: the row after that write, without the values that the log may omit. */
   readonly #writes = new Map<Value, Row>()
   /** The rows that the topic's records must have, in their order. */
@@ -164,7 +164,7 @@ export class PostgresHistory implements History {
     return this.isMirrored ? [] : this.#renames.splice(0)
   }
 
-  findWayAtSource(message: string): string | undefined {
+  findSourceRemedy(message: string): string | undefined {
     if (this.isMirrored) return undefined
     const asksForSnapshot = /new table from a new snapshot|new snapshot to a new topic|odradek resnapshot/.test(message)
     if (asksForSnapshot && this.#needsSnapshot) return 'new snapshot'
@@ -182,7 +182,7 @@ export class PostgresHistory implements History {
     for (const row of rows) {
       const truth = visible.find(({ n }) => n === row.n) ?? {}
       if (this.isMirrored) assert.equal(String(Object.keys(row).sort()), String(Object.keys(truth).sort()))
-      const told = this.#told.get(row.n) ?? {}
+      const told = this.#logged.get(row.n) ?? {}
       for (const [name, expected] of Object.entries(truth)) {
         const found = newestValue(row, name)
         if (isSame(expected, found)) continue
@@ -203,7 +203,7 @@ export class PostgresHistory implements History {
       for (const name of Object.keys(row).filter((name) => row[name] !== null && !current.includes(name)))
         assert.ok(
           isWarned(name.replace(/_v\d+$/, '')),
-          `the copy has values in ${name}, which is gone, without a warning`
+          `the target has values in ${name}, which is gone, without a warning`
         )
     }
   }
@@ -350,7 +350,7 @@ export class PostgresHistory implements History {
       const changes = [`version = ${version}`, ...columns.map((column) => `${column.name} = ${this.#value(column)}`)]
       if (choice >= 13) changes.push(dice.oneIn(2) ? `id = ${version}` : `tenant = 't${version}'`)
       await this.#sql(`UPDATE ${this.#table} SET ${changes.join(', ')} ${where}`)
-      await this.#tell(version, columns)
+      await this.#recordWrite(version, columns)
     } else {
       await this.#sql(choice < 19 ? `DELETE FROM ${this.#table} ${where}` : `TRUNCATE ${this.#table}`)
     }
@@ -364,15 +364,15 @@ export class PostgresHistory implements History {
     if (this.#dice.oneIn(2)) {
       const version = `${first} + (SELECT count(*) FROM ${table} b WHERE b.n < a.n)`
       await this.#sql(`UPDATE ${table} a SET ${nextKey}, version = ${version}`)
-      for (const _ of numbers) await this.#tell(++this.#count, this.#columns)
+      for (const _ of numbers) await this.#recordWrite(++this.#count, this.#columns)
       return
     }
 
     const where = `WHERE n = ${this.#dice.pick(numbers)}`
     await this.#sql(`BEGIN; UPDATE ${table} a SET ${nextKey}, version = ${first} ${where}`)
-    await this.#tell(++this.#count, this.#columns)
+    await this.#recordWrite(++this.#count, this.#columns)
     await this.#sql(`UPDATE ${table} SET id = ${first + 1}, version = ${first + 1} ${where}; COMMIT`)
-    await this.#tell(++this.#count, this.#columns)
+    await this.#recordWrite(++this.#count, this.#columns)
   }
 
   async #insert(): Promise<void> {
@@ -384,7 +384,7 @@ export class PostgresHistory implements History {
     await this.#sql(
       `INSERT INTO ${this.#table} (n, version, id, tenant, ${names}) VALUES (${version}, ${version}, ${id}, 't${version}', ${values})`
     )
-    await this.#tell(version, this.#columns)
+    await this.#recordWrite(version, this.#columns)
   }
 
   #value({ type }: Column): string {
@@ -392,13 +392,13 @@ export class PostgresHistory implements History {
   }
 
   /** Notes what the log has about the row of this write. */
-  async #tell(version: number, written: readonly Column[]): Promise<void> {
+  async #recordWrite(version: number, written: readonly Column[]): Promise<void> {
     this.#truth = await readTable(this.#options.database, this.#table)
     const row = this.#truth.find((found) => found.version === `number ${version}`) ?? assert.fail('no row was written')
     const isOmitted = ([name, value]: [string, Value]): boolean =>
       typeof value === 'string' && value.length > LARGE && !written.some((column) => column.name === name)
     const told = Object.fromEntries(Object.entries(row).filter((cell) => !isOmitted(cell)))
-    this.#told.set(row.n, { ...this.#told.get(row.n), ...told })
+    this.#logged.set(row.n, { ...this.#logged.get(row.n), ...told })
     this.#writes.set(row.version, told)
   }
 
@@ -463,7 +463,7 @@ export class PostgresHistory implements History {
     const isRead = op === 'r' || before?.version === after.version
     const row = isRead ? this.#truth.find((found) => found.version === version) : this.#writes.get(version)
     assert.ok(row !== undefined, `the record ${op} of the version ${after.version} is made up, or doubled`)
-    if (isRead) this.#told.set(row.n, { ...this.#told.get(row.n), ...row })
+    if (isRead) this.#logged.set(row.n, { ...this.#logged.get(row.n), ...row })
     else this.#writes.delete(version)
     return row
   }

@@ -19,7 +19,7 @@ export function startReader(python: string) {
       assert.ok(!done, 'the reader has ended')
 
       const { rows, error } = JSON.parse(value)
-      assert.equal(error, undefined, `the reader cannot read the copy: ${error}`)
+      assert.equal(error, undefined, `the reader cannot read the target: ${error}`)
       return rows
     },
     async [Symbol.asyncDispose](): Promise<void> {

@@ -1,4 +1,4 @@
-// Records whose shape evolves at random, as far as the registry accepts it. A copy has each record.
+// Records whose shape evolves at random, as far as the registry accepts it. A target has each record.
 import assert from 'node:assert/strict'
 import { SchemaRegistry } from '@odradek/schema-registry'
 import type { Kafka } from 'odradek'
@@ -37,7 +37,7 @@ interface Version {
 export class SchemaHistory implements History {
   readonly topic: Topic
   readonly isKeyed = false
-  readonly copies: History['copies']
+  readonly targets: History['targets']
   readonly #options: Options
   readonly #shapes: Shapes
   readonly #registry: SchemaRegistry
@@ -59,8 +59,8 @@ export class SchemaHistory implements History {
       ? { 'schema.registry.url': registryUrl, 'use.optional.for.nonrequired': 'true' }
       : { 'schemas.enable': 'false' }
     this.topic = new Topic(name, producer, { name: format.converter, settings })
-    if (hasFreeForm) this.copies = ['iceberg']
-    else this.copies = format.registry ? ['iceberg', 'jdbc', 'avro', 'parquet'] : ['iceberg', 'jdbc']
+    if (hasFreeForm) this.targets = ['iceberg']
+    else this.targets = format.registry ? ['iceberg', 'jdbc', 'avro', 'parquet'] : ['iceberg', 'jdbc']
   }
 
   async step(): Promise<void> {
@@ -94,7 +94,7 @@ export class SchemaHistory implements History {
 
   checkTable({ rows, followsRenames, secret }: Omit<TableView, 'warnings'>, leftOut: readonly string[] = []): void {
     const numbers = this.#sent.map((_, n) => `number ${n}`)
-    assert.deepEqual(rows.map(({ n }) => n).sort(), numbers.toSorted(), 'the copy has other records than the topic')
+    assert.deepEqual(rows.map(({ n }) => n).sort(), numbers.toSorted(), 'the target has other records than the topic')
 
     // A sink may drop only the fields that a later version has removed.
     // The converter adds a number to the name of a oneof.

@@ -1,4 +1,4 @@
-// The model of records with a schema: shapes, their random evolution, and what a copy must have for a value of a shape.
+// The model of records with a schema: shapes, their random evolution, and what a target must have for a value of a shape.
 import type { Dice } from './dice.ts'
 import { columnsFor, isRow, isSame, isSameAsHex, parsedJson, type Row, show, type Value } from './meaning.ts'
 
@@ -17,7 +17,7 @@ export type Shape =
   /** A union or a oneof. A member may be a record without fields. */
   | { readonly kind: 'choice'; readonly fields: readonly Field[] }
 
-/** A value of a shape. `given` is what the format writes for a scalar, and `meaning` what a copy must have. */
+/** A value of a shape. `given` is what the format writes for a scalar, and `meaning` what a target must have. */
 export type Datum =
   | null
   | { readonly kind: 'scalar'; readonly type: string; readonly given: string; readonly meaning: string }

@@ -30,7 +30,7 @@ const HOLD_MS = 30_000
 /** The coarsest resolution of modification times. A write within this time may leave a file's metadata unchanged. */
 const MTIME_RESOLUTION_MS = 2000
 
-export interface Surroundings {
+export interface LogEnvironment {
   readonly world: World
   log(message: string, level?: 'INFO' | 'WARN'): void
   /** For a state that lasts. */
@@ -54,26 +54,26 @@ export class FollowedLog {
   readonly path: string
   tracks: Track[]
   /** Unfinished lines of files that have vanished. */
-  readonly orphans: Buffer[] = []
-  readonly #surroundings: Surroundings
-  #isFirstLook: boolean
+  readonly orphanedLines: Buffer[] = []
+  readonly #environment: LogEnvironment
+  #isFirstScan: boolean
   #barePosition = 0
-  #lookedAtMs = Number.NEGATIVE_INFINITY
+  #scannedAtMs = Number.NEGATIVE_INFINITY
   /** The metadata of all files at the last scan, and when it was first seen. */
   #listing = { text: '', sinceMs: 0 }
 
   /** Without an offset, `readsRotated` says whether the rotated files are new to the connector. */
-  constructor(surroundings: Surroundings, path: string, offset: ConnectObject | undefined, readsRotated: boolean) {
+  constructor(environment: LogEnvironment, path: string, offset: ConnectObject | undefined, readsRotated: boolean) {
     const cursors = offset && parseOffset(offset)
     this.path = path
-    this.#surroundings = surroundings
+    this.#environment = environment
     this.tracks = (cursors ?? []).map((cursor) => ({ cursor, changedAtMs: this.#nowMs }))
-    this.#isFirstLook = offset === undefined ? !readsRotated : cursors === undefined
+    this.#isFirstScan = offset === undefined ? !readsRotated : cursors === undefined
     if (cursors === undefined) this.#barePosition = Number(offset?.position ?? 0)
   }
 
   get #nowMs(): number {
-    return this.#surroundings.world.clock.monotonicMs()
+    return this.#environment.world.clock.monotonicMs()
   }
 
   /** The offset of the log for each position in the file of `moving`. */
@@ -85,28 +85,28 @@ export class FollowedLog {
     return this.tracks.map(({ cursor }) => cursor)
   }
 
-  /** Returns false, and changes no position, when files have moved during the look. */
-  async look(names: readonly FileName[], findNames: () => Promise<readonly FileName[]>): Promise<boolean> {
+  /** Returns false, and changes no position, when files have moved during the scan. */
+  async scan(names: readonly FileName[], findNames: () => Promise<readonly FileName[]>): Promise<boolean> {
     const files = await this.#list(names)
     const text = files.map(({ path, stat }) => [path, stat.inode, stat.size, stat.mtimeMs]).join()
     if (text !== this.#listing.text) this.#listing = { text, sinceMs: this.#nowMs }
     if (this.#isIdle) {
-      this.#lookedAtMs = this.#nowMs
+      this.#scannedAtMs = this.#nowMs
       return true
     }
 
     const live = files.find(({ isLive }) => isLive)
     const heldLive = await this.#checkHeld(live)
-    const isWatched = this.#nowMs - this.#lookedAtMs <= WATCHED_MS
+    const isWatched = this.#nowMs - this.#scannedAtMs <= WATCHED_MS
     const matching = await Matching.find(this.#cursors, files, {
       isWatched,
-      isFirstLook: this.#isFirstLook,
+      isFirstScan: this.#isFirstScan,
       barePosition: this.#barePosition,
       headBytes: (cursor) => this.tracks.find((track) => track.cursor === cursor)?.headBytes,
       holdsLive: (cursor) => heldLive?.cursor === cursor
     })
 
-    // A blank cursor gets its first sample from this look.
+    // A blank cursor gets its first sample from this scan.
     const blanks = this.#cursors.filter(isBlank).flatMap((cursor) => matching.found.get(cursor) ?? [])
     for (const file of blanks) await file.head()
     const isInPlace = ({ cursor, file }: Track) => file !== undefined && matching.found.get(cursor)?.path === file.path
@@ -121,9 +121,9 @@ export class FollowedLog {
     this.#reportFindings(matching, files, isWatched)
     this.#reportEarlyCompression(matching, files)
     await this.#apply(matching, files, heldLive)
-    this.#isFirstLook = false
+    this.#isFirstScan = false
     this.#barePosition = 0
-    this.#lookedAtMs = this.#nowMs
+    this.#scannedAtMs = this.#nowMs
     return true
   }
 
@@ -131,12 +131,12 @@ export class FollowedLog {
   get #isIdle(): boolean {
     const isAtRest = ({ cursor, file, held }: Track): boolean =>
       file !== undefined && isUnchanged(cursor.state, file.stat) && file.isLive === (held !== undefined)
-    return this.#lookedAtMs - this.#listing.sinceMs > MTIME_RESOLUTION_MS && this.tracks.every(isAtRest)
+    return this.#scannedAtMs - this.#listing.sinceMs > MTIME_RESOLUTION_MS && this.tracks.every(isAtRest)
   }
 
   /** Takes over the cursor of a file that was renamed from another log's name to this one's. */
   async adoptFrom(others: Iterable<FollowedLog>): Promise<void> {
-    const { disk } = this.#surroundings.world
+    const { disk } = this.#environment.world
     const [live] = await ListedFile.list(disk, [{ path: this.path, isLive: true, isWanted: true }])
     if (live === undefined || this.tracks.length > 0) return
     for (const other of others) {
@@ -163,7 +163,7 @@ export class FollowedLog {
       await release(track)
       cursor.isDrained = !rest?.length
       if (cursor.kind !== 'unlisted') continue
-      this.#surroundings.log(`${this.path}: closed a deleted or moved file after reading it to its end`)
+      this.#environment.log(`${this.path}: closed a deleted or moved file after reading it to its end`)
       this.#forget(track)
       this.tracks = this.tracks.filter((kept) => kept !== track)
     }
@@ -174,9 +174,9 @@ export class FollowedLog {
   }
 
   async #list(names: readonly FileName[]): Promise<ListedFile[]> {
-    const files = await ListedFile.list(this.#surroundings.world.disk, names)
+    const files = await ListedFile.list(this.#environment.world.disk, names)
     if (files.length > FILES_MAX)
-      this.#surroundings.warnOnce(`${this.path}: only its newest ${FILES_MAX} files are followed`)
+      this.#environment.warnOnce(`${this.path}: only its newest ${FILES_MAX} files are followed`)
     return files.slice(-FILES_MAX)
   }
 
@@ -269,7 +269,7 @@ export class FollowedLog {
   }
 
   async #hold(track: Track, file: ListedFile): Promise<void> {
-    track.held = await Content.open(this.#surroundings.world.disk, file.path).catch((error) => {
+    track.held = await Content.open(this.#environment.world.disk, file.path).catch((error) => {
       // logrotate creates the new file first, and then gives it its owner.
       if (isForbidden(error) && file.stat.size === 0) return undefined
       throw error
@@ -279,7 +279,7 @@ export class FollowedLog {
 
   #forget(track: Track): void {
     const { cursor, rest } = track
-    if (rest?.length) this.orphans.push(rest)
+    if (rest?.length) this.orphanedLines.push(rest)
     // A line that was to end in this file must not take the end of another one.
     const before = this.tracks.slice(0, this.tracks.indexOf(track)).findLast((other) => isRead(other.cursor))
     if (before !== undefined && isRead(cursor)) before.cursor.isContinued = false
@@ -305,24 +305,24 @@ export class FollowedLog {
 
     const unopened = [...added.filter(isRead), ...(live.held === undefined ? [live.cursor] : [])]
     if (!unopened.some((cursor) => found.get(cursor)?.isLive === false)) return
-    this.#surroundings.warnOnce(
+    this.#environment.warnOnce(
       `${this.path}: a file was rotated and compressed while the source did not have it open. If the application ` +
         "was still writing to that file, those lines are lost. Use logrotate's delaycompress option to prevent this"
     )
   }
 
   #reportFindings(matching: Matching, files: readonly ListedFile[], isWatched: boolean): void {
-    const { added, found, strangers, unreadable } = matching
-    for (const { path } of strangers) this.#warn(`${path} has appeared without a rotation, and is not read`)
+    const { added, found, unexpected, unreadable } = matching
+    for (const { path } of unexpected) this.#warn(`${path} has appeared without a rotation, and is not read`)
     for (const { path, damage } of unreadable)
       this.#warn(`${path} cannot be read (${damage}); lines that only it has are lost`)
 
-    if (this.#isFirstLook) {
+    if (this.#isFirstScan) {
       const skipped = added.filter(({ kind }) => kind === 'skipped').length
       // Without an offset the log may have been moved here, with lines that were never read.
       const level = this.#barePosition > 0 ? 'INFO' : 'WARN'
       const message = `${this.path}: ${skipped} rotated files are older than the offsets of this path, and are not read`
-      if (skipped > 0) this.#surroundings.log(message, level)
+      if (skipped > 0) this.#environment.log(message, level)
 
       if (matching.isInsideLine)
         this.#warn(
@@ -352,7 +352,7 @@ export class FollowedLog {
   }
 
   #warn(message: string): void {
-    this.#surroundings.log(`${this.path}: ${message}`, 'WARN')
+    this.#environment.log(`${this.path}: ${message}`, 'WARN')
   }
 }
 

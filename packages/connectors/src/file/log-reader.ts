@@ -3,7 +3,7 @@ import type { ConnectObject } from '@odradek/connect'
 import { Content, isForbidden } from './content.ts'
 import { hasSamples, isBlank, isRead, isUnchanged, SAMPLE_BYTES, takeSample } from './cursor.ts'
 import { mayBeOwnLog } from './file-names.ts'
-import { type FollowedLog, type Surroundings, setHead, type Track } from './followed-log.ts'
+import { type FollowedLog, type LogEnvironment, setHead, type Track } from './followed-log.ts'
 import { type Encoding, inBatches, type Line, LineSplitter, unfinishedText } from './lines.ts'
 
 /** The time that a program has to finish its line in a renamed file, once the next file has text. */
@@ -24,54 +24,54 @@ export interface Batch {
 
 export class LogReader {
   readonly #log: FollowedLog
-  readonly #surroundings: Surroundings
+  readonly #environment: LogEnvironment
   readonly #settings: ReaderSettings
   /** The files whose rests are the start of a line that has not ended yet. */
-  #begun: Track[] = []
+  #partialLineTracks: Track[] = []
   readonly #waitsSinceMs = new WeakMap<Track, number>()
 
-  constructor(log: FollowedLog, surroundings: Surroundings, settings: ReaderSettings) {
+  constructor(log: FollowedLog, environment: LogEnvironment, settings: ReaderSettings) {
     this.#log = log
-    this.#surroundings = surroundings
+    this.#environment = environment
     this.#settings = settings
   }
 
-  /** Reads as far as the files reached at the last look. Ends early at a file that has moved since. */
+  /** Reads as far as the files reached at the last scan. Ends early at a file that has moved since. */
   async *read(): AsyncGenerator<Batch> {
-    const { orphans } = this.#log
-    if (orphans.length > 0) yield this.#unfinished(Buffer.concat(orphans.splice(0)))
+    const { orphanedLines } = this.#log
+    if (orphanedLines.length > 0) yield this.#unfinished(Buffer.concat(orphanedLines.splice(0)))
 
     const tracks = this.#log.tracks.filter(({ cursor }) => isRead(cursor))
-    this.#begun = []
+    this.#partialLineTracks = []
     for (const [index, track] of tracks.entries()) {
       const { cursor } = track
-      if (cursor.position > 0) yield* this.#endBegunLine()
+      if (cursor.position > 0) yield* this.#flushPartialLine()
       if (!(yield* this.#readFile(track))) return
       if (!track.rest?.length) continue
 
-      this.#begun.push(track)
+      this.#partialLineTracks.push(track)
       if (cursor.kind === 'live' || cursor.isContinued) continue
       const hasSuccessor = tracks.slice(index + 1).some((later) => !isBlank(later.cursor))
       const isClosed = track.file?.isCompressed === true && track.held === undefined
-      if (isClosed || (hasSuccessor && this.#isQuiet(track))) yield* this.#endBegunLine()
+      if (isClosed || (hasSuccessor && this.#isQuiet(track))) yield* this.#flushPartialLine()
       else if (hasSuccessor && this.#mayWaitFor(track)) return
-      this.#begun = []
+      this.#partialLineTracks = []
     }
     await this.#log.releaseQuietFiles()
   }
 
   /** Files of a pattern that look like rotated ones, without a live file, may all be in use. */
   #isQuiet({ cursor, file, held, changedAtMs }: Track): boolean {
-    const { clock } = this.#surroundings.world
+    const { clock } = this.#environment.world
     if (file?.isWanted && this.#log.tracks.at(-1)?.cursor.kind !== 'live') return false
     const waitMs = file !== undefined && held === undefined && mayBeOwnLog(file) ? OWN_LINE_END_MS : LINE_END_MS
     const isOld = file !== undefined && clock.now() - cursor.state.mtimeMs >= waitMs
     return isOld || clock.monotonicMs() - changedAtMs >= waitMs
   }
 
-  #reportDoubts({ cursor, file, held }: Track, lines: readonly Line[]): void {
+  #reportAmbiguities({ cursor, file, held }: Track, lines: readonly Line[]): void {
     const { path, tracks } = this.#log
-    const { warnOnce } = this.#surroundings
+    const { warnOnce } = this.#environment
     if (lines.some(({ text }) => text.includes('\ufffd')))
       warnOnce(`${path} has bytes that are not UTF-8, which become U+FFFD. encoding=latin1 keeps each byte`)
 
@@ -88,23 +88,23 @@ export class LogReader {
    * Newer files wait for the end of an older line, which keeps the order, but not for a program that goes on writing.
    */
   #mayWaitFor(track: Track): boolean {
-    const nowMs = this.#surroundings.world.clock.monotonicMs()
+    const nowMs = this.#environment.world.clock.monotonicMs()
     if (!this.#waitsSinceMs.has(track)) this.#waitsSinceMs.set(track, nowMs)
     return nowMs - (this.#waitsSinceMs.get(track) ?? nowMs) <= LINE_END_MS
   }
 
-  *#endBegunLine(): Generator<Batch> {
-    const bytes = this.#begunBytes
-    this.#passBegun()
+  *#flushPartialLine(): Generator<Batch> {
+    const bytes = this.#partialLineBytes
+    this.#advancePastPartialLine()
     if (bytes.length > 0) yield this.#unfinished(bytes)
   }
 
-  get #begunBytes(): Buffer {
-    return Buffer.concat(this.#begun.map(({ rest }) => rest ?? NOTHING))
+  get #partialLineBytes(): Buffer {
+    return Buffer.concat(this.#partialLineTracks.map(({ rest }) => rest ?? NOTHING))
   }
 
-  #passBegun(): void {
-    for (const track of this.#begun.splice(0)) {
+  #advancePastPartialLine(): void {
+    for (const track of this.#partialLineTracks.splice(0)) {
       track.cursor.position += track.rest?.length ?? 0
       track.cursor.isDrained = true
       track.rest = NOTHING
@@ -115,7 +115,7 @@ export class LogReader {
     return { lines: [{ text: unfinishedText(bytes, this.#settings.encoding), end: 0 }], offsetAt: this.#log.offsets() }
   }
 
-  /** Returns false when the file is not where the last look has found it. */
+  /** Returns false when the file is not where the last scan has found it. */
   async *#readFile(track: Track): AsyncGenerator<Batch, boolean> {
     const { cursor, file, held } = track
     // A held file that is not the listed one was deleted after its compression, and may still be written to.
@@ -131,7 +131,7 @@ export class LogReader {
     if (content === undefined) return false
     try {
       const isInPlace = yield* this.#readContent(track, content, content.isCompressed ? Infinity : stat.size)
-      // The next look must compare the text.
+      // The next scan must compare the text.
       if (!isInPlace) cursor.state = { ...cursor.state, size: -1 }
       return isInPlace
     } finally {
@@ -141,10 +141,10 @@ export class LogReader {
 
   async #open(path: string): Promise<Content | undefined> {
     try {
-      return await Content.open(this.#surroundings.world.disk, path)
+      return await Content.open(this.#environment.world.disk, path)
     } catch (error) {
       if (!isForbidden(error)) throw error
-      this.#surroundings.warnOnce(`${this.#log.path} waits for a file that cannot be read: ${(error as Error).message}`)
+      this.#environment.warnOnce(`${this.#log.path} waits for a file that cannot be read: ${(error as Error).message}`)
       return undefined
     }
   }
@@ -169,14 +169,19 @@ export class LogReader {
       // A program that does not append leaves a hole at the start of a truncated file.
       if (splitter === undefined && start === 0) fresh = withoutLeadingZeros(fresh)
       if (fresh.length === 0) continue
-      splitter ??= new LineSplitter(this.#log.path, this.#settings.encoding, recentEnd - fresh.length, this.#begunBytes)
+      splitter ??= new LineSplitter(
+        this.#log.path,
+        this.#settings.encoding,
+        recentEnd - fresh.length,
+        this.#partialLineBytes
+      )
 
       for (const lines of inBatches(splitter.push(fresh), this.#settings.linesMax)) {
-        this.#reportDoubts(track, lines)
+        this.#reportAmbiguities(track, lines)
         const position = lines[lines.length - 1].end
         const passed = recent.subarray(0, recent.length - (recentEnd - position))
         if (passed.length === position && position > cursor.head.end) setHead(track, passed.subarray(0, SAMPLE_BYTES))
-        this.#passBegun()
+        this.#advancePastPartialLine()
         cursor.position = position
         cursor.tail = takeSample(passed, position)
         yield { lines, offsetAt: this.#log.offsets(cursor) }
@@ -184,13 +189,13 @@ export class LogReader {
     }
     if (!content.isCompressed && recentEnd < end) return false
 
-    if (recentEnd !== track.textLength) track.changedAtMs = this.#surroundings.world.clock.monotonicMs()
+    if (recentEnd !== track.textLength) track.changedAtMs = this.#environment.world.clock.monotonicMs()
     track.textLength = recentEnd
-    track.rest = splitter?.rest.subarray(this.#begunBytes.length) ?? NOTHING
+    track.rest = splitter?.rest.subarray(this.#partialLineBytes.length) ?? NOTHING
     cursor.position = Math.max(cursor.position, recentEnd - track.rest.length)
     if (content.damage !== undefined) {
       const cause = `${track.file?.path} cannot be read beyond ${cursor.position} bytes (${content.damage})`
-      this.#surroundings.log(`${this.#log.path}: ${cause}; its remaining lines are skipped`, 'WARN')
+      this.#environment.log(`${this.#log.path}: ${cause}; its remaining lines are skipped`, 'WARN')
       track.rest = NOTHING
     }
     cursor.isDrained = cursor.kind !== 'live' && track.rest.length === 0

@@ -5,7 +5,7 @@ import { DataError } from '@odradek/connect'
 import { systemMessage, type World } from '@odradek/world'
 import { isForbidden } from './content.ts'
 import { type FileName, FileNames, isPattern, type NameSettings } from './file-names.ts'
-import { FollowedLog, type Surroundings } from './followed-log.ts'
+import { FollowedLog, type LogEnvironment } from './followed-log.ts'
 import { ListedFile } from './listed-file.ts'
 import { type Batch, LogReader, type ReaderSettings } from './log-reader.ts'
 
@@ -34,7 +34,7 @@ interface Entry {
 export class LogSet {
   readonly #settings: LogSettings
   readonly #context: SourceContext
-  readonly #surroundings: Surroundings
+  readonly #environment: LogEnvironment
   readonly #names: FileNames
   readonly #entries = new Map<string, Entry>()
   readonly #warnings = new Set<string>()
@@ -50,7 +50,7 @@ export class LogSet {
     }
     this.#settings = settings
     this.#context = context
-    this.#surroundings = { world, log: context.log, warnOnce }
+    this.#environment = { world, log: context.log, warnOnce }
     this.#names = new FileNames(world.disk, settings, warnOnce)
   }
 
@@ -71,17 +71,17 @@ export class LogSet {
     const settled: Entry[] = []
     for (const [path, entry] of this.#entries) {
       const findNames = async () => (await this.#names.findLogs(new Set(this.#entries.keys()), path)).get(path) ?? []
-      if (!(await this.#guard(path, () => entry.log.look(found.get(path) ?? [], findNames)))) continue
+      if (!(await this.#guard(path, () => entry.log.scan(found.get(path) ?? [], findNames)))) continue
       settled.push(entry)
       // Lines that wait to be sent must come before the offset that has forgotten their file.
-      if (entry.log.orphans.length === 0) yield* this.#changedOffset(entry)
+      if (entry.log.orphanedLines.length === 0) yield* this.#changedOffset(entry)
     }
     if (isPattern(file)) yield* this.#changedNames()
 
     for (const entry of settled) yield* this.#readLog(entry)
     if (this.#entries.values().every(({ log }) => log.tracks.length === 0) && settled.length === this.#entries.size) {
       const state = isPattern(file) ? 'matches no file' : 'does not exist or is no regular file'
-      this.#surroundings.warnOnce(`${file} ${state}; the source waits for it`)
+      this.#environment.warnOnce(`${file} ${state}; the source waits for it`)
     }
   }
 
@@ -90,7 +90,7 @@ export class LogSet {
   }
 
   async #addIfNew(path: string, names: readonly FileName[]): Promise<void> {
-    if (this.#entries.has(path) || (await ListedFile.list(this.#surroundings.world.disk, names)).length === 0) return
+    if (this.#entries.has(path) || (await ListedFile.list(this.#environment.world.disk, names)).length === 0) return
     const others = Array.from(this.#entries.values(), ({ log }) => log)
     await (await this.#add(path)).adoptFrom(others)
   }
@@ -102,8 +102,8 @@ export class LogSet {
         `${file} matches more than ${LOGS_MAX} logs: remove old ones, or divide them among connectors`
       )
     const offset = await this.#context.offsetOf({ filename: path })
-    const log = new FollowedLog(this.#surroundings, path, offset, this.#sentNames !== undefined)
-    const reader = new LogReader(log, this.#surroundings, this.#settings)
+    const log = new FollowedLog(this.#environment, path, offset, this.#sentNames !== undefined)
+    const reader = new LogReader(log, this.#environment, this.#settings)
     this.#entries.set(path, { log, reader, sentOffset: JSON.stringify(offset ?? null) })
     return log
   }
@@ -118,7 +118,7 @@ export class LogSet {
     } catch (error) {
       throw explain(log.path, error)
     }
-    if (log.orphans.length > 0) return
+    if (log.orphanedLines.length > 0) return
     if (!isPattern(this.#settings.file) || log.tracks.length > 0) return yield* this.#changedOffset(entry)
 
     this.#entries.delete(log.path)
@@ -147,7 +147,7 @@ export class LogSet {
       return await work()
     } catch (error) {
       if (!isPattern(this.#settings.file) || !isForbidden(error)) throw explain(path, error)
-      this.#surroundings.warnOnce(`${explain(path, error).message}; the source waits for it`)
+      this.#environment.warnOnce(`${explain(path, error).message}; the source waits for it`)
       return undefined
     }
   }

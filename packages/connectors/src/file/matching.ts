@@ -22,11 +22,11 @@ import type { ListedFile } from './listed-file.ts'
 const COPY_END_MS = 5000
 const SCANNED_BYTES_MAX = 32 << 20
 
-export interface Circumstances {
-  /** The last look at the log was a moment ago. */
+export interface ScanState {
+  /** The last scan at the log was a moment ago. */
   readonly isWatched: boolean
   /** The log has no history, so its rotated files are older than the connector. */
-  readonly isFirstLook: boolean
+  readonly isFirstScan: boolean
   /** The position of an offset that identifies no file, or 0. */
   readonly barePosition: number
   /** The first bytes of the files that this process has seen. */
@@ -43,7 +43,7 @@ export class Matching {
   /** Cursors for the files that had none, oldest first. */
   readonly added: Cursor[] = []
   /** Files with the name of a rotated one that have appeared without a rotation. */
-  readonly strangers: ListedFile[] = []
+  readonly unexpected: ListedFile[] = []
   readonly unreadable: ListedFile[] = []
   /** Whether the position of an offset that identifies no file is inside a line. */
   isInsideLine = false
@@ -51,28 +51,28 @@ export class Matching {
   readonly #free: Set<ListedFile>
   readonly #live: ListedFile | undefined
   readonly #liveCursor: Cursor | undefined
-  readonly #circumstances: Circumstances
+  readonly #scan: ScanState
 
-  private constructor(cursors: readonly Cursor[], files: readonly ListedFile[], circumstances: Circumstances) {
+  private constructor(cursors: readonly Cursor[], files: readonly ListedFile[], scan: ScanState) {
     this.#cursors = cursors
     this.#free = new Set(files)
     this.#live = files.find(({ isLive }) => isLive)
     this.#liveCursor = cursors.find(({ kind }) => kind === 'live')
-    this.#circumstances = circumstances
+    this.#scan = scan
   }
 
-  static async find(cursors: readonly Cursor[], files: readonly ListedFile[], given: Circumstances): Promise<Matching> {
+  static async find(cursors: readonly Cursor[], files: readonly ListedFile[], given: ScanState): Promise<Matching> {
     const matching = new Matching(cursors, files, given)
     await matching.#matchCursors()
     await matching.#addCursors()
     return matching
   }
 
-  /** True when the live file is the one of the last look, even if it was truncated. */
+  /** True when the live file is the one of the last scan, even if it was truncated. */
   get hasSameLive(): boolean {
     const [cursor, live] = [this.#liveCursor, this.#live]
     if (cursor === undefined || live === undefined) return false
-    return this.#circumstances.holdsLive(cursor) || isSameFile(cursor.state, live.stat)
+    return this.#scan.holdsLive(cursor) || isSameFile(cursor.state, live.stat)
   }
 
   async #matchCursors(): Promise<void> {
@@ -139,7 +139,7 @@ export class Matching {
     if (isBlank(cursor)) return
     for (const file of this.#freeRotated.reverse()) {
       const head = await file.head()
-      const seen = this.#circumstances.headBytes(cursor)?.subarray(0, head.length)
+      const seen = this.#scan.headBytes(cursor)?.subarray(0, head.length)
       const beginsAlike = head.length > 0 && (seen?.equals(head) || (await hasSample(file, cursor.head)))
       const isInTime = file.stat.mtimeMs <= cursor.state.mtimeMs + COPY_END_MS
       if (!this.#isKnownCopy(file) && !(beginsAlike && isInTime)) continue
@@ -175,7 +175,7 @@ export class Matching {
     const isLong = (await file.head()).length === SAMPLE_BYTES
     if (isNewer || this.#isKnownCopy(file) || isSameFile(file.stat, this.#live.stat)) return true
 
-    const isLikely = this.hasSameLive && (isLong || this.#circumstances.isWatched)
+    const isLikely = this.hasSameLive && (isLong || this.#scan.isWatched)
     return isLikely && !(await this.#mayHideTruncation(file, this.#live))
   }
 
@@ -201,7 +201,7 @@ export class Matching {
   }
 
   async #addCursors(): Promise<void> {
-    const { isFirstLook, barePosition } = this.#circumstances
+    const { isFirstScan, barePosition } = this.#scan
     if (barePosition > 0) await this.#placeBarePosition(barePosition)
 
     const isUndisturbed = await this.#isUndisturbed()
@@ -212,14 +212,14 @@ export class Matching {
         if (this.#isEmptyPredecessor(file)) this.#add(createCursor('rotated', file.stat, head), file)
         continue
       }
-      const isOld = isFirstLook && !file.isWanted
-      const isStranger = isUndisturbed && !file.isWanted
+      const isOld = isFirstScan && !file.isWanted
+      const isUnexpected = isUndisturbed && !file.isWanted
 
       let kind: Cursor['kind'] = 'skipped'
       if (head.length === 0) {
         if (!isOld) this.unreadable.push(file)
       } else if (await (isOld || isUndisturbed ? this.#repeatsLive(file) : this.#isCopy(file))) kind = 'copy'
-      else if (isStranger) this.strangers.push(file)
+      else if (isUnexpected) this.unexpected.push(file)
       else if (!isOld) kind = 'rotated'
 
       const cursor = createCursor(kind, file.stat, head)
@@ -234,7 +234,7 @@ export class Matching {
   /** A program may yet write to an empty file that was renamed. An empty copy is younger than the live file. */
   #isEmptyPredecessor({ stat, isCompressed }: ListedFile): boolean {
     const isOlder = (stat.birthtimeMs ?? 0) <= (this.#live?.stat.birthtimeMs ?? Infinity)
-    return isOlder && !isCompressed && !this.hasSameLive && !this.#circumstances.isFirstLook
+    return isOlder && !isCompressed && !this.hasSameLive && !this.#scan.isFirstScan
   }
 
   #add(cursor: Cursor, file: ListedFile): void {

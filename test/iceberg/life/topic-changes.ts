@@ -1,4 +1,4 @@
-// What happens to the topic of a keyed copy: it gets more partitions, and its old records expire. Only the command
+// What happens to the topic of a keyed target: it gets more partitions, and its old records expire. Only the command
 // reads the topic itself.
 import type { Admin } from 'odradek'
 import type { Dice } from './dice.ts'
@@ -6,7 +6,7 @@ import type { Topic } from './history.ts'
 
 const LOSS = /has lost the offsets|has the changes of a database, but none before/
 
-export class TopicCare {
+export class TopicChanges {
   /** Whether records have expired that the command has not read. */
   hasLostRecords = false
   readonly #topic: Topic

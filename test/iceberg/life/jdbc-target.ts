@@ -1,9 +1,9 @@
-// A copy by the PostgreSQL sink in a second database, with the settings of its guide.
+// A target by the PostgreSQL sink in a second database, with the settings of its guide.
 import { sink } from '../../connect/postgres/reader.ts'
 import type { TestDatabase } from '../../connect/postgres/server.ts'
 import type { Dice } from './dice.ts'
 import { guideSettings } from './guide.ts'
-import type { Copy, History } from './history.ts'
+import type { History, Target } from './history.ts'
 import { readTable } from './postgres-types.ts'
 
 interface Options {
@@ -12,7 +12,7 @@ interface Options {
   readonly database: TestDatabase
 }
 
-export function jdbcCopy(history: History, { name, dice, database }: Options): Copy {
+export function jdbcTarget(history: History, { name, dice, database }: Options): Target {
   const settings = {
     ...guideSettings('connector.class=PostgresSink'),
     ...database.sink,

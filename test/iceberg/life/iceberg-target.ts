@@ -1,8 +1,8 @@
-// A copy by `odradek table`, which DuckDB reads. It may leave a field out, and move to a new table as a message advises.
+// A target by `odradek table`, which DuckDB reads. It may leave a field out, and move to a new table as a message advises.
 import { join } from 'node:path'
 import { runCommand } from '../support/run-command.ts'
 import type { Dice } from './dice.ts'
-import type { Copy, History } from './history.ts'
+import type { History, Target } from './history.ts'
 import type { FileReader } from './reader.ts'
 
 interface Options {
@@ -16,7 +16,7 @@ interface Options {
 const shellWords = (line: string): string[] =>
   Array.from(line.matchAll(/'([^']*)'|\S+/g), ([all, quoted]) => quoted ?? all)
 
-export function icebergCopy(history: History, { folder, env, dice, reader }: Options): Copy {
+export function icebergTarget(history: History, { folder, env, dice, reader }: Options): Target {
   const command = ['table', history.topic.name, '--to', folder, '--exit-at-end']
   if (history.isKeyed) command.push('--upsert')
   if (history.isMirrored) command.push('--follow-columns')

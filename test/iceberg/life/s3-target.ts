@@ -1,4 +1,4 @@
-// A copy by the S3 sink in Avro or Parquet. Its bucket is a folder, which fastavro or Arrow reads.
+// A target by the S3 sink in Avro or Parquet. Its bucket is a folder, which fastavro or Arrow reads.
 import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -6,7 +6,7 @@ import { ownConnectors } from '@odradek/connectors'
 import type { HttpRequest, HttpResponse } from '@odradek/world'
 import { createNodeWorld } from '@odradek/world/node'
 import type { Dice } from './dice.ts'
-import type { Copy, History } from './history.ts'
+import type { History, Target } from './history.ts'
 import type { FileReader } from './reader.ts'
 
 interface Options {
@@ -16,7 +16,7 @@ interface Options {
   readonly reader: FileReader
 }
 
-export function s3Copy(history: History, { format, folder, dice, reader }: Options): Copy {
+export function s3Target(history: History, { format, folder, dice, reader }: Options): Target {
   /** The headers of each object. */
   const files = new Map<string, HttpRequest['headers']>()
   const request = async ({ method, url, headers, body }: HttpRequest): Promise<HttpResponse> => {
@@ -36,7 +36,7 @@ export function s3Copy(history: History, { format, folder, dice, reader }: Optio
 
   const settings: Record<string, string> = {
     'store.url': 'http://127.0.0.1:1',
-    's3.bucket.name': 'copies',
+    's3.bucket.name': 'targets',
     'aws.access.key.id': 'key',
     'aws.secret.access.key': 'secret',
     'behavior.on.null.values': 'ignore',
