@@ -1,6 +1,6 @@
 import { hash } from 'node:crypto'
 
-/** The chance of one life. The same name gives the same throws. */
+/** A random generator that is seeded by a name. */
 export class Dice {
   readonly #name: string
   #throws = 0

@@ -1,5 +1,4 @@
-// The two sides of a life. A history changes a source and knows what its user believes; a target follows the history's
-// topic.
+// The two sides of the test. A history changes a source and holds the model, and a target follows its topic.
 import { crc32 } from 'node:zlib'
 import type { Settings, SinkRecord } from '@odradek/connect'
 import { JsonConverter, type RecordConverter } from '@odradek/connect'
@@ -36,10 +35,7 @@ export interface History extends Partial<AsyncDisposable> {
   readonly isLoading?: boolean
   /** Changes the source, and returns when the topic has the records. `isRead` is whether the sinks have caught up. */
   step(state: { isRead: boolean }): Promise<void>
-  /**
-   * Names the way on of a refusal that only the source can help, if this history has given a cause for it. The target
-   * then ends.
-   */
+  /** The action at the source that a failure asks for, if this history justifies it. The target then stops. */
   findSourceRemedy?(message: string): string | undefined
   /** The present name of a field that a user may leave out, and the list that gets all its names. */
   pickSecret?(dice: Dice): { name: string; names: readonly string[] } | undefined

@@ -1,4 +1,4 @@
-// A target by `odradek table`, which DuckDB reads. It may leave a field out, and move to a new table as a message advises.
+// A table that `odradek table` writes and DuckDB reads. It may exclude a field, or be rebuilt as a message advises.
 import { join } from 'node:path'
 import { runCommand } from '../support/run-command.ts'
 import type { Dice } from './dice.ts'

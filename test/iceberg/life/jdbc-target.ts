@@ -1,4 +1,4 @@
-// A target by the PostgreSQL sink in a second database, with the settings of its guide.
+// A table in a second database, written by the PostgreSQL sink with the settings of its guide.
 import { sink } from '../../connect/postgres/reader.ts'
 import type { TestDatabase } from '../../connect/postgres/server.ts'
 import type { Dice } from './dice.ts'

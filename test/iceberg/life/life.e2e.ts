@@ -1,8 +1,7 @@
-// A table's life: a source changes at random, targets follow it with restarts, and independent readers compare every
-// value.
-//
-// The rule: a run of a target gives what the model says, or refuses with a way on, which the life takes. `SEEDS=1-500`
-// runs more lives, and `COPIES=jdbc,avro` only some targets. A failed life prints its steps.
+// A model-based test of the sinks: a source changes at random, sinks follow it across restarts, and independent readers
+// compare every value. Each run of a sink must match the model, or fail with advice, which the test then follows. With
+// generations, only lost records may stop a sink. `SEEDS=1-500` runs more seeds, and `COPIES=jdbc,avro` selects sinks.
+// A failed seed prints its steps.
 import assert from 'node:assert/strict'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -28,7 +27,7 @@ const SEED_COUNT = 16
 const STEPS = 9
 /** The seeds take turns. A seed without a format changes a table of PostgreSQL. */
 const FORMATS = [plainJson, undefined, avro, undefined, protobuf, undefined, jsonSchema, avro]
-/** More refusals than this in one run mean that the advice leads in a circle. */
+/** More failures than this in one run mean that the advice does not help. */
 const REFUSALS_MAX = 12
 
 interface Servers {
@@ -42,7 +41,7 @@ interface Servers {
 
 class Scenario {
   readonly steps: string[] = []
-  /** By target. A target leaves the life at its first failure. */
+  /** By target. A target is dropped from the scenario at its first failure. */
   readonly failures = new Map<string, string>()
   readonly #servers: Servers
   readonly #seed: number
@@ -94,7 +93,7 @@ class Scenario {
     }
   }
 
-  /** Returns false for a target that only its source can help. */
+  /** Returns false if the target needs an action at the source. */
   async #runToEnd(kind: string, target: Target, history: History): Promise<boolean> {
     for (let refusals = 0; ; refusals++) {
       const message = await target.run()
@@ -109,7 +108,7 @@ class Scenario {
       const isTable = kind === 'iceberg' || kind === 'jdbc'
       assert.ok(!isTable || !history.isMirrored, `the sink needs intervention: ${message}`)
       const advice = await target.follow(message)
-      assert.ok(advice !== undefined, `no way on: ${message}`)
+      assert.ok(advice !== undefined, `the error has no advice: ${message}`)
       assert.ok(refusals < REFUSALS_MAX, `the advice does not help: ${message}`)
       this.#count(`${kind}: ${advice}`)
     }
@@ -145,7 +144,7 @@ class Scenario {
   }
 }
 
-postgresTest('targets stay true while their source changes, or refuse with a way on', async (source, context) => {
+postgresTest('targets match a changing source, or fail with advice that works', async (source, context) => {
   const python = toolchain(context, 'Python with DuckDB, Arrow and fastavro', () => pythonWithClients('iceberg.txt'))
   if (python === undefined) return
   await using reader = startReader(python)
@@ -163,7 +162,7 @@ postgresTest('targets stay true while their source changes, or refuse with a way
   for (const seed of testSeeds(SEED_COUNT)) {
     const scenario = new Scenario(servers, seed, count)
     await scenario.run().catch((error) => scenario.failures.set('source', error.stack))
-    if (process.env.SEEDS !== undefined && scenario.failures.size === 0) console.log(`life ${seed} is clean`)
+    if (process.env.SEEDS !== undefined && scenario.failures.size === 0) console.log(`seed ${seed} passed`)
     if (scenario.failures.size === 0) continue
 
     failed.push(seed)

@@ -1,4 +1,4 @@
-// The column types of a life with their awkward values, and the query that says what a table's values mean.
+// Column types with their edge-case values, and a query that reads a table in the normal form of meaning.ts.
 import type { TestDatabase } from '../../connect/postgres/server.ts'
 import type { Row } from './meaning.ts'
 

@@ -7,7 +7,7 @@ import type { Row } from './meaning.ts'
 
 export type FileReader = ReturnType<typeof startReader>
 
-/** One process of reader.py for all lives. */
+/** One reader.py process serves all seeds. */
 export function startReader(python: string) {
   const child = spawn(python, [join(import.meta.dirname, 'reader.py')], { stdio: ['pipe', 'pipe', 'inherit'] })
   const closed = once(child, 'close')

@@ -1,4 +1,4 @@
-// A target by the S3 sink in Avro or Parquet. Its bucket is a folder, which fastavro or Arrow reads.
+// Avro or Parquet files from the S3 sink. The bucket is a directory, which fastavro or Arrow reads.
 import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'

@@ -1,5 +1,4 @@
-// What happens to the topic of a keyed target: it gets more partitions, and its old records expire. Only the command
-// reads the topic itself.
+// Adds partitions to the topic and expires its records. Only `odradek table` reads the real topic.
 import type { Admin } from 'odradek'
 import type { Dice } from './dice.ts'
 import type { Topic } from './history.ts'

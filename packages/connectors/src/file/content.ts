@@ -1,4 +1,4 @@
-// The text of a log file, which may be compressed.
+// Reads the content of a log file, decompressing it if necessary.
 import { type Disk, type DiskFile, type FileStat, systemErrorCode } from '@odradek/world'
 import { ARCHIVE_FORMATS, type ArchiveFormat } from './archives.ts'
 
@@ -10,13 +10,13 @@ export const isMissing = (error: unknown): boolean => ['ENOENT', 'ENOTDIR'].incl
 export const isForbidden = (error: unknown): boolean => ['EACCES', 'EPERM'].includes(systemErrorCode(error) ?? '')
 
 export interface Readable {
-  /** Has fewer bytes where the text ends before `end`. */
+  /** Returns fewer bytes if the content ends before `end`. */
   read(start: number, end: number): Promise<Buffer>
 }
 
 export class Content implements Readable {
   readonly isCompressed: boolean
-  /** Why the text has ended early. */
+  /** Why the content could not be read to its end. */
   damage: string | undefined
   readonly #file: DiskFile
   readonly #format: ArchiveFormat | undefined

@@ -1,7 +1,6 @@
-// A position in one file of a log, with what identifies that file, and its form in Connect's offsets.
-//
-// A name passes to other files, an inode is used again, and a copy has another inode. So a file is known by two samples
-// of its text: its first bytes, and those before the position. The inode only decides between files with equal samples.
+// A read position in one file of a log, the file's fingerprint, and their encoding in Connect offsets. Names and inodes
+// are reused, and a copy has a new inode, so a file is identified by two content samples: its first bytes, and the
+// bytes before the position. The inode only distinguishes files with equal samples.
 import { hash } from 'node:crypto'
 import { type ConnectObject, DataError } from '@odradek/connect'
 import type { FileStat } from '@odradek/world'
@@ -34,7 +33,7 @@ export interface Cursor {
   tail: Sample
   /** The file as it was last seen. */
   state: FileState
-  /** All text that the file had in that state is sent. */
+  /** All content that the file had in that state was sent. */
   isDrained: boolean
   /** The file was cut off from the next one by a truncation, so its last line may continue there. */
   isContinued: boolean
@@ -105,7 +104,7 @@ export function parseOffset({ position: livePosition, files }: ConnectObject): C
     const [name, flags, headDigest, tailDigest, ...rest] = text.split(':')
     const kind = KINDS.find((known) => known === name)
     if (kind === undefined || rest.length !== 7 || rest.map(Number).some(Number.isNaN))
-      throw new DataError("The value for the 'files' key in the offset is not this connector's; leave the key out")
+      throw new DataError("The value for the 'files' key in the offset was not written by this connector; omit the key")
 
     const [headEnd, tailEnd, size, mtimeMs, , , position] = rest.map(Number)
     const [inode, birthtimeMs] = rest.slice(4).map((number) => (number === '' ? undefined : Number(number)))

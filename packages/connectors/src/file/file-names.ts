@@ -1,5 +1,4 @@
-// Which files belong to which log. A log is the name that a program writes to; rotation gives its older files other
-// names.
+// Groups files into logs. A log is the path that an application writes to, plus its rotated files.
 import { type Disk, systemErrorCode } from '@odradek/world'
 import { COMPRESSION_SUFFIX, isForbidden, isMissing } from './content.ts'
 
@@ -68,7 +67,7 @@ export class FileNames {
       const isHere = (name: string): boolean => present.has(name) || known.has(folder + name)
       const findLog = (name: string): string | undefined => {
         const plain = name.replace(COMPRESSION_SUFFIX, '')
-        // Logs of their own have names such as `node.1.log` too.
+        // Separate logs can also have names such as `node.1.log`.
         const stem = plain.replace(INFIX, '')
         const stems = this.#hasInfixes && stem !== plain && isHere(stem) ? [stem] : []
         const isAddress = ADDRESS.test(plain) && !isHere(plain.replace(SUFFIX, ''))
@@ -87,7 +86,7 @@ export class FileNames {
       for (const name of names) add(name, folder + name, pattern.test(name))
       const other = this.#otherFolder(folder)
       if (other === undefined) continue
-      // One folder may have the rotated files of many.
+      // Several directories may share one directory for rotated files.
       const isShared = isPattern(folderPattern) && !other.startsWith(folder)
       for (const name of await this.#readdir(other)) {
         if (!isShared || isHere(findLog(name) ?? '')) add(name, other + name, false)

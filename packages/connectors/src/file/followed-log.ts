@@ -1,7 +1,6 @@
-// Keeps the cursors of one log in step with its files, and reports what has vanished unread.
-//
-// The cursors are in the order of reading: the oldest file first, the live one last. Files that may still grow are held
-// open, so that a deletion or an unknown name does not take their last lines away.
+// Keeps the cursors of one log in sync with its files, and reports files that vanish unread. Cursors are in read order,
+// from the oldest file to the live one. Files that may still grow are held open, so that their last lines remain
+// readable after a deletion or an unrecognized rename.
 import type { ConnectObject } from '@odradek/connect'
 import type { World } from '@odradek/world'
 import { Content, isForbidden } from './content.ts'
@@ -25,7 +24,7 @@ import { Matching } from './matching.ts'
 const WATCHED_MS = 5000
 /** Each file has an entry in the offset, which is one record. */
 const FILES_MAX = 2000
-/** A file that has left the log's name stays open until it has not grown for this long. */
+/** A renamed or deleted file stays open until it has not grown for this long. */
 const HOLD_MS = 30_000
 /** The coarsest resolution of modification times. A write within this time may leave a file's metadata unchanged. */
 const MTIME_RESOLUTION_MS = 2000
@@ -33,11 +32,11 @@ const MTIME_RESOLUTION_MS = 2000
 export interface LogEnvironment {
   readonly world: World
   log(message: string, level?: 'INFO' | 'WARN'): void
-  /** For a state that lasts. */
+  /** For a persistent condition, which would otherwise be logged at every scan. */
   warnOnce(message: string): void
 }
 
-/** What only this process knows about the file of a cursor. */
+/** The state of a cursor's file that is not stored in the offset. */
 export interface Track {
   readonly cursor: Cursor
   file?: ListedFile
@@ -45,7 +44,7 @@ export interface Track {
   headBytes?: Buffer
   /** The bytes from the position to the end of the file; undefined until it is read in its present state. */
   rest?: Buffer
-  /** The length of its text at the last reading, which a compression does not change. */
+  /** The uncompressed size at the last read. */
   textLength?: number
   changedAtMs: number
 }
@@ -180,7 +179,7 @@ export class FollowedLog {
     return files.slice(-FILES_MAX)
   }
 
-  /** Returns the track that holds the live file. Other held files may have grown, which tells more about their text. */
+  /** Returns the track that holds the live file, and extends the fingerprints of other held files that have grown. */
   async #checkHeld(live: ListedFile | undefined): Promise<Track | undefined> {
     let heldLive: Track | undefined
     for (const track of this.tracks) {
@@ -280,7 +279,7 @@ export class FollowedLog {
   #forget(track: Track): void {
     const { cursor, rest } = track
     if (rest?.length) this.orphanedLines.push(rest)
-    // A line that was to end in this file must not take the end of another one.
+    // A partial line that continued in this file must not be joined to a line of the next file.
     const before = this.tracks.slice(0, this.tracks.indexOf(track)).findLast((other) => isRead(other.cursor))
     if (before !== undefined && isRead(cursor)) before.cursor.isContinued = false
   }
@@ -314,8 +313,7 @@ export class FollowedLog {
   #reportFindings(matching: Matching, files: readonly ListedFile[], isWatched: boolean): void {
     const { added, found, unexpected, unreadable } = matching
     for (const { path } of unexpected) this.#warn(`${path} has appeared without a rotation, and is not read`)
-    for (const { path, damage } of unreadable)
-      this.#warn(`${path} cannot be read (${damage}); lines that only it has are lost`)
+    for (const { path, damage } of unreadable) this.#warn(`${path} cannot be read (${damage}); its lines are skipped`)
 
     if (this.#isFirstScan) {
       const skipped = added.filter(({ kind }) => kind === 'skipped').length
@@ -331,7 +329,7 @@ export class FollowedLog {
       const isPlaced = added.some(({ position }) => position === this.#barePosition)
       if (this.#barePosition > 0 && !isPlaced)
         this.#warn(
-          `no file of it reaches the stored position ${this.#barePosition}, so it is read from its start; lines may be lost`
+          `no file reaches the stored position ${this.#barePosition}, so the log is read from the beginning; lines may be lost`
         )
       return
     }
@@ -341,7 +339,7 @@ export class FollowedLog {
     const hasSurvivor = this.#cursors.some((cursor) => found.has(cursor) && !isBlank(cursor))
     const hasLostTrack = this.tracks.length > 0 && !hasSurvivor && this.#cursors.some((cursor) => !found.has(cursor))
     if (hasLostTrack && newFiles.length > 0)
-      this.#warn('none of the files that the source knew is left; files may have been rotated out unread')
+      this.#warn('all previously known files are gone; files may have been rotated out unread')
 
     const numbers = new Set(files.map(({ number }) => number))
     const moved = this.#cursors.filter(({ kind }) => kind === 'live').map((cursor) => found.get(cursor))

@@ -22,7 +22,7 @@ export class LineSplitter {
   #rest: Buffer[]
   #restBytes: number
 
-  /** The first chunk begins at `position`. It continues the line that `begun` has begun. */
+  /** The first chunk starts at `position`, and continues the partial line in `begun`. */
   constructor(source: string, encoding: Encoding, position = 0, begun: Buffer = Buffer.alloc(0)) {
     this.#encoding = encoding
     this.#source = source
@@ -55,7 +55,7 @@ export class LineSplitter {
   }
 }
 
-/** The text of a line that will get no end. */
+/** Decodes a final line that has no line ending. */
 export function unfinishedText(rest: Buffer, encoding: Encoding): string {
   return rest.toString(encoding, 0, rest.at(-1) === RETURN ? rest.length - 1 : rest.length)
 }

@@ -1,4 +1,4 @@
-// A file of a log, as one look at its folder has found it.
+// A file of a log, as found by one directory scan.
 import { compareText } from '@odradek/base'
 import type { Disk, FileStat } from '@odradek/world'
 import { COMPRESSION_SUFFIX, Content, isForbidden, isMissing, type Readable } from './content.ts'
@@ -11,14 +11,14 @@ export class ListedFile implements Readable {
   readonly path: string
   /** The file has the log's own name. All others are rotated ones. */
   readonly isLive: boolean
-  /** The pattern names this file itself, and not only its log. */
+  /** The pattern matches this file itself, not just its log. */
   readonly isWanted: boolean
   readonly isCompressed: boolean
   /** The `2` of `app.log.2.gz`. */
   readonly number: number | undefined
   readonly date: string | undefined
   readonly stat: FileStat
-  /** Why not all of it can be read. */
+  /** Why the file cannot be read completely. */
   damage: string | undefined
   readonly #disk: Disk
   #head: Buffer | undefined
@@ -54,7 +54,7 @@ export class ListedFile implements Readable {
     return this.#head
   }
 
-  /** True when the first bytes were read, and the file begins with others by now. */
+  /** True if the file's first bytes have changed since they were read. */
   async hasAnotherHead(): Promise<boolean> {
     const head = this.#head
     return head !== undefined && !head.equals(await this.#use(NOTHING, (content) => content.read(0, head.length)))
@@ -88,10 +88,10 @@ export class ListedFile implements Readable {
   }
 }
 
-/** Numbers get one length, so that `2024-05-01.10` follows `2024-05-01.9`. */
+/** Pads numbers, so that `2024-05-01.10` sorts after `2024-05-01.9`. */
 const sortableDate = ({ date = '' }: ListedFile): string => date.replace(/\d+/g, (digits) => digits.padStart(20, '0'))
 
-/** Names decide where they can, because a compression or a late line changes the time of a file. */
+/** Sorts by name where possible, because compression or a late write changes the modification time. */
 function sortByAge(files: ListedFile[]): ListedFile[] {
   const byTime = (a: ListedFile, b: ListedFile): number => a.stat.mtimeMs - b.stat.mtimeMs
   if (files.every(({ date }) => date !== undefined))

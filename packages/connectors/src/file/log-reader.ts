@@ -26,7 +26,7 @@ export class LogReader {
   readonly #log: FollowedLog
   readonly #environment: LogEnvironment
   readonly #settings: ReaderSettings
-  /** The files whose rests are the start of a line that has not ended yet. */
+  /** The files whose trailing bytes form the current partial line. */
   #partialLineTracks: Track[] = []
   readonly #waitsSinceMs = new WeakMap<Track, number>()
 
@@ -79,14 +79,10 @@ export class LogReader {
     const rotatedAtMs = tracks.find((track) => track.cursor.kind === 'live')?.cursor.state.birthtimeMs
     const isInUse = held === undefined && rotatedAtMs && cursor.state.mtimeMs > rotatedAtMs + LINE_END_MS
     if (file !== undefined && mayBeOwnLog(file) && isInUse && cursor.position > 0)
-      warnOnce(
-        `${file.path} is read as a rotated file of ${path}. If it is a log of its own, set rotated.infixes=false`
-      )
+      warnOnce(`${file.path} is read as a rotated file of ${path}. If it is a separate log, set rotated.infixes=false`)
   }
 
-  /**
-   * Newer files wait for the end of an older line, which keeps the order, but not for a program that goes on writing.
-   */
+  /** To preserve order, newer files wait for an older file's partial line, but only for a limited time. */
   #mayWaitFor(track: Track): boolean {
     const nowMs = this.#environment.world.clock.monotonicMs()
     if (!this.#waitsSinceMs.has(track)) this.#waitsSinceMs.set(track, nowMs)

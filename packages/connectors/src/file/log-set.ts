@@ -1,5 +1,5 @@
-// The logs that one source follows: a single one, or those of a pattern. Each log is a partition of the offsets.
-// A pattern has one more, with the names of its logs, so that a log which has vanished during a stop is noticed.
+// The logs that one source follows: a single log, or all matches of a pattern. Each log is a source partition. A
+// pattern has an extra partition that lists its logs, to detect those that vanish while the source is stopped.
 import type { ConnectObject, SourceContext } from '@odradek/connect'
 import { DataError } from '@odradek/connect'
 import { systemMessage, type World } from '@odradek/world'
@@ -27,7 +27,7 @@ export interface LogBatch extends Batch {
 interface Entry {
   readonly log: FollowedLog
   readonly reader: LogReader
-  /** The last offset that the worker has got, as JSON. */
+  /** The last offset passed to the worker, as JSON. */
   sentOffset: string
 }
 
@@ -62,7 +62,7 @@ export class LogSet {
     for (const path of paths) await this.#add(path)
   }
 
-  /** Looks at all logs, and then reads what they have. */
+  /** Scans all logs, then reads their new lines. */
   async *read(): AsyncGenerator<LogBatch> {
     const { file } = this.#settings
     const found = await this.#names.findLogs(new Set(this.#entries.keys()))
@@ -73,15 +73,15 @@ export class LogSet {
       const findNames = async () => (await this.#names.findLogs(new Set(this.#entries.keys()), path)).get(path) ?? []
       if (!(await this.#guard(path, () => entry.log.scan(found.get(path) ?? [], findNames)))) continue
       settled.push(entry)
-      // Lines that wait to be sent must come before the offset that has forgotten their file.
+      // Pending lines must be sent before an offset that no longer lists their file.
       if (entry.log.orphanedLines.length === 0) yield* this.#changedOffset(entry)
     }
     if (isPattern(file)) yield* this.#changedNames()
 
     for (const entry of settled) yield* this.#readLog(entry)
     if (this.#entries.values().every(({ log }) => log.tracks.length === 0) && settled.length === this.#entries.size) {
-      const state = isPattern(file) ? 'matches no file' : 'does not exist or is no regular file'
-      this.#environment.warnOnce(`${file} ${state}; the source waits for it`)
+      const state = isPattern(file) ? 'matches no file' : 'does not exist or is not a regular file'
+      this.#environment.warnOnce(`${file} ${state}; the source keeps checking`)
     }
   }
 
@@ -147,7 +147,7 @@ export class LogSet {
       return await work()
     } catch (error) {
       if (!isPattern(this.#settings.file) || !isForbidden(error)) throw explain(path, error)
-      this.#environment.warnOnce(`${explain(path, error).message}; the source waits for it`)
+      this.#environment.warnOnce(`${explain(path, error).message}; the source keeps checking`)
       return undefined
     }
   }

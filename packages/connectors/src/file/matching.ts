@@ -1,5 +1,5 @@
-// Finds the file of each cursor among the files that a log has now, and decides what becomes of the other files.
-// It changes no cursor, because its result is dropped when a rotation has moved files meanwhile.
+// Matches each cursor to one of the log's current files, and classifies the remaining files. Cursors are not modified,
+// because the result is discarded if a rotation moves files during the scan.
 import { isAscii } from 'node:buffer'
 import { COMPRESSION_SUFFIX } from './content.ts'
 import {
@@ -23,7 +23,7 @@ const COPY_END_MS = 5000
 const SCANNED_BYTES_MAX = 32 << 20
 
 export interface ScanState {
-  /** The last scan at the log was a moment ago. */
+  /** The previous scan was only a few seconds ago. */
   readonly isWatched: boolean
   /** The log has no history, so its rotated files are older than the connector. */
   readonly isFirstScan: boolean
@@ -82,7 +82,7 @@ export class Matching {
     }
     this.#dropUnfinishedArchives()
 
-    // Files may begin alike, so the cursor that knows most chooses first.
+    // Files may have the same prefix, so match the cursor with the longest fingerprint first.
     const knownBytes = ({ head, tail }: Cursor): number => Math.max(head.end, tail.end)
     for (const cursor of unmatched().sort((a, b) => knownBytes(b) - knownBytes(a))) {
       if (cursor.kind !== 'copy') this.#claim(cursor, await this.#findByText(cursor))
@@ -134,7 +134,7 @@ export class Matching {
     return fitsLive ? live : undefined
   }
 
-  /** A program writes on between the copy and the truncation of its log, and the source may have seen those bytes. */
+  /** An application can write between the copy and the truncation, and the source may have read those bytes. */
   async #findShortCopy(cursor: Cursor): Promise<void> {
     if (isBlank(cursor)) return
     for (const file of this.#freeRotated.reverse()) {
@@ -166,8 +166,8 @@ export class Matching {
   }
 
   /**
-   * A file that repeats the start of the live one is a copy, or an earlier file with the same lines. In doubt it is
-   * read.
+   * A file that equals a prefix of the live file is a copy, or an earlier file with the same lines. If that is
+   * ambiguous, the file is read.
    */
   async #isCopy(file: ListedFile): Promise<boolean> {
     if (this.#live === undefined || !(await this.#repeatsLive(file))) return false
@@ -192,7 +192,7 @@ export class Matching {
     return isShort && head.subarray(head.findIndex(isLineEnd)).every(isLineEnd)
   }
 
-  /** A rotated file whose text the live one still has proves no truncation. */
+  /** A rotated file is not evidence of a truncation if the live file still has its content. */
   async #wasTruncatedBefore(live: ListedFile): Promise<boolean> {
     for (const cursor of this.#cursors) {
       if (cursor.isContinued && !(await hasSamples(live, cursor))) return true
@@ -243,8 +243,8 @@ export class Matching {
   }
 
   /**
-   * True when there was certainly no rotation: the live file goes on, and no new file has its first line and other ones
-   * after it.
+   * True if there was certainly no rotation: the live file is the same, and no new file shares its first line and then
+   * diverges.
    */
   async #isUndisturbed(): Promise<boolean> {
     const [cursor, live] = [this.#liveCursor, this.#live]

@@ -1,4 +1,4 @@
-// Writes the values of topics to a file, a line each. Takes the settings of Java's FileStreamSinkConnector.
+// Writes each record's value to a file as one line. Accepts the settings of Java's FileStreamSinkConnector.
 import { SerialQueue } from '@odradek/base'
 
 import type { SinkConnector, SinkRecord } from '@odradek/connect'
@@ -58,7 +58,7 @@ async function append(file: DiskFile, bytes: Buffer): Promise<void> {
   try {
     await file.write(size, [bytes])
   } catch (error) {
-    // A full disk may have taken a part of the bytes.
+    // The write may have been partial if the disk is full.
     await file.truncate(size)
     throw new RetriableError(`${file.path} cannot be written: ${(error as Error).message}`, { cause: error })
   }

@@ -56,7 +56,7 @@ export function fileSource(world: World, version: string, streams?: StandardStre
     check(settings) {
       for (const name of ['batch.size', 'rotated.infixes', 'encoding'] as const) sourceSettings.get(settings, name)
       if (sourceSettings.get(settings, 'file')?.includes('**'))
-        throw new DataError('file: ** is not supported; write */ for each level of folders')
+        throw new DataError('file: ** is not supported; write */ for each directory level')
     },
     isExactlyOnce: ({ file }) => file !== undefined,
     checkOffsets: (_, offsets) => {
@@ -128,7 +128,7 @@ async function* readInput(
   streams: StandardStreams | undefined
 ): AsyncGenerator<SourceRecord[]> {
   if (streams === undefined)
-    throw new DataError('file: name the file to read, because this worker has no standard input')
+    throw new DataError('file: this setting is required, because this worker has no standard input')
   const topic = sourceSettings.get(settings, 'topic')
   const shared = { topic, valueSchema: TEXT, partition: { filename: null }, offset: { position: null } }
   const splitter = new LineSplitter('standard input', sourceSettings.get(settings, 'encoding'))

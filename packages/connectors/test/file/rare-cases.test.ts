@@ -1,4 +1,4 @@
-// What the life of logs does not draw: old offsets, equal files, strange names, and the warnings.
+// Cases that the model-based test does not generate: old offsets, identical files, unusual names and warnings.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { gzipSync, zstdCompressSync } from 'node:zlib'
@@ -171,7 +171,7 @@ test('no line is sent from an archive with a wrong checksum', async () => {
   assert.match(source.warnings.join(), /log\.1\.gz cannot be read beyond 4 bytes/)
 })
 
-test('a log that is renamed to another name of the pattern goes on at its position', async () => {
+test('a log that is renamed to another name of the pattern continues at its position', async () => {
   const { source, disk, append } = await createLogs({ '/a.log': 'one\n' }, '/*.log')
   await source.runThrough(() => disk.rename('/a.log', '/b.log').then(() => append('/b.log', 'two\n')), ...idle)
   await disk.rename('/b.log', '/c.log')
@@ -219,7 +219,7 @@ test('a copy of one line that has counted as a truncation is no sign that later 
   assert.deepEqual(source.lines, ['a', 'a', 'b', 'c'])
 })
 
-test('the hole that a truncation leaves under a program that does not append is no part of a line', async () => {
+test('the hole that a truncation leaves under a program that does not append is not part of a line', async () => {
   const { source, write } = await createLogs({ '/log': 'one\n' })
   await source.runThrough(() => write('/log.1', 'one\n').then(() => write('/log', '\0\0\0\0two\n')))
   assert.deepEqual(source.lines, ['one', 'two'])
