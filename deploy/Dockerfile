@@ -1,6 +1,6 @@
 # docker build -t odradek -f deploy/Dockerfile .
 #
-# `npm run image` makes the same image without Docker: it reads the instructions from ENV on in this file.
+# `npm run image` builds an equivalent image without Docker. It reads this file's instructions from ENV onwards.
 FROM node:24-bookworm-slim AS build
 WORKDIR /source
 COPY . .
@@ -15,6 +15,7 @@ RUN npm install --global --omit=peer /tmp/packs/odradek-[0-9]*.tgz /tmp/packs/od
  && mkdir -p /opt/kafka /etc/kafka/secrets /etc/kafka/apply /etc/kafka/passwords /var/lib/kafka/data /mnt/shared/config /var/lib/zookeeper/data /bitnami/kafka /bitnami/zookeeper \
  && ln -s /usr/local/bin /opt/kafka/bin \
  && ln -s /usr/local/lib/node_modules/odradek /opt/odradek \
+ && ln -s /usr/local/lib/node_modules /node_modules \
  && cp -r /opt/odradek/config /opt/kafka/config \
  && ln -s /usr/local/bin/* /usr/bin/ \
  && ln -s cub /usr/bin/ub && ln -s cub /usr/bin/dub \

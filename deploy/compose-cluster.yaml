@@ -1,14 +1,17 @@
-# Three brokers that are controllers too: docker compose -f deploy/compose-cluster.yaml up
+# Three nodes, each a broker and a controller: docker compose -f deploy/compose-cluster.yaml up
 # Programs on this machine connect to localhost:9092,localhost:9093,localhost:9094, other services to kafka-1:19092.
+# There is no authentication, so the ports are published only on the loopback interface.
 x-node: &node
   image: odradek
+  cap_drop: [ALL]
+  security_opt: ["no-new-privileges:true"]
   restart: unless-stopped
   stop_grace_period: 2m
 x-settings: &settings
   CLUSTER_ID: 4L6g3nShT-eMCtK--X86sw
   KAFKA_PROCESS_ROLES: broker,controller
   KAFKA_CONTROLLER_QUORUM_VOTERS: 1@kafka-1:19093,2@kafka-2:19093,3@kafka-3:19093
-  # These are only the first voters. A node with a new volume replaces its old vote.
+  # These are only the initial voters. A node with a new volume replaces its previous entry in the quorum.
   KAFKA_ODRADEK_QUORUM_DYNAMIC_ENABLE: "true"
   KAFKA_CONTROLLER_QUORUM_AUTO_JOIN_ENABLE: "true"
   KAFKA_CONTROLLER_LISTENER_NAMES: CONTROLLER
@@ -21,7 +24,7 @@ x-settings: &settings
 services:
   kafka-1:
     <<: *node
-    ports: ["9092:9092"]
+    ports: ["127.0.0.1:9092:9092"]
     environment:
       <<: *settings
       KAFKA_NODE_ID: 1
@@ -29,7 +32,7 @@ services:
     volumes: ["data-1:/var/lib/kafka/data"]
   kafka-2:
     <<: *node
-    ports: ["9093:9092"]
+    ports: ["127.0.0.1:9093:9092"]
     environment:
       <<: *settings
       KAFKA_NODE_ID: 2
@@ -37,7 +40,7 @@ services:
     volumes: ["data-2:/var/lib/kafka/data"]
   kafka-3:
     <<: *node
-    ports: ["9094:9092"]
+    ports: ["127.0.0.1:9094:9092"]
     environment:
       <<: *settings
       KAFKA_NODE_ID: 3

@@ -72,7 +72,7 @@ const find = (name) =>
     .map((folder) => join(folder, name))
     .find(existsSync)
 
-function librariesOf(program) {
+function findLibraries(program) {
   const lines = execFileSync('ldd', [program], { encoding: 'utf8' }).split('\n')
   return lines.flatMap((line) => /(?:=> |^\s+)(\/\S+) \(0x/.exec(line)?.[1] ?? [])
 }
@@ -85,15 +85,17 @@ function baseLayer() {
     const path = find(name)
     if (path !== undefined) files.set(`usr/bin/${name}`, path)
   }
-  const libraries = new Set([...files.values()].flatMap(librariesOf))
+  const libraries = new Set([...files.values()].flatMap(findLibraries))
   // Before version 2.34, glibc loads its libraries for name resolution at run time.
   const libc = [...libraries].find((path) => basename(path) === 'libc.so.6')
   if (libc === undefined)
-    throw new Error('An image is made on Linux with glibc. Elsewhere: docker build -f deploy/Dockerfile .')
+    throw new Error(
+      'Building the image without Docker requires Linux with glibc. On other systems, run: docker build -f deploy/Dockerfile .'
+    )
   for (const name of ['libnss_files.so.2', 'libnss_dns.so.2', 'libresolv.so.2'])
     if (existsSync(join(dirname(libc), name))) libraries.add(join(dirname(libc), name))
   const kerberos = join(dirname(libc), 'libgssapi_krb5.so.2')
-  if (existsSync(kerberos)) for (const path of [kerberos, ...librariesOf(kerberos)]) libraries.add(path)
+  if (existsSync(kerberos)) for (const path of [kerberos, ...findLibraries(kerberos)]) libraries.add(path)
   for (const path of libraries) files.set(path.slice(1), path)
   for (const [path, source] of files) entries.set(path, { source: realpathSync(source), mode: 0o755 })
   entries.set('usr/bin/sh', { link: 'bash' })
@@ -111,7 +113,7 @@ function baseLayer() {
 }
 
 /** The packages in node_modules that the packages in `folders` need at run time, without type packages. */
-function dependenciesOf(...folders) {
+function findDependencies(...folders) {
   const found = new Set()
   for (const folder of folders) {
     const { dependencies, optionalDependencies } = JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8'))
@@ -129,7 +131,7 @@ function productLayer(built) {
   const entries = new Map()
   const { bin } = JSON.parse(readFileSync(join(built, 'package.json'), 'utf8'))
   addTree(entries, built, 'opt/odradek')
-  for (const name of dependenciesOf(built, join(built, 'node_modules/@odradek/schema-registry')))
+  for (const name of findDependencies(built, join(built, 'node_modules/@odradek/schema-registry')))
     addTree(entries, join(root, 'node_modules', name), `opt/odradek/node_modules/${name}`)
   for (const [name, file] of Object.entries(bin)) {
     for (const folder of ['opt/kafka/bin', 'usr/bin']) {
@@ -147,6 +149,9 @@ function productLayer(built) {
   const volumes = ['var/lib/zookeeper', 'var/lib/zookeeper/data', 'bitnami', 'bitnami/kafka', 'bitnami/zookeeper']
   for (const path of volumes) entries.set(path, { folder: true, ...owned })
   for (const [path, link] of Object.entries(links)) entries.set(path, { link })
+  // A module that is mounted anywhere in the container can import the packages.
+  entries.set('node_modules/odradek', { link: '/opt/odradek' })
+  entries.set('node_modules/@odradek', { link: '/opt/odradek/node_modules/@odradek' })
   const layer = new Map([...entries].map(([path, entry]) => [path.replace(/^\//, ''), entry]))
   for (const [path, entry] of layer)
     if (path.startsWith('etc/kafka/') || path.startsWith('opt/kafka/config'))
@@ -164,30 +169,31 @@ function withFolders(entries) {
 }
 
 /** The instructions of the last stage of deploy/Dockerfile that say how the image runs. */
-function settings() {
+function readRuntimeConfig() {
   const lines = readFileSync(join(root, 'deploy/Dockerfile'), 'utf8').split('\n')
   const of = (instruction) =>
     lines.flatMap((line) => (line.startsWith(`${instruction} `) ? [line.slice(instruction.length + 1)] : []))
+  const words = (instruction) => of(instruction).flatMap((text) => text.trim().split(/\s+/))
   const names = (texts) => Object.fromEntries(texts.map((text) => [text, {}]))
   return {
     User: of('USER')[0],
     Env: of('ENV'),
     Cmd: JSON.parse(of('CMD')[0]),
     Labels: Object.fromEntries(of('LABEL').map((text) => text.split('='))),
-    ExposedPorts: names(of('EXPOSE').map((port) => `${port}/tcp`)),
-    Volumes: names(of('VOLUME')),
+    ExposedPorts: names(words('EXPOSE').map((port) => (port.includes('/') ? port : `${port}/tcp`))),
+    Volumes: names(words('VOLUME')),
     WorkingDir: of('WORKDIR').at(-1)
   }
 }
 
-const digestOf = (bytes) => createHash('sha256').update(bytes).digest('hex')
+const sha256 = (bytes) => createHash('sha256').update(bytes).digest('hex')
 
 /** The layout of OCI, and beside it the manifest that older versions of Docker read. */
-function imageOf(layers, name) {
+function createArchive(layers, name) {
   /** @type {Map<string, { folder?: boolean, bytes?: Buffer }>} */
   const blobs = new Map([['blobs/sha256', { folder: true }]])
   const add = (bytes, mediaType) => {
-    const digest = digestOf(bytes)
+    const digest = sha256(bytes)
     blobs.set(`blobs/sha256/${digest}`, { bytes })
     return { mediaType, digest: `sha256:${digest}`, size: bytes.length }
   }
@@ -200,8 +206,8 @@ function imageOf(layers, name) {
     created: new Date().toISOString(),
     architecture: process.arch === 'x64' ? 'amd64' : process.arch,
     os: 'linux',
-    config: settings(),
-    rootfs: { type: 'layers', diff_ids: tars.map((tar) => `sha256:${digestOf(tar)}`) },
+    config: readRuntimeConfig(),
+    rootfs: { type: 'layers', diff_ids: tars.map((tar) => `sha256:${sha256(tar)}`) },
     history: [{ created_by: 'Node and a shell' }, { created_by: `odradek ${version}` }]
   }
   const described = add(json(config), type('config.v1+json'))
@@ -249,7 +255,9 @@ const { values } = parseArgs({
   }
 })
 if (process.platform !== 'linux') {
-  console.error('An image is made on Linux. Elsewhere: docker build -t odradek -f deploy/Dockerfile .')
+  console.error(
+    'Building the image without Docker requires Linux. On other systems, run: docker build -t odradek -f deploy/Dockerfile .'
+  )
   process.exit(1)
 }
 installMissing()
@@ -261,7 +269,7 @@ try {
   else {
     const out = resolve(values.out)
     mkdirSync(dirname(out), { recursive: true })
-    await pipeline(Readable.from(tarOf(imageOf(layers, values.name))), createWriteStream(out))
+    await pipeline(Readable.from(tarOf(createArchive(layers, values.name))), createWriteStream(out))
     console.log(`docker load --input ${out}\ndocker run --publish 9092:9092 ${values.name}`)
   }
 } finally {

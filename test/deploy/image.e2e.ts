@@ -225,6 +225,55 @@ describe('the image', { skip: !isPossible && 'another root needs Linux and its a
     }
   })
 
+  test('applies a mounted module that imports the packages, and warns about each init script', async (t) => {
+    const [port, controller] = [await freePort(), await freePort()]
+    const scripts = join(folder, 'docker-entrypoint-initdb.d')
+    mkdirSync(scripts)
+    t.after(() => rmSync(scripts, { recursive: true }))
+    for (const name of ['acls', 'users.sh']) writeFileSync(join(scripts, name), '')
+    writeFileSync(
+      join(folder, 'etc/kafka/apply/topics.ts'),
+      "import '@odradek/schema-registry'\nimport { topic } from 'odradek'\nexport const orders = topic('orders', { partitions: 2 })\n"
+    )
+
+    const variables = {
+      KAFKA_LISTENERS: `PLAINTEXT://127.0.0.1:${port},CONTROLLER://127.0.0.1:${controller}`,
+      KAFKA_ADVERTISED_LISTENERS: `PLAINTEXT://127.0.0.1:${port}`,
+      KAFKA_CONTROLLER_QUORUM_VOTERS: `1@127.0.0.1:${controller}`,
+      KAFKA_ODRADEK_APPLY_FILES: '/etc/kafka/apply/topics.ts'
+    }
+    const child = start(variables, '/etc/kafka/docker/run')
+    let errors = ''
+    child.stderr?.on('data', (chunk) => (errors += chunk))
+    await running(child)
+    try {
+      assert.deepEqual(errors.match(/(?<=WARN .*initdb\.d\/)[\w.]+/g), ['acls', 'users.sh'])
+      await using client = new Kafka({ brokers: `127.0.0.1:${port}` })
+      assert.equal((await client.admin().describeTopics(['orders'])).get('orders')?.partitions.length, 2)
+    } finally {
+      await stop(child)
+    }
+  })
+
+  for (const [phase, line, exitCode] of [
+    ['configuration', /KAFKA_HEAP_OPTS/, 143],
+    ['formatting', /Formatting/, 143],
+    ['normal operation', /Kafka Server started/, 0]
+  ] as const) {
+    test(`exits when process 1 receives SIGTERM during ${phase}`, { timeout: 60_000 }, async (t) => {
+      const script = 'ip link set lo up && read -r pid _ </proc/self/stat && echo $pid && exec "$@"'
+      const container = ['chroot', '--userspec=1000:1000', folder, '/usr/bin/env', '-i', 'PATH=/usr/bin']
+      const command = [...container, 'KAFKA_HEAP_OPTS=-Xmx1g', '/etc/kafka/docker/run']
+      const child = spawn('unshare', ['--net', '--pid', '--fork', 'sh', '-c', script, 'sh', ...command])
+      const [[output]] = await Promise.all([once(child.stdout, 'data'), running(child, line)])
+      const pid = Number.parseInt(String(output), 10)
+      t.after(() => child.exitCode === null && process.kill(pid, 'SIGKILL'))
+
+      process.kill(pid, 'SIGTERM')
+      assert.deepEqual(await once(child, 'exit'), [exitCode, null])
+    })
+  }
+
   test('has the serdes of a schema registry for its console', async () => {
     const module = 'file:///opt/odradek/lib/schema-registry/json.js'
     const child = start(

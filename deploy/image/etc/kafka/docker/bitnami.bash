@@ -105,7 +105,7 @@ needsListener() {
 }
 
 # Takes a setting, and the variable that has its value.
-demand() {
+requireSetting() {
   [ -n "${!2}" ] || return 0
   if isSet "$1" && [ "$(setting "$1")" != "${!2}" ]; then stop "$2 contradicts ${variableOf[$1]:-$1}. Remove one of them."; fi
   add "$1" "${!2}"
@@ -116,13 +116,13 @@ configureSasl() {
   [ -n "$asking" ] && needsListener "$asking" SASL || return 0
   readClients
 
-  # The users of SCRAM are written when the directories are formatted, which brokers on ZooKeeper do by themselves.
+  # SCRAM users are written when the directories are formatted, which brokers on ZooKeeper do by themselves.
   if [ -n "$(setting process.roles)" ]; then
     addDefault sasl.enabled.mechanisms PLAIN,SCRAM-SHA-256,SCRAM-SHA-512
   else
     addDefault sasl.enabled.mechanisms PLAIN
     if [[ $(setting sasl.enabled.mechanisms) == *SCRAM* ]]; then
-      stop "$asking cannot create users of SCRAM for a broker on ZooKeeper. Enable only PLAIN, or remove the variable and create them with kafka-configs."
+      stop "$asking cannot create SCRAM users for a broker on ZooKeeper. Enable only PLAIN, or remove the variable and create them with kafka-configs."
     fi
   fi
 
@@ -212,13 +212,13 @@ configureTls() {
     [[ $variable == KAFKA_TLS_?*_CLIENT_AUTH ]] || continue
     listener=${variable#KAFKA_TLS_} && listener=${listener%_CLIENT_AUTH}
     if [[ ${protocolOf[$listener]} == *SSL ]]; then
-      demand "listener.name.${listener,,}.ssl.client.auth" "$variable"
+      requireSetting "listener.name.${listener,,}.ssl.client.auth" "$variable"
     elif [ "${!variable:-none}" != none ] && [ "$(setting process.roles)" != controller ]; then
       stop "$variable names no listener with SSL."
     fi
   done
-  demand ssl.client.auth KAFKA_TLS_CLIENT_AUTH
-  demand ssl.truststore.location KAFKA_TLS_TRUSTSTORE_FILE
+  requireSetting ssl.client.auth KAFKA_TLS_CLIENT_AUTH
+  requireSetting ssl.truststore.location KAFKA_TLS_TRUSTSTORE_FILE
 
   type=${type^^}
   [[ $type == JKS || $type == PEM ]] || stop "KAFKA_TLS_TYPE is JKS or PEM, not $KAFKA_TLS_TYPE."
@@ -242,7 +242,7 @@ configureTls() {
   if [ -n "$trustStore" ] && ! isSet ssl.truststore.certificates; then addDefault ssl.truststore.location "$trustStore"; fi
   # Without a trust store, the certificate of any public authority would be a login.
   if [ "$(setting ssl.client.auth)" != none ] && ! isSet ssl.truststore.location && ! isSet ssl.truststore.certificates; then
-    stop "Certificates of clients need kafka.truststore.${type,,} beside $keyStore, or KAFKA_TLS_TRUSTSTORE_FILE."
+    stop "Client certificates need kafka.truststore.${type,,} beside $keyStore, or KAFKA_TLS_TRUSTSTORE_FILE."
   fi
   addStorePasswords "$type"
 
@@ -275,7 +275,7 @@ copyBitnamiFiles() {
 
 configureBitnami() {
   local script
-  for script in /docker-entrypoint-initdb.d/*.sh; do
+  for script in /docker-entrypoint-initdb.d/*; do
     [ ! -e "$script" ] || warn "This image does not run $script, so its settings and users are missing unless you call it in the container's command, before /etc/kafka/docker/run."
   done
   if isSet zookeeper.connect && [ "${KAFKA_ZOOKEEPER_PROTOCOL:-PLAINTEXT}" != PLAINTEXT ]; then
