@@ -2,6 +2,10 @@
 
 /** In alphabetical order, each with the fields of `error.details`. A released reason or field is never renamed. */
 export interface ErrorReasons {
+  /** The old certificate authority cannot be retired, because it signed the certificates in `files`. */
+  AUTHORITY_IN_USE: { readonly files: readonly string[] }
+  /** The file at `path` does not contain the private key of the certificate authority. */
+  AUTHORITY_KEY_MISSING: { readonly path: string }
   /** `odradek backup` cannot continue. Each of the `findings` has a `code` and the fields of that code. */
   BACKUP_BLOCKED: { readonly findings: readonly { readonly code: string }[] }
   /** A producer was called from outside the function of its running `transaction()`. */
@@ -28,6 +32,8 @@ export interface ErrorReasons {
     readonly addedArguments: readonly string[]
     readonly isResolved: boolean
   }
+  /** A step of `odradek certs rotate` was skipped. `expected` is the next step. */
+  ROTATION_OUT_OF_ORDER: { readonly expected: string }
   /** `setting` has an invalid value. `problem` explains why. */
   SETTING_INVALID: { readonly setting: string; readonly problem: string }
   /** `setting` is required, but is not set. */

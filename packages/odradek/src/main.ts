@@ -87,7 +87,7 @@ const parts: Readonly<Record<string, Part>> = {
     run: async (args, io) => (await import('./commands/acl.ts')).acl(args, io)
   },
   certs: {
-    about: 'create certificates for development',
+    about: 'create certificates, and rotate the credentials of --secure',
     run: async (args, io) => (await import('./commands/certs.ts')).certs(args, io)
   },
   migrate: {

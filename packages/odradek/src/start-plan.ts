@@ -35,7 +35,10 @@ export async function planStart(args: readonly string[]): Promise<StartPlan> {
     host === undefined ? undefined : await checkHost(host, options.brokers)
   ].filter((warning) => warning !== undefined)
 
-  const secured = isSecure ? (await import('@odradek/server/secure')).secureNode({ data, port, host }) : undefined
+  const isShared = options.isVoter || options.join !== undefined
+  const secured = isSecure
+    ? (await import('@odradek/server/secure')).secureNode({ data, port, host, isShared })
+    : undefined
   const hosted = host === undefined ? {} : hostSettings(host, options, secured?.properties.listeners)
   const overrides = new Map([
     ...options.overrides,
@@ -43,7 +46,7 @@ export async function planStart(args: readonly string[]): Promise<StartPlan> {
     ...given(options.overrides),
     ...Object.entries(hosted)
   ])
-  return { options, overrides, clientFile: secured?.clientFile, warnings }
+  return { options, overrides, clientFile: secured?.clientFile, warnings: [...warnings, ...(secured?.warnings ?? [])] }
 }
 
 function readOptions(args: readonly string[]): StartOptions {

@@ -286,6 +286,12 @@ export const ClusterMetric = {
    */
   INHERITED: 'inherited',
   /**
+   * The certificates in the chains of the broker's listeners that have expired or will expire soon.
+   * Writer: each broker. Reader: the doctor.
+   * Without it: that broker's certificates are not checked.
+   */
+  CERTIFICATES: 'certificates',
+  /**
    * The damaged ranges of logs, and the last request that the scrubber has served.
    * Writer: each broker. Reader: the doctor.
    * Without it: that broker's damage is not reported.
@@ -353,6 +359,14 @@ export function listOwnExtensions(): string[] {
     ...Object.values(CommandSetting),
     ...Object.values(ClusterMetric).map((metric) => `metric:${metric}`)
   ]
+}
+
+/** An entry of the metric `certificates`. */
+export interface ExpiringCertificate {
+  readonly listener: string
+  readonly subject: string
+  readonly isAuthority: boolean
+  readonly expiresAtMs: number
 }
 
 interface Extensible {

@@ -27,7 +27,7 @@ export { authenticationFailed, type SaslExchange, type SaslMechanism } from './s
 export { type OAuthToken, oauthBearerMechanism, type TokenSource } from './sasl/oauthbearer.ts'
 export { oauthBearerServer } from './sasl/oauthbearer-server.ts'
 export { plainMechanism } from './sasl/plain.ts'
-export { plainServer, plainUsers } from './sasl/plain-server.ts'
+export { type PlainUsers, plainServer, plainUsers } from './sasl/plain-server.ts'
 export { type ScramMechanismName, scramMechanism } from './sasl/scram.ts'
 export { type ScramKeys, ScramServer, type ScramServerOptions, type ScramUser } from './sasl/scram-server.ts'
 export type { SaslProof, SaslServer } from './sasl/server.ts'
@@ -37,5 +37,11 @@ export {
   type Decision,
   StandardAuthorizer
 } from './standard-authorizer.ts'
-export { type CertificateOptions, type MadeCertificate, makeCertificate } from './stores/certificate-maker.ts'
+export { type CertificateExpiry, chainExpiries } from './stores/certificate-expiry.ts'
+export {
+  type CertificateOptions,
+  type MadeCertificate,
+  makeCertificate,
+  readCommonName
+} from './stores/certificate-maker.ts'
 export { parseSubnet } from './subnet.ts'

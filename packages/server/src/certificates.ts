@@ -1,34 +1,37 @@
-// Certificates for development in a folder: an authority, and the certificates that it signs. Only the owner can read
-// the private keys.
-import { generateKeyPairSync, randomBytes, X509Certificate } from 'node:crypto'
-import { existsSync, readFileSync, writeFileSync } from 'node:fs'
+// A directory with a certificate authority (CA) and the certificates that it has issued.
+//
+// ca.pem lists the trusted CAs, oldest first. ca.key lists their private keys, and its first key signs. Certificates in
+// ca.pem that have no key were added by the user, and are preserved. Only the owner can read private keys.
+import { createPrivateKey, createPublicKey, generateKeyPairSync, randomBytes, X509Certificate } from 'node:crypto'
+import { existsSync, readdirSync, readFileSync, realpathSync, renameSync, writeFileSync } from 'node:fs'
 import { isIP } from 'node:net'
 import { join } from 'node:path'
-import { type MadeCertificate, makeCertificate } from '@odradek/security'
+import { OdradekError } from '@odradek/base'
+import { type CertificateOptions, type MadeCertificate, makeCertificate, readCommonName } from '@odradek/security'
+import { type Credentials, type RotationStep, rotate } from './rotation.ts'
 import { makePrivateFolder } from './run-server.ts'
 
 const DAY_MS = 86_400_000
-const VALID_DAYS = 825
-/** Certificates that expire sooner are replaced. */
-const RENEWED_DAYS = 30
+const VALIDITY_MS = 825 * DAY_MS
+/** A certificate that expires sooner is reissued. */
+const RENEWAL_MS = 30 * DAY_MS
+const AUTHORITY_NAME = 'Odradek development authority'
 
 export class CertificateFolder {
   readonly path: string
-  readonly #authority: MadeCertificate
+  /** Changes to an existing CA that were made while opening the directory. The caller must show them to the user. */
+  readonly warnings: string[] = []
+  #authorities: Credentials<MadeCertificate>
 
-  /** Loads the existing certificate authority, or creates one if there is none or it has expired. */
-  constructor(path: string) {
+  /** Loads the CA, or creates one. If other nodes share the CA, a missing key is an error. */
+  constructor(path: string, { isShared = false }: { isShared?: boolean } = {}) {
     this.path = path
     makePrivateFolder(path)
-    const certificatePath = this.file('ca.pem')
-    const keyPath = this.file('ca.key')
-    if (existsSync(certificatePath) && existsSync(keyPath)) {
-      this.#authority = { certificate: readFileSync(certificatePath, 'utf8'), key: readFileSync(keyPath, 'utf8') }
-      if (Date.parse(new X509Certificate(this.#authority.certificate).validTo) > Date.now()) return
-    }
-    this.#authority = made({ commonName: 'Odradek development authority' })
-    writeFileSync(certificatePath, this.#authority.certificate)
-    writeFileSync(keyPath, this.#authority.key, { mode: 0o600 })
+
+    const hasAuthority = existsSync(this.file('ca.pem')) && (isShared || existsSync(this.file('ca.key')))
+    if (!hasAuthority) this.#createAuthority()
+    this.#authorities = this.#readAuthorities()
+    if (expiryMs(this.#authorities.active) <= Date.now()) this.#extendAuthority()
   }
 
   file(name: string): string {
@@ -36,36 +39,138 @@ export class CertificateFolder {
   }
 
   /**
-   * `NAME.pem`: certificate and key in one file, as ssl.keystore.location expects. An existing one that is valid for
-   * `hosts` is kept. Returns its path.
+   * Returns the path of `NAME.pem`, which contains a certificate and its key, as ssl.keystore.location expects. An
+   * existing certificate of the active CA is kept if it is valid for `hosts`. A certificate never outlives its CA.
    */
   issue(name: string, hosts: readonly string[] = []): string {
     const path = this.file(`${name}.pem`)
-    if (existsSync(path) && this.#isGood(readFileSync(path, 'utf8'), hosts)) return path
-    const { certificate, key } = made({ commonName: name, hosts, issuer: this.#authority })
+    const issuer = this.#authorities.active
+    const [existing] = this.#readBlocks(`${name}.pem`, 'CERTIFICATE')
+    if (existing !== undefined && isReusable(existing, issuer, hosts)) return path
+
+    const { certificate, key } = createCertificate({ commonName: name, hosts, issuer, notAfterMs: expiryMs(issuer) })
     writeFileSync(path, certificate + key, { mode: 0o600 })
     return path
   }
 
-  #isGood(pem: string, hosts: readonly string[]): boolean {
-    const certificate = new X509Certificate(pem)
-    const isLasting = Date.parse(certificate.validTo) > Date.now() + RENEWED_DAYS * DAY_MS
-    const isFor = (host: string): boolean =>
-      (isIP(host) === 0 ? certificate.checkHost(host) : certificate.checkIP(host)) !== undefined
-    return (
-      isLasting && certificate.verify(new X509Certificate(this.#authority.certificate).publicKey) && hosts.every(isFor)
+  rotateAuthority(step: RotationStep): void {
+    // With distinct names, a TLS library cannot mistake one trusted CA for the other.
+    const commonName = `${AUTHORITY_NAME} ${randomBytes(4).toString('hex')}`
+    const next = rotate(this.#authorities, step, () => createCertificate({ commonName }))
+    const retired = this.#authorities.accepted.filter((authority) => !next.accepted.includes(authority))
+    for (const authority of retired) this.#checkUnused(authority)
+
+    // A key without a certificate is ignored, so a crash between these writes leaves a valid state.
+    this.#writeKeys([next.active, ...next.accepted, ...retired])
+    const trusted = new Set(this.#readBlocks('ca.pem', 'CERTIFICATE'))
+    for (const { certificate } of next.accepted) trusted.add(certificate)
+    for (const { certificate } of retired) trusted.delete(certificate)
+    this.replaceFile('ca.pem', [...trusted].join(''), 0o644)
+    if (retired.length > 0) this.#writeKeys(next.accepted)
+    this.#authorities = next
+  }
+
+  /** Atomic, because a running node may read the file at any time. */
+  replaceFile(name: string, content: string, mode = 0o600): void {
+    const path = existsSync(this.file(name)) ? realpathSync(this.file(name)) : this.file(name)
+    writeFileSync(`${path}.tmp`, content, { mode, flush: true })
+    renameSync(`${path}.tmp`, path)
+  }
+
+  #writeKeys(authorities: readonly MadeCertificate[]): void {
+    this.replaceFile('ca.key', Array.from(new Set(authorities), ({ key }) => key).join(''))
+  }
+
+  #readBlocks(name: string, label: 'CERTIFICATE' | 'PRIVATE KEY'): string[] {
+    const text = existsSync(this.file(name)) ? readFileSync(this.file(name), 'utf8') : ''
+    const blocks = text.match(new RegExp(`-----BEGIN [A-Z ]*${label}-----[^-]+-----END [A-Z ]+-----`, 'g')) ?? []
+    return blocks.map((block) => `${block}\n`)
+  }
+
+  #readAuthorities(): Credentials<MadeCertificate> {
+    const keys = this.#readBlocks('ca.key', 'PRIVATE KEY')
+    const accepted = this.#readBlocks('ca.pem', 'CERTIFICATE').flatMap((certificate) => {
+      const key = keys.find((pem) => new X509Certificate(certificate).checkPrivateKey(createPrivateKey(pem)))
+      return key === undefined ? [] : [{ certificate, key }]
+    })
+    const active = accepted.find(({ key }) => key === keys[0])
+    if (active !== undefined) return { accepted, active }
+
+    throw new OdradekError(
+      'SSL_STORE_INVALID',
+      `${this.file('ca.key')} is missing or does not match ca.pem. Copy both files from another node. ` +
+        'To create a new certificate authority, which no other node or client trusts, delete ca.pem',
+      { reason: 'AUTHORITY_KEY_MISSING', details: { path: this.file('ca.key') } }
+    )
+  }
+
+  #createAuthority(): void {
+    if (['ca.pem', 'ca.key', 'broker.pem'].some((name) => existsSync(this.file(name)))) {
+      this.warnings.push(
+        `WARNING: Created a new certificate authority, because ca.pem or ca.key was missing from ${this.path}. ` +
+          'Clients need the new ca.pem, and other nodes need both files.'
+      )
+    }
+    const authority = createCertificate({ commonName: AUTHORITY_NAME })
+    this.#writeKeys([authority])
+    this.replaceFile('ca.pem', authority.certificate, 0o644)
+  }
+
+  /** Keeps the name and the key, so nodes that extend the CA independently still trust each other. */
+  #extendAuthority(): void {
+    const { active } = this.#authorities
+    const { validFrom, validTo } = new X509Certificate(active.certificate)
+    const { certificate } = createCertificate({
+      commonName: readCommonName(active),
+      keyPair: { privateKey: createPrivateKey(active.key), publicKey: createPublicKey(active.key) },
+      notBeforeMs: Date.parse(validFrom)
+    })
+    const trusted = this.#readBlocks('ca.pem', 'CERTIFICATE').join('')
+    this.replaceFile('ca.pem', trusted.replace(active.certificate, certificate), 0o644)
+    this.#authorities = this.#readAuthorities()
+    this.warnings.push(
+      `WARNING: The certificate authority expired on ${validTo}, and has been extended with the same key. ` +
+        `Restart any other nodes. Then copy ${this.file('ca.pem')} to the clients, and restart them.`
+    )
+  }
+
+  #checkUnused(authority: MadeCertificate): void {
+    const isIssued = (pem: string): boolean => !new X509Certificate(pem).ca && isSignedBy(pem, authority)
+    const files = readdirSync(this.path).filter(
+      (name) => name.endsWith('.pem') && this.#readBlocks(name, 'CERTIFICATE').some(isIssued)
+    )
+    if (files.length === 0) return
+
+    throw new OdradekError(
+      'USAGE',
+      `The old certificate authority is still needed for ${files.join(', ')}. Restart each node that uses --secure, ` +
+        'reissue other certificates by repeating their odradek certs command, and delete unused ones',
+      { reason: 'AUTHORITY_IN_USE', details: { files } }
     )
   }
 }
 
-function made(options: { commonName: string; hosts?: readonly string[]; issuer?: MadeCertificate }): MadeCertificate {
-  const now = Date.now()
+const expiryMs = ({ certificate }: MadeCertificate): number => Date.parse(new X509Certificate(certificate).validTo)
+
+const isSignedBy = (pem: string, issuer: MadeCertificate): boolean =>
+  new X509Certificate(pem).verify(createPublicKey(issuer.certificate))
+
+function isReusable(pem: string, issuer: MadeCertificate, hosts: readonly string[]): boolean {
+  const certificate = new X509Certificate(pem)
+  const notAfterMs = Date.parse(certificate.validTo)
+  const isCurrent = Date.parse(certificate.validFrom) <= Date.now() && notAfterMs > Date.now() + RENEWAL_MS
+  const covers = (host: string): boolean =>
+    (isIP(host) === 0 ? certificate.checkHost(host) : certificate.checkIP(host)) !== undefined
+  return isCurrent && notAfterMs <= expiryMs(issuer) && isSignedBy(pem, issuer) && hosts.every(covers)
+}
+
+function createCertificate(options: Partial<CertificateOptions> & { commonName: string }): MadeCertificate {
   return makeCertificate({
-    ...options,
     keyPair: generateKeyPairSync('ec', { namedCurve: 'P-256' }),
     serial: randomBytes(16),
-    // clocks of other machines may be behind
-    notBeforeMs: now - DAY_MS,
-    notAfterMs: now + VALID_DAYS * DAY_MS
+    // The clocks of other machines may be behind.
+    notBeforeMs: Date.now() - DAY_MS,
+    notAfterMs: Date.now() + VALIDITY_MS,
+    ...options
   })
 }

@@ -1,30 +1,44 @@
-// `odradek start --secure`: a development node with TLS and passwords, on which only its admin has permissions. A
-// folder beside the data has its certificates, its own properties and those of the admin's client.
+// `odradek start --secure`: a node with TLS and password authentication, on which only the admin has permissions. A
+// directory beside the data contains the certificates, the node's properties and the admin's client properties.
+//
+// admin.properties has the active password. During a rotation, admin.passwords lists the old and the new password.
 import { randomBytes } from 'node:crypto'
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { hostname } from 'node:os'
 import { dirname, join } from 'node:path'
-import { isWildcard } from '@odradek/base'
+import { isWildcard, OdradekError } from '@odradek/base'
 import { developmentProperties, parseProperties } from '@odradek/config'
 import { CertificateFolder } from './certificates.ts'
+import { type Credentials, type RotationStep, rotate } from './rotation.ts'
 import type { StartOptions } from './start-options.ts'
+
+export { ROTATION_STEPS } from './rotation.ts'
 
 export interface SecureNode {
   /** Settings that override those of the development node. */
   readonly properties: Readonly<Record<string, string>>
   /** The file for `--command-config`. */
   readonly clientFile: string
+  readonly warnings: readonly string[]
+}
+
+interface SecureOptions extends Pick<StartOptions, 'data' | 'port' | 'host'> {
+  /** Whether other nodes may use the same credentials. */
+  readonly isShared?: boolean
 }
 
 const plainModule = 'org.apache.kafka.common.security.plain.PlainLoginModule'
 const PASSWORD_BYTES = 18
 const hosts = ['localhost', '127.0.0.1', '::1']
 
-export function secureNode({ data, port, host }: Pick<StartOptions, 'data' | 'port' | 'host'>): SecureNode {
-  const folder = new CertificateFolder(`${data}-secure`)
+export function secureNode({ data, port, host, isShared = false }: SecureOptions): SecureNode {
+  const folder = new CertificateFolder(`${data}-secure`, { isShared })
   const clientFile = folder.file('admin.properties')
   const nodeFile = folder.file('server.properties')
-  const password = passwordIn(clientFile) ?? randomBytes(PASSWORD_BYTES).toString('base64url')
+  const passwords = readPasswords(folder)
+  const password = passwords?.active ?? createPassword()
+  const alternate = passwords?.accepted.find((other) => other !== password)
+  const alternateOption = alternate === undefined ? '' : ` alternate_password_admin="${alternate}"`
   const names = [hostname(), host ?? ''].filter((name) => /^([a-z\d.-]+|[a-f\d:]+)$/i.test(name) && !isWildcard(name))
   const keystore = folder.issue('broker', [...new Set([...hosts, ...names])])
   const { listeners } = developmentProperties({ port, dataDir: data })
@@ -34,24 +48,72 @@ export function secureNode({ data, port, host }: Pick<StartOptions, 'data' | 'po
     'inter.broker.listener.name': 'SASL_SSL',
     'sasl.enabled.mechanisms': 'PLAIN,SCRAM-SHA-512',
     'sasl.mechanism.inter.broker.protocol': 'PLAIN',
-    'listener.name.sasl_ssl.plain.sasl.jaas.config': `${plainModule} required username="admin" password="${password}" user_admin="${password}";`,
+    'listener.name.sasl_ssl.plain.sasl.jaas.config': `${plainModule} required username="admin" password="${password}" user_admin="${password}"${alternateOption};`,
     'listener.name.controller.ssl.client.auth': 'required',
     'ssl.keystore.type': 'PEM',
-    'ssl.keystore.location': inProperties(keystore),
+    'ssl.keystore.location': withForwardSlashes(keystore),
     'ssl.truststore.type': 'PEM',
-    'ssl.truststore.location': inProperties(folder.file('ca.pem')),
+    'ssl.truststore.location': withForwardSlashes(folder.file('ca.pem')),
     'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
     'super.users': 'User:admin;User:CN=broker,O=Odradek development'
   }
-  write(nodeFile, { ...developmentProperties({ port, dataDir: data }), ...properties })
-  write(clientFile, {
+  const nodeProperties = { ...developmentProperties({ port, dataDir: data }), ...properties }
+  writeFileSync(nodeFile, formatProperties(nodeProperties), { mode: 0o600 })
+  writeFileSync(clientFile, formatClientProperties(folder, password), { mode: 0o600 })
+  return { properties, clientFile, warnings: folder.warnings }
+}
+
+export const CREDENTIAL_KINDS = ['ca', 'password'] as const
+
+/** Applies a step to all credentials in the directory, or to one. Returns the files that the other nodes need. */
+export function rotateCredentials(
+  folder: CertificateFolder,
+  step: RotationStep,
+  only?: (typeof CREDENTIAL_KINDS)[number]
+): string[] {
+  const before = only === 'ca' ? undefined : readPasswords(folder)
+  if (only === 'password' && before === undefined) {
+    throw new OdradekError(
+      'USAGE',
+      `${folder.path} has no admin password: it was not created by odradek start --secure`
+    )
+  }
+  // Both credentials are checked before any file changes.
+  const passwords = before && rotate(before, step, createPassword)
+
+  const files: string[] = []
+  if (only !== 'password') {
+    folder.rotateAuthority(step)
+    files.push('ca.pem', 'ca.key')
+  }
+  if (passwords !== undefined) {
+    folder.replaceFile('admin.passwords', `${passwords.accepted.join('\n')}\n`)
+    folder.replaceFile('admin.properties', formatClientProperties(folder, passwords.active))
+    files.push('admin.passwords', 'admin.properties')
+  }
+  return files
+}
+
+const createPassword = (): string => randomBytes(PASSWORD_BYTES).toString('base64url')
+
+/** A password that the user has written into admin.properties replaces all others. */
+function readPasswords(folder: CertificateFolder): Credentials<string> | undefined {
+  const active = readActivePassword(folder.file('admin.properties'))
+  if (active === undefined) return undefined
+
+  const path = folder.file('admin.passwords')
+  const listed = existsSync(path) ? readFileSync(path, 'utf8').match(/.+/g) : null
+  return { accepted: listed?.includes(active) ? listed : [active], active }
+}
+
+function formatClientProperties(folder: CertificateFolder, password: string): string {
+  return formatProperties({
     'security.protocol': 'SASL_SSL',
     'sasl.mechanism': 'PLAIN',
     'sasl.jaas.config': `${plainModule} required username="admin" password="${password}";`,
     'ssl.truststore.type': 'PEM',
-    'ssl.truststore.location': inProperties(folder.file('ca.pem'))
+    'ssl.truststore.location': withForwardSlashes(folder.file('ca.pem'))
   })
-  return { properties, clientFile }
 }
 
 /**
@@ -65,7 +127,7 @@ export function controllerSettingsOfAdmin(
   if (authority === undefined || login === undefined) return undefined
 
   const keystore = join(dirname(authority), 'broker.pem')
-  const password = existsSync(keystore) ? passwordIn(join(dirname(authority), 'admin.properties')) : undefined
+  const password = existsSync(keystore) ? readActivePassword(join(dirname(authority), 'admin.properties')) : undefined
   if (password === undefined || !login.includes(`username="admin" password="${password}"`)) return undefined
 
   const others = Object.entries(settings).filter(([name]) => !name.startsWith('sasl.'))
@@ -77,21 +139,21 @@ export function controllerSettingsOfAdmin(
   }
 }
 
-/** The admin keeps its password across starts. */
-function passwordIn(clientFile: string): string | undefined {
+/** The admin keeps its password across restarts. */
+function readActivePassword(clientFile: string): string | undefined {
   if (!existsSync(clientFile)) return undefined
   const entry = Object.fromEntries(parseProperties(readFileSync(clientFile, 'utf8')))['sasl.jaas.config']
   return /password="([^"]+)"/.exec(entry ?? '')?.[1]
 }
 
 /** A backslash is an escape in properties files. */
-function inProperties(path: string): string {
+function withForwardSlashes(path: string): string {
   return path.replaceAll('\\', '/')
 }
 
-/** Java reads properties files as Latin-1, so other letters of a path are escaped. */
-function write(path: string, properties: Readonly<Record<string, string>>): void {
+/** Java reads properties files as Latin-1, so other characters are escaped. */
+function formatProperties(properties: Readonly<Record<string, string>>): string {
   const escaped = (letter: string): string => `\\u${letter.charCodeAt(0).toString(16).padStart(4, '0')}`
   const lines = Object.entries(properties).map(([key, value]) => `${key}=${value.replace(/[^ -~]/g, escaped)}\n`)
-  writeFileSync(path, lines.join(''), { mode: 0o600 })
+  return lines.join('')
 }

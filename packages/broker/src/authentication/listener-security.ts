@@ -2,7 +2,7 @@
 // of settings is accepted, and an accepted change applies to new connections.
 import { OdradekError } from '@odradek/base'
 import type { BrokerConfig, Endpoint } from '@odradek/config'
-import { parseJaasSection, plainUsers, principalMapper } from '@odradek/security'
+import { type PlainUsers, parseJaasSection, plainUsers, principalMapper } from '@odradek/security'
 import { requireKerberos } from '@odradek/transport'
 import type { World } from '@odradek/world'
 import { checkCertificateChange } from './certificate-change.ts'
@@ -21,7 +21,7 @@ export class ListenerSecurity {
   /**
    * The users with the dynamic settings that they were read from, because parsing a long list for each login is slow.
    */
-  readonly #plainUsers = new Map<string, { dynamic: BrokerConfig['dynamic']; users: ReadonlyMap<string, string> }>()
+  readonly #plainUsers = new Map<string, { dynamic: BrokerConfig['dynamic']; users: PlainUsers }>()
   readonly #kerberos = new Map<string, KerberosListener & { dynamic: BrokerConfig['dynamic'] }>()
   readonly #unsubscribe: () => void
   #reloads: Promise<unknown> = Promise.resolve()
@@ -55,11 +55,16 @@ export class ListenerSecurity {
     }
   }
 
+  /** By the name of each TLS listener. */
+  get certificates(): ReadonlyMap<string, ListenerTls> {
+    return this.#certificates
+  }
+
   tokenKeys(listenerName: string): TokenKeys | undefined {
     return this.#tokenKeys.get(listenerName)
   }
 
-  plainUsers(listenerName: string): ReadonlyMap<string, string> {
+  plainUsers(listenerName: string): PlainUsers {
     const { dynamic } = this.#config
     const known = this.#plainUsers.get(listenerName)
     if (known?.dynamic === dynamic) return known.users
@@ -142,7 +147,7 @@ async function checkKeytab(world: World, config: BrokerConfig, listenerName: str
   await requireKerberos(world)('checkKey', key)
 }
 
-function readPlainUsers(config: BrokerConfig, listenerName: string): ReadonlyMap<string, string> {
+function readPlainUsers(config: BrokerConfig, listenerName: string): PlainUsers {
   const key = `listener.name.${listenerName.toLowerCase()}.plain.sasl.jaas.config`
   const text = config.jaasConfig(listenerName, 'PLAIN')
   if (text === undefined) {

@@ -2,16 +2,14 @@
 // connections get a renewed certificate without a restart. When a store cannot be read, the previous certificates stay
 // in use.
 
-import { X509Certificate } from 'node:crypto'
 import { SerialQueue } from '@odradek/base'
 import type { BrokerConfig, Endpoint } from '@odradek/config'
-import { distinguishedName, storeInvalid } from '@odradek/security'
+import { type CertificateExpiry, chainExpiries, storeInvalid } from '@odradek/security'
 import { checkListenerTls, type TlsSettings, tlsLoader } from '@odradek/transport'
 import type { TimerHandle, TlsListenerOptions, World } from '@odradek/world'
 
 const RELOAD_MS = 60_000
 const DAY_MS = 86_400_000
-const WARNED_DAYS = 14
 const LOGGER = 'org.apache.kafka.common.security.ssl.SslFactory'
 
 export function tlsSettings(config: BrokerConfig, listenerName: string): TlsSettings {
@@ -66,6 +64,7 @@ export class ListenerTls {
   readonly #reads = new SerialQueue()
   #timer: TimerHandle | undefined
   #current: TlsListenerOptions
+  #expiries: readonly CertificateExpiry[] | undefined
   #isClosed = false
   #warnedAtMs = Number.NEGATIVE_INFINITY
 
@@ -97,6 +96,17 @@ export class ListenerTls {
     return this.#current
   }
 
+  /** The certificates in the listener's chain, earliest expiry first. */
+  get expiries(): readonly CertificateExpiry[] {
+    this.#expiries ??= chainExpiries(String(this.#current.cert), this.#current.ca?.map(String) ?? [])
+    return this.#expiries
+  }
+
+  /** The first certificate in the chain that has expired or is due for renewal. */
+  get expiring(): CertificateExpiry | undefined {
+    return this.expiries.find(({ warnAtMs }) => warnAtMs <= this.#world.clock.now())
+  }
+
   reload(): Promise<void> {
     return this.#reads.run(() => this.#read())
   }
@@ -108,6 +118,7 @@ export class ListenerTls {
       const next = await loadListenerTls(this.#world, this.#config, this.#endpoint, this.#load)
       if (this.#isClosed || JSON.stringify(next) === JSON.stringify(this.#current)) return
       this.#current = next
+      this.#expiries = undefined
       logger.log('INFO', LOGGER, `New connections to listener ${listenerName} get its new certificate`)
     } catch (error) {
       logger.log(
@@ -130,18 +141,15 @@ export class ListenerTls {
   #warnOfExpiry(): void {
     const { clock, logger } = this.#world
     const nowMs = clock.now()
-    if (nowMs - this.#warnedAtMs < DAY_MS) return
-    const { raw, validFrom, validTo } = new X509Certificate(String(this.#current.cert))
-    const leftMs = Date.parse(validTo) - nowMs
-    // A certificate that lives for days is always near its end, so only the last tenth of its life counts.
-    if (leftMs > Math.min(WARNED_DAYS * DAY_MS, (Date.parse(validTo) - Date.parse(validFrom)) / 10)) return
+    const { expiring } = this
+    if (expiring === undefined || nowMs - this.#warnedAtMs < DAY_MS) return
     this.#warnedAtMs = nowMs
-    const certificate = `The certificate ${distinguishedName(raw)} of listener ${this.#endpoint.listenerName}`
-    logger.log(
-      'WARN',
-      LOGGER,
-      `${certificate} ${leftMs < 0 ? 'expired' : 'expires'} on ${validTo}: replace its key store`
-    )
+
+    const { subject, isAuthority, expiresAtMs } = expiring
+    const certificate = `The certificate ${isAuthority ? 'authority ' : ''}${subject} of listener ${this.#endpoint.listenerName}`
+    const expiry = `${expiresAtMs < nowMs ? 'expired' : 'expires'} on ${new Date(expiresAtMs).toISOString()}`
+    const advice = isAuthority ? 'rotate it (for --secure, see odradek certs rotate --help)' : 'replace its key store'
+    logger.log('WARN', LOGGER, `${certificate} ${expiry}: ${advice}`)
   }
 
   #schedule(): void {

@@ -6,10 +6,17 @@
 import { VERSION } from '@odradek/base'
 import type { ConfigEntry } from '@odradek/config'
 import type { MetadataImage, MetadataNode } from '@odradek/metadata'
-import { ClusterMetric, type ExtensionsReport, listOwnExtensions, METRIC_ENTRY_PREFIX } from '@odradek/protocol'
+import {
+  ClusterMetric,
+  type ExpiringCertificate,
+  type ExtensionsReport,
+  listOwnExtensions,
+  METRIC_ENTRY_PREFIX
+} from '@odradek/protocol'
 import type { World } from '@odradek/world'
 import { DESCRIBE, GROUP, TOPIC } from '../access/access.ts'
 import type { Gate } from '../access/gate.ts'
+import type { Authentication } from '../authentication/authentication.ts'
 import type { StoreStatus, TieredStatus } from '../remote/remote-metrics.ts'
 import type { Scrubber } from '../repair/scrubber.ts'
 import type { History } from './history.ts'
@@ -20,6 +27,7 @@ interface HistorySources {
   readonly world: Pick<World, 'clock'>
   readonly image: MetadataImage
   readonly metadata?: Pick<MetadataNode, 'quorumContact'>
+  readonly authentication?: Authentication
   readonly history?: History
   readonly settingsObstacle?: string | undefined
   readonly scrubber?: Scrubber | undefined
@@ -106,11 +114,21 @@ function readClusterMetric(node: HistorySources, entryName: string, gate: Gate |
       return { obstacle: node.settingsObstacle }
     case ClusterMetric.DAMAGE:
       return node.scrubber && damageReport(node.scrubber, gate)
+    case ClusterMetric.CERTIFICATES:
+      return expiringCertificates(node)
     case ClusterMetric.BUSIEST:
       return busiestTopics(node, gate)
     default:
       return readSeries(node, { metric, argument }, gate)
   }
+}
+
+function expiringCertificates({ authentication }: HistorySources): ExpiringCertificate[] {
+  return [...(authentication?.listeners.certificates ?? [])].flatMap(([listener, { expiring }]) => {
+    if (expiring === undefined) return []
+    const { subject, isAuthority, expiresAtMs } = expiring
+    return [{ listener, subject, isAuthority, expiresAtMs }]
+  })
 }
 
 function busiestTopics({ history }: HistorySources, gate: Gate | undefined): object {

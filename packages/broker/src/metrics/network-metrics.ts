@@ -26,6 +26,11 @@ export function* networkFamilies(listeners: MeasuredListeners, authentication: A
   const expired = rows.reduce((sum, { values }) => sum + values.expired_connections_killed_count, 0)
   yield gauge('kafka_network_socketserver_expiredconnectionskilledcount', expired)
   yield { name: `${PREFIX}_connections_software`, type: 'gauge', samples: listeners.servers.flatMap(softwareSamples) }
+
+  const samples = [...authentication.listeners.certificates].flatMap(([listener, { expiries }]) =>
+    expiries.slice(0, 1).map(({ expiresAtMs }) => ({ labels: { listener }, value: expiresAtMs / 1000 }))
+  )
+  if (samples.length > 0) yield { name: 'odradek_certificate_expiry_timestamp_seconds', type: 'gauge', samples }
 }
 
 const listenerLabels = ({ listenerName }: SocketServer) => ({ listener: listenerName, networkProcessor: '0' })

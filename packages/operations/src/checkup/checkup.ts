@@ -8,6 +8,7 @@ import { findGroupGap, findTopicGap, type ListGap } from '../cluster/whole-lists
 import { addressFindings } from './addresses.ts'
 import { backupFindings, heldBackupFindings, restoreFindings } from './backups.ts'
 import { brokerFindings, silentFindings, unreachableBrokers } from './brokers.ts'
+import { certificateFindings } from './certificates.ts'
 import { damageFindings } from './damage.ts'
 import type { Finding, Notice } from './finding.ts'
 import { groupFindings } from './groups.ts'
@@ -77,6 +78,7 @@ export async function examineCluster(clients: Clients, bootstrapAddresses: reado
     'machines and racks': () => spreadFindings(clients, partitions, nodes),
     'damaged records': (onUnchecked) => damageFindings(clients, reachable, onUnchecked),
     'tiered storage': (onUnchecked) => tierFindings(clients, reachable, onUnchecked),
+    certificates: (onUnchecked) => certificateFindings(clients, reachable, onUnchecked),
     backups: async () => [...(await backupFindings(clients, reachable)), ...(await heldBackupFindings(clients))],
     restores: () =>
       restoreFindings(

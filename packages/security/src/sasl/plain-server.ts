@@ -1,19 +1,30 @@
 // The broker's side of PLAIN (RFC 4616), which knows the passwords: `user_alice="secret"` of its JAAS configuration.
+// During a rotation, `alternate_password_alice="other"` gives that user a second password.
 import { createHash, timingSafeEqual } from 'node:crypto'
 import { authenticationFailed } from './mechanism.ts'
 import type { SaslProof, SaslServer } from './server.ts'
 
 const NO_OUTPUT = Buffer.alloc(0)
 const USER_OPTION = 'user_'
+const ALTERNATE_OPTION = 'alternate_password_'
 const MESSAGE_BYTES_MAX = 64 * 1024
 
-/** The users that the options of a login module name. */
-export function plainUsers(options: Readonly<Record<string, string>>): ReadonlyMap<string, string> {
-  const named = Object.entries(options).filter(([key]) => key.startsWith(USER_OPTION))
-  return new Map(named.map(([key, password]) => [key.slice(USER_OPTION.length), password]))
+/** The password of each user, or the password and its alternate. */
+export type PlainUsers = ReadonlyMap<string, string | readonly [string, string]>
+
+/** Reads the users from the options of a login module. */
+export function plainUsers(options: Readonly<Record<string, string>>): PlainUsers {
+  const users = new Map<string, string | [string, string]>()
+  for (const [key, password] of Object.entries(options)) {
+    if (!key.startsWith(USER_OPTION)) continue
+    const user = key.slice(USER_OPTION.length)
+    const alternate = options[ALTERNATE_OPTION + user]
+    users.set(user, alternate === undefined ? password : [password, alternate])
+  }
+  return users
 }
 
-export function plainServer(users: ReadonlyMap<string, string>): SaslServer {
+export function plainServer(users: PlainUsers): SaslServer {
   let proof: SaslProof | undefined
   return {
     get proof() {
@@ -28,11 +39,11 @@ export function plainServer(users: ReadonlyMap<string, string>): SaslServer {
       const [authorizationId, user, password] = parts
       if (user === '') throw authenticationFailed('Authentication failed: username not specified')
       if (password === '') throw authenticationFailed('Authentication failed: password not specified')
-      const expected = users.get(user)
+      const [primary = '', alternate = ''] = [users.get(user)].flat()
       // The comparison takes the same time for unknown users and for wrong passwords.
-      const isRight = timingSafeEqual(digest(password), digest(expected ?? ''))
-      if (!isRight || expected === undefined || expected === '')
-        throw authenticationFailed('Authentication failed: Invalid username or password')
+      const given = digest(password)
+      const matches = [primary, alternate].map((expected) => timingSafeEqual(given, digest(expected)))
+      if (!matches.includes(true)) throw authenticationFailed('Authentication failed: Invalid username or password')
       if (authorizationId !== '' && authorizationId !== user)
         throw authenticationFailed(
           'Authentication failed: Client requested an authorization id that is different from username'

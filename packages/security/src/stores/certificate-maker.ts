@@ -100,7 +100,7 @@ function certificatePublicKey({ certificate }: MadeCertificate): Buffer {
   return createPublicKey(certificate).export({ format: 'der', type: 'spki' })
 }
 
-function readCommonName({ certificate }: MadeCertificate): string {
+export function readCommonName({ certificate }: MadeCertificate): string {
   return /^CN=(.*)$/m.exec(new X509Certificate(certificate).subject)?.[1] ?? ''
 }
 

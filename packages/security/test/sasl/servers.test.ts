@@ -248,3 +248,16 @@ test('a SCRAM login ends when its credential expires', () => {
   for (const message of [first, final]) server.step(text(message))
   assert.deepEqual(server.proof, user.proof)
 })
+
+test('PLAIN accepts an alternate password only for its own user, who must exist', () => {
+  const users = plainUsers({ user_a: 'old', alternate_password_a: 'new', user_b: 'b', alternate_password_c: 'c' })
+  const login = (message: string) => {
+    const server = plainServer(users)
+    server.step(text(message))
+    return server.proof
+  }
+  for (const message of ['\0a\0old', '\0a\0new']) assert.deepEqual(login(message), { user: 'a' })
+  for (const message of ['\0a\0b', '\0b\0new', '\0b\0', '\0c\0c', '\0c\0']) {
+    assert.throws(() => login(message), { code: 'SASL_AUTHENTICATION_FAILED' })
+  }
+})

@@ -151,7 +151,7 @@ function loginModule(section: string, mechanism: string): string {
     kind === 'oauthbearer' || kind === 'kerberos'
       ? (own.find(({ options }) => options.useKeyTab?.toLowerCase() === 'true') ?? own[0])
       : [...own, ...entries].find(({ options }) => 'username' in options)
-  const options = Object.entries(entry?.options ?? {}).filter(([key]) => !key.startsWith('user_'))
+  const options = Object.entries(entry?.options ?? {}).filter(([key]) => !/^(user|alternate_password)_/.test(key))
   const texts = options.map(([key, value]) => ` ${key}="${String(value).replace(/["\\]/g, '\\$&')}"`)
   return `${LOGIN_MODULES[kind]} required${texts.join('')};`
 }

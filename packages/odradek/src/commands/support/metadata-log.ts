@@ -83,7 +83,8 @@ export async function* eventsAtController(access: ControllerAccess): AsyncIterab
   } catch (error) {
     throw failure(
       `The metadata log cannot be read at the controller ${address}: ${(error as Error).message}\n` +
-        'This requires access to the controller listener (--controller HOST:PORT, --controller-config FILE) and the ClusterAction permission. Alternatively, run the command on a node with --dir LOG_DIR.',
+        'This requires access to the controller listener (--controller HOST:PORT, --controller-config FILE) and the ClusterAction permission. ' +
+        'With --secure, copy a current broker.pem from a node into the directory of ca.pem. Alternatively, run the command on a node with --dir LOG_DIR.',
       error
     )
   } finally {
