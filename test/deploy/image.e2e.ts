@@ -233,7 +233,7 @@ describe('the image', { skip: !isPossible && 'another root needs Linux and its a
     for (const name of ['acls', 'users.sh']) writeFileSync(join(scripts, name), '')
     writeFileSync(
       join(folder, 'etc/kafka/apply/topics.ts'),
-      "import '@odradek/schema-registry'\nimport { topic } from 'odradek'\nexport const orders = topic('orders', { partitions: 2 })\n"
+      "import '@odradek/schema-registry'\nimport { topic } from 'odradek'\nexport const orders = topic('orders', { config: { numPartitions: 2 } })\n"
     )
 
     const variables = {
