@@ -83,6 +83,8 @@ const WRONG: [from: string, to: string, message: RegExp][] = [
   ['  config:', 'config:', /^f:7: config is unknown/],
   ['    retention', '  retention', /^f:8: spec.retention.ms is unknown/],
   ['    retention', '\u00a0\u00a0retention', /^f:8: .*other blanks than spaces$/],
+  [': 3', ':\u00a03', /^f:6: this line has a no-break space/],
+  [': 86400000', ':\u00a01', /^f:7: spec.config has a no-break space/],
   [': 3', ': 0', /^f:6: spec.partitions must be a whole number from 1 on, not 0$/],
   [': 3', ':', /^f:6: spec.partitions has no value$/],
   [': 3', ': {{ .Values.partitions }}', /^f:6: this is a template/],
@@ -281,6 +283,17 @@ test('the objects of a program keep their digits, or are refused', () => {
 })
 
 const DEFINE_TOPIC = 'const topic = (name, config = {}) => ({ name, key: {}, value: {}, config })\n'
+
+test('a module outside any project imports the running installation, and is not also listed as skipped', async () => {
+  const { topics, skipped } = await read(
+    {
+      'k/a.mts':
+        "import { topic } from 'odradek'\nexport const a = topic('a'), b = topic('b', { config: { configs: {} } })"
+    },
+    ['k', 'k/a.mts']
+  )
+  assert.deepEqual([topics.map(({ isReference }) => isReference), skipped], [[true, undefined], []])
+})
 
 test('a module declares a topic however an export holds it', async () => {
   const exports = {

@@ -51,6 +51,7 @@ export async function apply(argv: readonly string[], io: CommandIo): Promise<num
     cwd: io.cwd,
     env: io.env,
     seen: files,
+    defersPasswords: args.has('check'),
     input: args.rest.includes('-') ? io.input : undefined
   })
 

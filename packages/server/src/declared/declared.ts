@@ -64,7 +64,9 @@ export class Declared {
 
     try {
       const declarations = mergeDeclarations([
-        paths.length === 0 ? NOTHING : await readDeclarations(paths, { cwd: process.cwd(), env: process.env }),
+        paths.length === 0
+          ? NOTHING
+          : await readDeclarations(paths, { cwd: process.cwd(), env: process.env, defersPasswords: true }),
         declareTopics(objects, { file: 'apply of startKafka' }),
         { ...NOTHING, topics: parseTopicList(config.get('odradek.apply.topics') ?? '') }
       ])

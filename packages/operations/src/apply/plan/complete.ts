@@ -25,8 +25,10 @@ function isManagedElsewhere({ name }: DeclaredTopic, setting: string, facts: Top
 
   // A cluster can enable tiering for each new topic, and disabling it deletes the remote segments.
   if (setting === REMOTE_STORAGE) return overrides.get(setting)?.value?.toLowerCase() === 'true'
-  if (setting === 'odradek.deliver.at.enable') return belongsToQueue
-  if (setting === 'segment.ms') return belongsToQueue && name.endsWith('.failed')
+  if (setting === 'odradek.deliver.at.enable' || setting === 'segment.bytes') return belongsToQueue
+  if (setting === 'segment.ms' || setting === 'max.message.bytes') {
+    return (belongsToQueue && name.endsWith('.failed')) || name.endsWith('.set-aside')
+  }
 
   const holdsState = belongsToQueue || (guardedContent(name) ?? contentByName(name)) !== undefined
   return holdsState && RETENTION.some((each) => each === setting)

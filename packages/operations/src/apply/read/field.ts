@@ -1,7 +1,7 @@
 // A value in a YAML document, with its line. Scalars keep the text of the file, so that 007 and 9223372036854775807
 // stay as they are. A wrong value adds a problem and reads as absent, so that one run reports all mistakes.
 import { closest } from '@odradek/base'
-import { type Document, isAlias, isMap, isNode, isScalar, isSeq, type LineCounter } from 'yaml'
+import { type Document, isAlias, isMap, isNode, isScalar, isSeq, type LineCounter, visit } from 'yaml'
 import type { Place, Problem } from '../declarations.ts'
 import { exactInteger, keepsDigits } from './values.ts'
 
@@ -156,7 +156,14 @@ export class Field {
   #readMap(parent: Field): { own: Map<string, Field>; merged: Field[] } {
     const own = new Map<string, Field>()
     let merged: Field[] | undefined
-    if (!isMap(this.#node)) this.refuse('must be a map, with lines such as name: value')
+    if (!isMap(this.#node)) {
+      const hasSpecialSpace = isScalar(this.#node) && /:[^\S \t\n]/.test(String(this.#node.value))
+      this.refuse(
+        hasSpecialSpace
+          ? 'has a no-break space after a colon: replace it with an ordinary space'
+          : 'must be a map, with lines such as name: value'
+      )
+    }
 
     for (const { key, value } of isMap(this.#node) ? this.#node.items : []) {
       const keyField = this.#child(key, key, parent.#position.path)
@@ -201,6 +208,26 @@ export class Field {
       entries.get(name) ?? this.#child(undefined, undefined, this.#pathOf(name))
     ])
     return Object.fromEntries(fields)
+  }
+
+  /** Every string in this value, at any depth, including those behind aliases. */
+  strings(): { value: string; place: Place }[] {
+    const found: { value: string; place: Place }[] = []
+    const { file, document, lineCounter } = this.#origin
+    const roots = new Set([this.#node])
+
+    // The loop also visits the anchors that it adds, each of them once.
+    for (const root of roots) {
+      if (!isNode(root)) continue
+      visit(root, {
+        Alias: (_, alias) => void roots.add(alias.resolve(document)),
+        Scalar(_, { value, range }) {
+          if (typeof value === 'string')
+            found.push({ value, place: { file, line: lineCounter.linePos(range?.[0] ?? 0).line } })
+        }
+      })
+    }
+    return found
   }
 
   /** For a schema that is written as YAML. */

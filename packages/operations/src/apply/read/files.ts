@@ -5,6 +5,7 @@ import type { ProviderSources } from '@odradek/config'
 import { createNodeProviderSources, nodeDisk } from '@odradek/world/node'
 import { Refusal } from '../../refusal.ts'
 import { type Declarations, mergeDeclarations, NOTHING, type Problem, requireNoProblems } from '../declarations.ts'
+import { isKustomizationFile } from './kustomization.ts'
 import { readModule } from './module.ts'
 import { readResources, type Text } from './resources.ts'
 import type { SeenFiles } from './seen-files.ts'
@@ -18,6 +19,8 @@ export interface Surroundings {
   readonly input?: AsyncIterable<Uint8Array>
   /** Gets each file that is read, also those of passwords and schemas. */
   readonly seen?: SeenFiles
+  /** An unavailable password is an error only if the plan needs it. */
+  readonly defersPasswords?: boolean
 }
 
 const MODULE = /\.[cm]?[jt]s$/i
@@ -29,7 +32,11 @@ const FOLDER_DEPTH_MAX = 16
 /** The same for texts of YAML or JSON. */
 export function parseDeclarations(texts: readonly Text[], surroundings: Partial<Surroundings> = {}): Declarations {
   const problems: Problem[] = []
-  const declarations = readResources(texts, createNodeProviderSources(surroundings), problems)
+  const declarations = readResources(
+    texts,
+    { ...surroundings, sources: createNodeProviderSources(surroundings) },
+    problems
+  )
   requireNoProblems(problems)
   return mergeDeclarations([declarations])
 }
@@ -40,11 +47,16 @@ export async function readDeclarations(paths: readonly string[], surroundings: S
   const files = new Files(surroundings)
   for (const path of paths) await files.add(path, 0)
 
-  const { texts, problems, skipped } = files
+  const { texts, problems } = files
+  const loaded = new Set(texts.map(({ file }) => resolve(cwd, file)))
+  const skipped = files.skipped.filter(({ place }) => !loaded.has(resolve(cwd, place.file)))
   for (const { file, text } of texts) seen?.add(resolve(cwd, file), text)
 
   const ofYaml = texts.filter(({ file }) => !MODULE.test(file))
-  const parts = [readResources(ofYaml, openSources(surroundings), problems), { ...NOTHING, skipped }]
+  const parts = [
+    readResources(ofYaml, { ...surroundings, sources: openSources(surroundings) }, problems),
+    { ...NOTHING, skipped }
+  ]
   for (const { file, text } of texts.filter((each) => MODULE.test(each.file))) {
     parts.push(await readModule({ file, path: resolve(cwd, file), text, env }, problems))
   }
@@ -99,7 +111,7 @@ class Files {
 
     // A module runs when it is loaded, so it must be named.
     const isInFolder = depth > 0
-    if (isInFolder && !RESOURCES.test(file)) {
+    if (isInFolder && !RESOURCES.test(file) && !isKustomizationFile(file)) {
       const text = MODULE.test(file) ? 'a module is loaded only if it is named' : 'it is not .yaml, .yml or .json'
       return void this.skipped.push({ place: { file }, text })
     }

@@ -2,10 +2,12 @@
 // Other kinds are skipped by name. An unknown field is refused, because it is usually a wrong indentation.
 import { closest } from '@odradek/base'
 import type { ProviderSources } from '@odradek/config'
-import { type Document, LineCounter, parseAllDocuments, type Range, visit, type YAMLError } from 'yaml'
+import { LineCounter, parseAllDocuments, type YAMLError } from 'yaml'
 import { type Declarations, formatPlace, NOTHING, type Problem } from '../declarations.ts'
 import { Field } from './field.ts'
+import { isKustomization, isKustomizationFile, listUnreadResources } from './kustomization.ts'
 import { type Resource, readConnector, readSubject, readTopic } from './specs.ts'
+import { findUnrendered, isEncryptedSecret } from './unrendered.ts'
 import { readUser } from './users.ts'
 
 export interface Text {
@@ -44,17 +46,45 @@ const METADATA = [
   'uid'
 ] as const
 const DELETIONS = ['odradek/delete', 'jikkou.io/delete']
-const TEMPLATE = 'this is a template: apply its result, as in helm template . | odradek apply -'
 /** An anchor may contain itself. */
 const LIST_DEPTH_MAX = 3
 
-/** Adds what is wrong to `problems`. */
-export function readResources(texts: readonly Text[], sources: ProviderSources, problems: Problem[]): Declarations {
+interface ReadOptions {
+  readonly sources: ProviderSources
+  readonly defersPasswords?: boolean | undefined
+}
+
+interface Findings {
+  readonly problems: Problem[]
+  readonly skipped: Problem[]
+}
+
+/** Adds errors to `problems`. */
+export function readResources(
+  texts: readonly Text[],
+  { sources, defersPasswords }: ReadOptions,
+  problems: Problem[]
+): Declarations {
   const skipped: Problem[] = []
-  const documents = texts.flatMap((text) => parseDocuments(text, { problems, skipped }))
+  const findings = { problems, skipped }
+  const documents = texts
+    .flatMap((text) => parseDocuments(text, findings))
+    .flatMap((document) => unwrapConfigMap(document, findings))
+
+  // Errors in the patches of an overlay would only hide the cause.
+  const unrendered = documents.flatMap(
+    (document) => findUnrendered({ type: 'document', document, all: documents }) ?? []
+  )
+  problems.push(...unrendered)
+  if (unrendered.length > 0) return NOTHING
+
+  const files = texts.map(({ file }) => file)
+  skipped.push(...documents.filter(isKustomization).flatMap((each) => listUnreadResources(each, files)))
   const secrets = documents.filter((document) => document.get('kind').text() === 'Secret')
 
-  const resources = documents.flatMap((document) => readResource(document, skipped) ?? [])
+  const resources = documents
+    .filter((each) => !isKustomization(each))
+    .flatMap((document) => readResource(document, findings) ?? [])
   problems.push(...findOtherClusters(resources))
 
   const read = <T>(kind: string, reader: (resource: Resource) => T): T[] =>
@@ -62,33 +92,50 @@ export function readResources(texts: readonly Text[], sources: ProviderSources, 
   return {
     ...NOTHING,
     topics: read('KafkaTopic', readTopic),
-    users: read('KafkaUser', (resource) => readUser(resource, { secrets, sources })),
+    users: read('KafkaUser', (resource) =>
+      readUser(resource, { secrets, documents, sources, problems, defersPasswords })
+    ),
     subjects: read('SchemaRegistrySubject', (resource) => readSubject(resource, sources)),
     connectors: read('KafkaConnector', readConnector),
     skipped
   }
 }
 
-function parseDocuments(
-  { file, text, isInFolder }: Text,
-  { problems, skipped }: { readonly problems: Problem[]; readonly skipped: Problem[] }
-): Field[] {
+/** The Helm chart ships its resources in a ConfigMap with this label. */
+function unwrapConfigMap(document: Field, findings: Findings): Field[] {
+  const isConfigMap = document.get('kind').text() === 'ConfigMap'
+  if (!isConfigMap || !document.get('metadata').get('labels').get('odradek/apply').isTrue()) return [document]
+
+  return [...document.get('data').entries()].flatMap(([key, field]) =>
+    parseDocuments({ file: `${document.place.file} (${key})`, text: field.text() ?? '' }, findings)
+  )
+}
+
+function parseDocuments({ file, text, isInFolder }: Text, { problems, skipped }: Findings): Field[] {
   // Files that were joined have a byte order mark at the start of each.
   const plain = text.replace(/\r\n?/g, '\n').replace(/^\uFEFF/gm, '')
-  if (isInFolder && !/\b(apiVersion|kind)["']?\s*:/.test(plain)) {
-    skipped.push({ place: { file }, text: 'it has no resource' })
+  if (isInFolder && !isKustomizationFile(file) && !/\b(apiVersion|kind)["']?\s*:/.test(plain)) {
+    const unrendered = findUnrendered({ type: 'text', file, text: plain, documents: [] })
+    skipped.push(unrendered ?? { place: { file }, text: 'it has no resource' })
     return []
   }
 
   const lineCounter = new LineCounter()
   const documents = parseAllDocuments(plain, { lineCounter, prettyErrors: false, merge: true, logLevel: 'silent' })
-  const templateAt = findTemplate(plain, documents)
+  const unrendered = findUnrendered({ type: 'text', file, text: plain, documents })
+  if (unrendered !== undefined) {
+    problems.push(unrendered)
+    return []
+  }
+
   const errors = documents.flatMap(({ errors, warnings }) => [...errors, ...warnings.filter(isUnknownTag)])
 
   // The errors after the first one usually follow from it.
-  if (templateAt !== undefined || errors.length > 0) {
-    const { line } = lineCounter.linePos(templateAt ?? errors[0].pos[0])
-    problems.push({ place: { file, line }, text: templateAt === undefined ? describeSyntaxError(errors[0]) : TEMPLATE })
+  if (errors.length > 0) {
+    const { line } = lineCounter.linePos(errors[0].pos[0])
+    problems.push(
+      findSpecialSpace({ file, text: plain }) ?? { place: { file, line }, text: describeSyntaxError(errors[0]) }
+    )
     return []
   }
 
@@ -98,18 +145,11 @@ function parseDocuments(
   })
 }
 
-/** The offset of the first `{{` that is not a part of a text in quotes or of a block. */
-function findTemplate(text: string, documents: readonly Document[]): number | undefined {
-  const offsets = Array.from(
-    text.matchAll(/^(?:[^#\n"'{]*[ \t-])?\{\{/gm),
-    (match) => match.index + match[0].length - 2
-  )
-  const texts: Range[] = []
-
-  for (const document of offsets.length === 0 ? [] : documents) {
-    visit(document, { Scalar: (_, { type, range }) => void (type !== 'PLAIN' && range && texts.push(range)) })
-  }
-  return offsets.find((offset) => !texts.some(([start, end]) => start <= offset && offset < end))
+/** Text copied from a web page can have no-break spaces, which YAML does not treat as separators. */
+function findSpecialSpace({ file, text }: Text): Problem | undefined {
+  const index = text.split('\n').findIndex((line) => /^[ -]*([\w./-]+:)?[^\S \t]/.test(line))
+  const advice = 'this line has a no-break space or a similar character: replace it with an ordinary space'
+  return index < 0 ? undefined : { place: { file, line: index + 1 }, text: advice }
 }
 
 const isUnknownTag = ({ code }: YAMLError): boolean => code === 'TAG_RESOLVE_FAILED'
@@ -134,8 +174,10 @@ function listItems(document: Field, depth: number): Field[] {
 }
 
 /** Undefined for a document that is skipped or wrong. */
-function readResource(document: Field, skipped: Problem[]): Resource | undefined {
+function readResource(document: Field, { problems, skipped }: Findings): Resource | undefined {
   if (!document.isMap) return document.refuse('is no resource, which has apiVersion, kind, metadata and spec')
+
+  if (isEncryptedSecret(document)) return void skipped.push({ place: document.place, text: 'encrypted with SOPS' })
 
   const kind = document.get('kind').required().name()
   const apiVersion = document.get('apiVersion').required().name()
@@ -159,11 +201,15 @@ function readResource(document: Field, skipped: Problem[]): Resource | undefined
     return document.get('apiVersion').refuse(`of a ${kind} must be ${GROUPS[kind]}/v1 or v1beta2, not ${apiVersion}`)
   }
 
-  const { metadata, spec } = document.fields(['apiVersion', 'kind', 'metadata', 'spec', 'status'])
+  const metadata = document.get('metadata')
   const { name, labels, annotations } = metadata.fields(METADATA, { spec: 'spec, without indentation' })
   if (annotations.get('strimzi.io/managed').text() === 'false') return skip(', which is not managed')
   if (annotations.get('strimzi.io/pause-reconciliation').isTrue()) return skip(', which is paused')
 
+  const unrendered = findUnrendered({ type: 'resource', document })
+  if (unrendered !== undefined) return void problems.push(unrendered)
+
+  const { spec } = document.fields(['apiVersion', 'kind', 'metadata', 'spec', 'status'])
   for (const [key, field] of annotations.entries()) {
     if (key.startsWith('odradek') && !DELETIONS.includes(key)) field.refuse(`is unknown: did you mean ${DELETIONS[0]}?`)
   }

@@ -3,16 +3,26 @@ import { errorText, hasReason } from '@odradek/base'
 import { type AclBinding, aclKey } from '@odradek/client'
 import { type ProviderSources, resolveConfigProviders } from '@odradek/config'
 import { CLUSTER_NAME } from '@odradek/security'
-import type { DeclaredUser } from '../declarations.ts'
+import { type DeclaredUser, formatProblem, type Problem } from '../declarations.ts'
 import { ACL_OPERATIONS, ACL_RESOURCES, QUOTAS } from '../user-names.ts'
 import type { Field } from './field.ts'
 import { listLines, type Resource } from './specs.ts'
+import { findUnrendered } from './unrendered.ts'
 import { exactInteger } from './values.ts'
 
 interface Secrets {
   /** The documents of the kind Secret. */
   readonly secrets: readonly Field[]
+  readonly documents: readonly Field[]
   readonly sources: ProviderSources
+  readonly problems: Problem[]
+  readonly defersPasswords: boolean | undefined
+}
+
+/** A valid reference to a password that is not available here. */
+interface Unavailable {
+  readonly field: Field
+  readonly cause: string
 }
 
 const PACKAGE = 'org.apache.kafka.common.config.provider'
@@ -59,7 +69,7 @@ export function readUser({ declared, spec, cluster }: Resource, secrets: Secrets
     ...declared,
     name,
     authentication,
-    password: declared.isDeleted ? undefined : readPassword(password, secrets),
+    ...(declared.isDeleted ? {} : readPassword(password, secrets)),
     acls: sorted.map(([, acl]) => acl),
     quotas: readQuotas(fields.quotas),
     lines: listLines(Object.entries(fields))
@@ -117,16 +127,24 @@ function readQuotas(quotas: Field): Record<string, number> {
   return Object.fromEntries(entries)
 }
 
-function readPassword(password: Field, secrets: Secrets): string | undefined {
+function readPassword(password: Field, secrets: Secrets): Pick<DeclaredUser, 'password' | 'passwordProblem'> {
   const isOfSecret = !password.get('valueFrom').isAbsent
   const value = isOfSecret ? readSecret(password, secrets) : resolveReference(password, secrets.sources)
 
-  // An editor ends a file with a line break.
-  const line = value?.replace(/\r?\n$/, '')
-  return line === '' ? password.refuse('is empty') : line
+  const report = ({ field, cause }: Unavailable) =>
+    secrets.defersPasswords ? { passwordProblem: cause } : { password: field.refuse(cause) }
+  if (value === undefined) return {}
+  if (typeof value !== 'string') return report(value)
+
+  const unrendered = findUnrendered({ type: 'password', place: password.place, value })
+  if (unrendered !== undefined) secrets.problems.push(unrendered)
+
+  // Editors add a line break at the end of a file.
+  const line = value.replace(/\r?\n$/, '')
+  return line === '' ? report({ field: password, cause: 'is empty' }) : { password: line }
 }
 
-function resolveReference(password: Field, sources: ProviderSources): string | undefined {
+function resolveReference(password: Field, sources: ProviderSources): string | Unavailable | undefined {
   const text = password.isMap ? '' : password.text()
   if (text === undefined) return undefined
   if (!/^\$\{(env|file|directory):[^}]+\}$/.test(text)) {
@@ -137,33 +155,50 @@ function resolveReference(password: Field, sources: ProviderSources): string | u
     const settings = new Map(Object.entries({ ...PROVIDERS, password: text }))
     return resolveConfigProviders(settings, sources).texts.get('password')
   } catch (error) {
-    return password.refuse(hasReason(error, 'CONFIG_REFERENCE_UNRESOLVED') ? error.details.problem : errorText(error))
+    return {
+      field: password,
+      cause: hasReason(error, 'CONFIG_REFERENCE_UNRESOLVED') ? error.details.problem : errorText(error)
+    }
   }
 }
 
 /** Looks in the Secrets of the files, and then in the environment: the key `password` of `alice` is ALICE_PASSWORD. */
-function readSecret(password: Field, { secrets, sources }: Secrets): string | undefined {
+function readSecret(
+  password: Field,
+  { secrets, documents, sources, problems }: Secrets
+): string | Unavailable | undefined {
   const { secretKeyRef } = password.fields(['valueFrom']).valueFrom.fields(['secretKeyRef'])
   const fields = secretKeyRef.fields(['name', 'key', 'optional'])
   const [name, key] = [fields.name.required().name(), fields.key.required().name()]
   if (name === undefined || key === undefined) return undefined
 
   const named = secrets.filter((secret) => secret.get('metadata').get('name').text() === name)
-  const [value, ...others] = new Set(named.flatMap((secret) => readKey(secret, key) ?? []))
+  const problemCount = problems.length
+  const [value, ...others] = new Set(named.flatMap((secret) => readKey(secret, key, problems) ?? []))
+  if (problems.length > problemCount) return undefined
   if (others.length > 0) return secretKeyRef.refuse(`names the Secret ${name}, which the files have with two values`)
 
   const variable = `${name}_${key}`.toUpperCase().replace(/\W/g, '_')
-  const missing = `needs the key ${key} of the Secret ${name}: give that Secret as a file too, or set ${variable}`
-  return value ?? sources.env[variable] ?? secretKeyRef.refuse(missing)
+  const found = value ?? sources.env[variable]
+  if (found !== undefined) return found
+
+  const missing = `needs the key ${key} of the Secret ${name}: pass that Secret as a file too, or set ${variable}`
+  const source = findUnrendered({ type: 'missing secret', name, all: documents })
+  return { field: secretKeyRef, cause: source === undefined ? missing : `${missing}\n${formatProblem(source)}` }
 }
 
-function readKey(secret: Field, key: string): string | undefined {
-  const plain = secret.get('stringData').get(key).text()
-  const encoded = secret.get('data').get(key)
-  const base64 = encoded.text()?.replace(/\s/g, '')
-  if (plain !== undefined || base64 === undefined) return plain
+function readKey(secret: Field, key: string, problems: Problem[]): string | undefined {
+  const plain = secret.get('stringData').get(key)
+  const field = plain.text() === undefined ? secret.get('data').get(key) : plain
+  const text = field.text()
+  if (text === undefined) return undefined
 
+  const base64 = text.replace(/\s/g, '')
   const decoded = Buffer.from(base64, 'base64').toString()
-  const isExact = Buffer.from(decoded).toString('base64') === base64
-  return isExact ? decoded : (encoded.refuse('must be text in base64; stringData takes plain text') ?? '?')
+  const isEncoded = field !== plain && Buffer.from(decoded).toString('base64') === base64
+  const value = isEncoded ? decoded : text
+
+  const unrendered = findUnrendered({ type: 'secret', place: field.place, value })
+  if (unrendered !== undefined) return void problems.push(unrendered)
+  return field === plain || isEncoded ? value : field.refuse('must be base64-encoded text; stringData takes plain text')
 }
