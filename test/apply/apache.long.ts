@@ -205,5 +205,5 @@ test('records above the high watermark of an Apache Kafka leader need consent', 
 
   const file = write('shorter.yaml', resource('KafkaTopic', 'orders', '{ config: { retention.ms: 3600000 } }'))
   const { stdout } = await runProcess(process.execPath, [COMMAND, 'apply', file, '--brokers', brokers])
-  assert.match(stdout, /! the retention removes 1 record now, and later more of its 2 records/)
+  assert.match(stdout, /! shorter retention deletes 1 record now, and more later \(2 records/)
 })

@@ -129,7 +129,7 @@ scenario('a topic that may not be read is not planned', async ({ cluster, apply 
     )
     const { code, text } = await odradek(cluster, 'apply -', ORDERS + topic('payments', ''))
     assert.equal(code, 1)
-    assert.match(text, new RegExp(`cannot read the topic orders: this user needs the right ${right} on it`))
+    assert.match(text, new RegExp(`cannot read the topic orders: this user needs the permission ${right} on it`))
     assert.doesNotMatch(text, /[+~] topic orders/)
     assert.equal((await odradek(cluster, 'export')).code, 1)
   }
@@ -155,7 +155,7 @@ scenario(
       assert.match(text, /The topic pair has only 1 replica in sync, so min.insync.replicas=2 stops producers/)
     }
     await refuse(topic('lonely', 'replicas: 2'), /no leader for lonely-0/)
-    await refuse(topic('lonely', 'config: { retention.ms: 1 }'), /removes an unknown number of records/)
+    await refuse(topic('lonely', 'config: { retention.ms: 1 }'), /deletes an unknown number of records/)
 
     const throttle = { 'leader.replication.throttled.replicas': '0:2' }
     await configure('orders', throttle)
@@ -196,16 +196,16 @@ scenario('a loss is counted, and needs consent', async ({ cluster, apply, refuse
 
   // Neither of these two loses a record alone.
   const both = topic('orders', 'config: { cleanup.policy: delete, retention.ms: 3600000 }')
-  await refuse(both, /^Cluster \S+ at broker-1:9092.*! the retention removes 7 records now\n.*needs --allow-loss/s)
+  await refuse(both, /^Cluster \S+ at broker-1:9092.*! shorter retention deletes 7 records now\n.*needs --allow-loss/s)
   await refuse(topic('orders', 'partitions: 2'), /! more partitions move keys/)
-  await refuse(topic('orders', 'config: { cleanup.policy: null, retention.bytes: 0 }'), /removes 7 records now/)
+  await refuse(topic('orders', 'config: { cleanup.policy: null, retention.bytes: 0 }'), /deletes 7 records now/)
   await refuse(topic('orders', 'config: { unclean.leader.election.enable: true }'), /! a replica that lacks records/)
 
   await apply(topic('orders', 'config: { cleanup.policy: delete }'))
-  await refuse(topic('orders', 'config: { retention.ms: null }'), /removes 0 records now, and later more of its 7/)
+  await refuse(topic('orders', 'config: { retention.ms: null }'), /deletes 0 records now, and more later \(7/)
   await refuse(
     topic('orders', 'config: { cleanup.policy: [delete, compact] }'),
-    /! compaction keeps only the last.*none without a key/
+    /! compaction keeps only the latest.*none without a key/
   )
   await cluster.sleep(5000)
   assert.equal(await countRecords(cluster, 'orders'), 7)
@@ -221,7 +221,7 @@ scenario(
     await sendOldRecords(cluster, 'orders', 7)
 
     const reset = topic('orders', 'config: { retention.ms: null }')
-    await refuse(reset, /-> default 3600000 \(1 hour\)\n {2}! the retention removes 7 records now/)
+    await refuse(reset, /-> default 3600000 \(1 hour\)\n {2}! shorter retention deletes 7 records now/)
 
     const ops = [{ name: 'share.auto.offset.reset', value: 'earliest' }]
     await cluster.admin.incrementalAlterConfigs([{ type: 'GROUP', name: 'jobs', ops }])
@@ -310,7 +310,7 @@ for (const [situation, stall] of Object.entries(STALLS))
       await using producer = cluster.kafka.producer({ acks: 1, enableIdempotence: false })
       await producer.send('orders', { value: 'young' })
 
-      await refuse(topic('orders', 'config: { retention.ms: 60000 }'), /removes 3 records now, and later more of its 4/)
+      await refuse(topic('orders', 'config: { retention.ms: 60000 }'), /deletes 3 records now, and more later \(4/)
       const loss = (name: string, value: string) => lossBySetting(partial(clients), { topic: 'orders', name, value })
       assert.deepEqual(await loss('retention.ms', '60000'), { deleted: 3, compacted: 0 })
       assert.deepEqual(await loss('cleanup.policy', 'compact'), { deleted: 0, compacted: 4 })
@@ -332,7 +332,7 @@ scenario('a plan keeps the secret that a connector has got since', async ({ clus
   assertFields(await services.read(), { 'connector idle db.password': 'new', 'connector idle rate': '2' })
 })
 
-scenario('a plan names a level that stays, and a connector that begins anew', async ({ cluster, apply }) => {
+scenario('a plan names a level that stays, and a connector that starts over', async ({ cluster, apply }) => {
   const services = await Services.start(cluster.sim)
   await services.call('registry', 'PUT /config/item', { compatibility: 'NONE' })
   const item = subject('item', { schemaType: 'AVRO', schema: '"int"' })
@@ -340,7 +340,7 @@ scenario('a plan names a level that stays, and a connector that begins anew', as
   assert.match(output, /subject item: keeps compatibilityLevel=NONE, which no file declares/)
 
   const renamed = connector('old deleted', { class: 'idle' }) + connector('new', { class: 'idle' })
-  assert.match(await apply(renamed, `${services.flags} --allow-delete`), /connector new: begins anew, .* of old/)
+  assert.match(await apply(renamed, `${services.flags} --allow-delete`), /connector new: starts over, .* of old/)
 })
 
 scenario('a subject that another run deletes while this one plans is no problem', async ({ cluster, apply }) => {
@@ -394,14 +394,14 @@ scenario('everything is checked before the first write', async ({ cluster, apply
   await cluster.admin.createAcls(
     ['READ', 'DESCRIBE_CONFIGS'].map((right) => parseAcl(`ALLOW ANONYMOUS ${right} TOPIC orders`))
   )
-  await refuse(fine + topic('orders', 'partitions: 3'), /needs the right Alter on it/)
-  await refuse(fine + topic('orders', 'config: { flush.ms: 1 }'), /needs the right AlterConfigs on it/)
+  await refuse(fine + topic('orders', 'partitions: 3'), /needs the permission Alter on it/)
+  await refuse(fine + topic('orders', 'config: { flush.ms: 1 }'), /needs the permission AlterConfigs on it/)
 
   await cluster.admin.createAcls(
     ['CREATE', 'DESCRIBE', 'DESCRIBE_CONFIGS'].map((right) => parseAcl(`ALLOW ANONYMOUS ${right} CLUSTER`))
   )
-  await refuse(fine + topic('orders deleted', ''), /needs the right Delete on it/, '--allow-delete')
-  await refuse(fine + user('ann', allowing('Read group g')), /needs the right Alter on the cluster/)
+  await refuse(fine + topic('orders deleted', ''), /needs the permission Delete on it/, '--allow-delete')
+  await refuse(fine + user('ann', allowing('Read group g')), /needs the permission Alter on the cluster/)
 })
 
 scenario('a failed run lists what it has done, and the next one continues', async ({ cluster, apply }) => {

@@ -311,7 +311,7 @@ test('connectors are validated, changed and exported without their secrets', { t
   const sink = (config: object, more = {}) =>
     connector('copy', { class: 'FileStreamSink', tasksMax: 1, config, ...more })
   const config = { topics: 'lines', file: 'copy.txt' }
-  assert.match(await apply(sink(config)), /^1 .*name one with --connect/s)
+  assert.match(await apply(sink(config)), /^1 .*specify one with --connect/s)
   assert.match(
     await apply(topic('lines', '') + sink({ ...config, 'errors.tolerance': 'some' }), flags),
     /^1 .*errors.tolerance of the connector copy/s

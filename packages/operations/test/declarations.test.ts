@@ -82,10 +82,10 @@ const WRONG: [from: string, to: string, message: RegExp][] = [
   ['partitions', 'replicationFactor', /^f:6: .*did you mean replicas\?$/],
   ['  config:', 'config:', /^f:7: config is unknown/],
   ['    retention', '  retention', /^f:8: spec.retention.ms is unknown/],
-  ['    retention', '\u00a0\u00a0retention', /^f:8: .*other blanks than spaces$/],
+  ['    retention', '\u00a0\u00a0retention', /^f:8: .*whitespace other than spaces$/],
   [': 3', ':\u00a03', /^f:6: this line has a no-break space/],
   [': 86400000', ':\u00a01', /^f:7: spec.config has a no-break space/],
-  [': 3', ': 0', /^f:6: spec.partitions must be a whole number from 1 on, not 0$/],
+  [': 3', ': 0', /^f:6: spec.partitions must be a positive integer, not 0$/],
   [': 3', ':', /^f:6: spec.partitions has no value$/],
   [': 3', ': {{ .Values.partitions }}', /^f:6: this is a template/],
   [': 3', ': *none', /^f:6: .*has no anchor/],
@@ -96,7 +96,7 @@ const WRONG: [from: string, to: string, message: RegExp][] = [
   ['\n    retention.ms: 86400000', ' { retention.ms }', /^f:7: spec.config.retention.ms has no value$/],
   ['retention.ms: 86400000', '<<: { a: 1 }\n    <<: { a: 2 }', /^f:9: spec.config.<< is given twice/],
   ['retention.ms: 86400000', '<<:', /^f:8: spec.config.<< must be a map/],
-  ['retention.ms: 86400000', '[a]: 1', /^f:8: spec.config has a name that is no text$/],
+  ['retention.ms: 86400000', '[a]: 1', /^f:8: spec.config has a key that is not a string$/],
   ['config:', 'config: &self\n    <<: *self', /merges too many maps/],
   ['86400000', '!Ref Retention', /^f:8: this is not valid YAML/],
   ['86400000', '', /^f:8: spec.config.retention.ms has no value$/],
@@ -174,7 +174,7 @@ test('what a run would ignore is refused', () => {
       'KafkaUser',
       `{ authorization: { acls: [{ operation: Alter, resource: { type: cluster, name: ${name} } }] } }`
     )
-  assert.throws(() => parse(onCluster('orders')), /name does not limit a right on the cluster/)
+  assert.throws(() => parse(onCluster('orders')), /name does not limit a permission on the cluster/)
   for (const name of ['kafka-cluster', '"*"']) assert.equal(parse(onCluster(name)).users[0].acls.length, 1)
 })
 
@@ -218,7 +218,7 @@ test('a folder is read with its subfolders, and what is skipped is named', async
   assert.deepEqual(skipped.map(({ text }) => text).sort(), [
     'Kafka main',
     'KafkaTopic x, which is not managed',
-    'a module is loaded only if it is named',
+    'a module is loaded only if you pass its path',
     'it has no resource'
   ])
 })
@@ -277,8 +277,8 @@ test('the objects of a program keep their digits, or are refused', () => {
   const declare = (config: object) => declareTopics([{ name: 'a', config }], { file: 'f' }).topics[0]
 
   assert.deepEqual(declare({ configs: { 'flush.ms': 2 ** 63 } }).configs, { 'flush.ms': '9223372036854775807' })
-  assert.throws(() => declare({ configs: { 'flush.ms': 2 ** 60 } }), /more digits than a number keeps/)
-  assert.throws(() => declare({ numPartitions: Number.NaN }), /numPartitions must be a whole number/)
+  assert.throws(() => declare({ configs: { 'flush.ms': 2 ** 60 } }), /more digits than a number can hold/)
+  assert.throws(() => declare({ numPartitions: Number.NaN }), /numPartitions must be a positive integer/)
   assert.throws(() => declare({ replicas: 3 }), /did you mean replicationFactor/)
 })
 

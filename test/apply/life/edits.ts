@@ -101,7 +101,7 @@ export function writeFirstFile({ file, random, services }: Life): void {
 
 export function edit(life: Life): void {
   const { file, random } = life
-  mend(life)
+  fixErrors(life)
 
   for (let left = 1 + random.below(4); left > 0; left--) {
     const name = random.pick(TOPICS)
@@ -120,7 +120,7 @@ export function edit(life: Life): void {
 }
 
 /** Follows the advice of the refusals. */
-export function mend({ file, state }: Life): void {
+export function fixErrors({ file, state }: Life): void {
   for (const [name, topic] of Object.entries(file.topics)) {
     delete topic.configs['retention.hours']
     delete topic.configs['compression.type']

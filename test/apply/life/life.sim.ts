@@ -7,7 +7,7 @@ import { sweepSeeds } from '@odradek/testkit'
 import { CALM, SimulatedCluster } from '@odradek/testkit/cluster'
 import { parseAcl, SETTINGS } from '../operator.ts'
 import { changeDefault } from './by-hand.ts'
-import { mend, writeFirstFile } from './edits.ts'
+import { fixErrors, writeFirstFile } from './edits.ts'
 import { ALL_FLAGS, Life, tally } from './life.ts'
 import { Services } from './services.ts'
 import { produce, STEPS } from './steps.ts'
@@ -54,7 +54,7 @@ async function live(life: Life): Promise<void> {
 
   // Following the advice of the errors always leads to a successful run, even after reverting to the first commit.
   if (life.file.isComplete) Object.assign(life.file, firstCommit)
-  mend(life)
+  fixErrors(life)
   await life.apply(life.prepare(life.file, ALL_FLAGS))
 }
 

@@ -4,7 +4,7 @@ import { ApiKey, apiKeys } from '@odradek/protocol'
 import type { SimulatedCluster } from '@odradek/testkit/cluster'
 import { HOUR_MS, odradek, parseAcl, type Run, sendOldRecords, WRITES as WRITING } from '../operator.ts'
 import { changeByHand } from './by-hand.ts'
-import { edit, mend, pickAcl, TOPICS } from './edits.ts'
+import { edit, fixErrors, pickAcl, TOPICS } from './edits.ts'
 import { ALL_FLAGS, type Life, tally } from './life.ts'
 import { type File, findFacts, hasTopic, MIN_ISR, minIsr, policy, retentionMs, type TopicEntry } from './model.ts'
 import { PASSWORDS } from './passwords.ts'
@@ -299,7 +299,7 @@ async function produceDuringRun(life: Life): Promise<void> {
 /** A run sets each password, but not that of a user which a colleague has deleted since its plan. */
 async function deleteUserDuringRun(life: Life): Promise<void> {
   const { cluster, file } = life
-  mend(life)
+  fixErrors(life)
   file.users.ann = { acls: [], password: life.random.pick(PASSWORDS) }
   await life.apply(life.prepare(file, ALL_FLAGS))
 

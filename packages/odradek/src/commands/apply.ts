@@ -62,11 +62,11 @@ export async function apply(argv: readonly string[], io: CommandIo): Promise<num
       isCheck: args.has('check')
     })
     io.out(formatPlan(plan, { address }))
-    return await carryOut(plan, { args, io, throttle, files })
+    return await runPlan(plan, { args, io, throttle, files })
   })
 }
 
-async function carryOut(
+async function runPlan(
   plan: Plan,
   { args, io, throttle, files }: { args: Arguments; io: CommandIo; throttle: number | undefined; files: SeenFiles }
 ): Promise<number> {
@@ -78,7 +78,7 @@ async function carryOut(
     return args.has('check') && plan.changes.length + plan.faults.length > 0 ? DIFFERS : 0
   }
 
-  // A person is asked only about a plan that can run, and that is on the screen.
+  // Prompt only for a plan that is executable and visible in the terminal.
   const canAsk = io.isInputTerminal && io.isOutputTerminal && !args.rest.includes('-')
   const allowsDeletion = args.has('allow-delete')
   requireExecutable(plan, { allowsLoss: canAsk || args.has('allow-loss'), allowsDeletion })
@@ -106,7 +106,7 @@ async function carryOut(
     if (plan.changes.length > 0) io.out('Applied.\n')
     if (outcome.faults.length === 0) return 0
 
-    say(`${formatProblems(outcome.faults)}\nRemove the cause, and restart what has failed.`)
+    say(`${formatProblems(outcome.faults)}\nFix the cause, and restart the failed connectors or tasks.`)
     return 1
   }
 

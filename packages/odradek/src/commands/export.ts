@@ -9,7 +9,7 @@ const KINDS: readonly ExportKind[] = ['topics', 'schemas', 'users', 'connectors'
 
 export const spec: CommandSpec = {
   usage: 'export [KIND...]',
-  about: `Prints a cluster as YAML for odradek apply, without secrets. A KIND is one of ${KINDS.join(', ')}. Default: topics and users, and the others if a registry or a worker is named.`,
+  about: `Prints a cluster as YAML for odradek apply, without secrets. A KIND is one of ${KINDS.join(', ')}. Default: topics and users, and the others if a registry or a worker is specified.`,
   options: {
     match: { value: 'PATTERN', help: 'only the names that match this regular expression' },
     ...registryOption,

@@ -1,4 +1,4 @@
-// What files declare, in one model for YAML and for modules. Each declaration knows its file and line.
+// The declarations from YAML and modules, in one model. Each declaration records its file and line.
 import { isDeepStrictEqual } from 'node:util'
 import { setAsideTopic } from '@odradek/base'
 import { type AclBinding, queueLayout } from '@odradek/client'
@@ -37,7 +37,7 @@ export interface DeclaredTopic extends Omit<DeclaredQueue, 'failedRetentionMs'> 
   /** null returns a setting to its default. */
   readonly configs: Readonly<Record<string, string | null>>
   /** Its settings are those of the queue, and its records have no order. */
-  readonly isOfQueue?: boolean
+  readonly isQueueTopic?: boolean
   /** A `topic()` without `config`, such as a consumer's. It uses the topic, and does not define it. */
   readonly isReference?: boolean
 }
@@ -72,7 +72,7 @@ export interface Declarations {
   readonly users: readonly DeclaredUser[]
   readonly subjects: readonly DeclaredSubject[]
   readonly connectors: readonly DeclaredConnector[]
-  /** What the files have besides, such as a Deployment. */
+  /** Input that is not applied, such as a Deployment. */
   readonly skipped: readonly Problem[]
 }
 
@@ -109,17 +109,17 @@ export function declaredTopicNames({ topics, queues }: Declarations): string[] {
   return [...topics.filter(({ isDeleted }) => !isDeleted).map(({ name }) => name), ...queues.flatMap(queueTopics)]
 }
 
-/** Refuses two declarations of one thing that differ. */
+/** Rejects conflicting declarations of the same resource. */
 export function mergeDeclarations(parts: readonly Declarations[]): Declarations {
   const problems: Problem[] = []
   const all = <K extends keyof Declarations>(kind: K) => parts.flatMap<Declarations[K][number]>((part) => part[kind])
 
   const merged = {
-    topics: withoutRepeats('topic', withoutBare(all('topics')), problems),
-    queues: withoutRepeats('queue', all('queues'), problems),
-    users: withoutRepeats('user', all('users'), problems),
-    subjects: withoutRepeats('subject', withSharedTexts(withSharedLevels(all('subjects'))), problems),
-    connectors: withoutRepeats('connector', all('connectors'), problems),
+    topics: deduplicate('topic', withoutBare(all('topics')), problems),
+    queues: deduplicate('queue', all('queues'), problems),
+    users: deduplicate('user', all('users'), problems),
+    subjects: deduplicate('subject', withSharedTexts(withSharedLevels(all('subjects'))), problems),
+    connectors: deduplicate('connector', all('connectors'), problems),
     skipped: all('skipped')
   }
   const topics = merged.topics.map((topic) => mergeWithQueue(topic, merged.queues, problems))
@@ -185,7 +185,7 @@ function withSharedLevels(subjects: readonly DeclaredSubject[]): DeclaredSubject
   }))
 }
 
-/** A serde has its schema in one line, and a file has the same one in many. */
+/** Serdes and files format the same schema differently. */
 function withSharedTexts(subjects: readonly DeclaredSubject[]): DeclaredSubject[] {
   return [...Map.groupBy(subjects, ({ name }) => name).values()].flatMap(([first, ...others]) => {
     const isSame = ({ schema }: DeclaredSubject) => isDeepStrictEqual(schemaLines(schema), schemaLines(first.schema))
@@ -194,7 +194,7 @@ function withSharedTexts(subjects: readonly DeclaredSubject[]): DeclaredSubject[
   })
 }
 
-function withoutRepeats<T extends Declared>(kind: string, all: readonly T[], problems: Problem[]): T[] {
+function deduplicate<T extends Declared>(kind: string, all: readonly T[], problems: Problem[]): T[] {
   const byName = new Map<string, T>()
 
   for (const declared of all) {
@@ -219,11 +219,11 @@ function withoutRepeats<T extends Declared>(kind: string, all: readonly T[], pro
 
 /** A broker finds these only after it has created the first of the two. */
 function findCollisions({ topics, queues }: Declarations): Problem[] {
-  const ofQueues = queues.flatMap((queue) => allQueueTopics(queue).map((name) => ({ ...queue, name })))
+  const queueOwned = queues.flatMap((queue) => allQueueTopics(queue).map((name) => ({ ...queue, name })))
   const seen = new Map<string, Declared>()
   const problems: Problem[] = []
 
-  for (const topic of [...ofQueues, ...topics] as Declared[]) {
+  for (const topic of [...queueOwned, ...topics] as Declared[]) {
     const key = topic.name.replaceAll('.', '_')
     const first = seen.get(key)
     if (topic.isDeleted || first?.name === topic.name) continue

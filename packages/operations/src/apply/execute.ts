@@ -1,5 +1,5 @@
-// Carries out a plan, and then plans again: a run has succeeded only when nothing is left to do. It keeps no state, so
-// the next run continues one that has failed.
+// Executes a plan, then plans again: a run succeeds only if no change remains. It keeps no state, so the next run
+// continues after a failure.
 import { counted } from '@odradek/base'
 import { exactBackoffMs, sleep } from '@odradek/world'
 import { Refusal } from '../refusal.ts'
@@ -36,7 +36,7 @@ export interface Outcome {
 /** Brokers and workers get about 25 s in total to see the changes. */
 const BACKOFF = { initialMs: 50, maxMs: 12_800 }
 const RETRIES_MAX = 9
-/** These follow a wait: for a person, for moves, and for the result. */
+/** These stages follow a wait for confirmation, reassignments or propagation. */
 const STAGES_AFTER_WAITS: readonly Step['stage'][] = ['schemas', 'partitions', 'passwords']
 
 export const hasLosses = ({ changes }: Plan): boolean => changes.some(({ losses }) => losses.length > 0)
@@ -80,13 +80,13 @@ export async function executePlan(plan: Plan, options: ExecuteOptions): Promise<
       const result = await awaitResult(plan, signal)
       differences = result.differences
       faults = result.faults
-      report.failures.push(...result.problems, ...result.changes.map(describeLeft))
+      report.failures.push(...result.problems, ...result.changes.map(describeRemainingChange))
     }
     await run(['passwords'])
   } catch (error) {
     const { message, code } =
       error === signal.reason ? { message: 'it was cancelled', code: undefined } : operational(error)
-    report.failures.push({ place: { file: 'The run has not ended' }, text: message, code })
+    report.failures.push({ place: { file: 'The run did not finish' }, text: message, code })
   }
   return { done: report.done, failures: report.failures, faults, differences }
 }
@@ -105,7 +105,7 @@ async function awaitResult(plan: Plan, signal: AbortSignal): Promise<Plan> {
   return await plan.planAgain()
 }
 
-function describeLeft({ kind, name, place, action, details }: Change): Problem {
+function describeRemainingChange({ kind, name, place, action, details }: Change): Problem {
   const state = { create: 'is missing', change: `differs (${details.join('; ')})`, delete: 'exists' }[action]
   return { place, text: `the ${kind} ${name} ${state} after the run: somebody else may be changing it` }
 }

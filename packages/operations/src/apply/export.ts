@@ -24,13 +24,13 @@ import { Worker } from './worker.ts'
 export type ExportKind = keyof typeof EXPORTERS
 
 export interface ExportOptions {
-  /** Only the things whose names match. Then a user need not see all topics and subjects. */
+  /** Exports only matching names. The user then does not need to see all topics and subjects. */
   readonly pattern?: RegExp | undefined
 }
 
 export interface Export {
   readonly text: string
-  /** What the cluster has and the resources lack. The text begins with these as comments. */
+  /** State that the export omits. The text lists it in leading comments. */
   readonly omissions: readonly string[]
 }
 
@@ -120,7 +120,8 @@ async function exportTopics({ clients: { admin }, pattern, select, omissions }: 
   const topics = new Map(withoutDeleted(await admin.describeTopics(names).outcomes()).map((one) => [one.name, one]))
   const described = await admin.describeConfigs([...topics.values()].map(toResource)).outcomes()
   const denied = names.find((name) => described.errors.get(`TOPIC:${name}`)?.code === 'TOPIC_AUTHORIZATION_FAILED')
-  if (denied !== undefined) throw new Refusal('PROTECTED', `This user needs the right DescribeConfigs on ${denied}`)
+  if (denied !== undefined)
+    throw new Refusal('PROTECTED', `This user needs the permission DescribeConfigs on ${denied}`)
 
   const configs = new Map(withoutDeleted(described).map((config) => [config.name, config]))
   const replicas = await readReplicas(admin)
@@ -190,7 +191,7 @@ async function listOtherSettings(admin: Admin, pattern: RegExp | undefined): Pro
     const config = values.get(`${type}:${name}`)
     if (config === undefined) return `any settings of ${what}, which cannot be read`
 
-    // The controller sets this one by itself, and it is named where topics inherit it.
+    // The controller sets the minimum ISR automatically. It is reported with the inherited settings.
     const own = [...ownSettings(config).keys()].filter((setting) => name !== '' || setting !== MIN_ISR)
     return own.length === 0 ? [] : `the settings of ${what}`
   })
@@ -275,7 +276,7 @@ function toRules(acls: readonly Required<AclBinding>[]): object[] {
 
 async function exportSubjects({ clients, pattern, select, omissions }: Exporting): Promise<object[]> {
   const { admin, registry } = clients
-  if (registry === undefined) throw new Refusal('USAGE', 'Schemas need a schema registry: name one with --registry')
+  if (registry === undefined) throw new Refusal('USAGE', 'Schemas need a schema registry: specify one with --registry')
 
   const gap = await findSubjectGap(admin, registry)
   if (gap?.isRefused && pattern === undefined) {
@@ -339,7 +340,7 @@ async function findOutdatedReference(
 }
 
 async function exportConnectors({ clients: { connectUrl, world }, select, omissions }: Exporting): Promise<object[]> {
-  if (connectUrl === undefined) throw new Refusal('USAGE', 'Connectors need a worker: name one with --connect')
+  if (connectUrl === undefined) throw new Refusal('USAGE', 'Connectors need a worker: specify one with --connect')
   const worker = new Worker(connectUrl, world)
 
   const resources: object[] = []
@@ -357,6 +358,6 @@ async function exportConnectors({ clients: { connectUrl, world }, select, omissi
     const state = ['paused', 'stopped'].includes(connector.state) ? connector.state : undefined
     resources.push(toStrimzi('KafkaConnector', name, { class: className, tasksMax, state, config: toConfig(settings) }))
   }
-  if (resources.length > 0) omissions.push('the offsets of connectors, without which they begin anew')
+  if (resources.length > 0) omissions.push('the offsets of connectors, without which they start over')
   return resources
 }

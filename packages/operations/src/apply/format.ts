@@ -50,7 +50,7 @@ function summarize({ changes, differences, problems, faults, unchangedCount, pas
   if (differences.length > 0) counts.push(`${differences.length} different`)
   if (faults.length > 0) counts.push(`${faults.length} failed`)
 
-  // What has a problem may not have been compared.
+  // A resource with a problem may not have been compared.
   if (problems.length > 0) return `${[...counts, counted(problems.length, 'problem')].join(', ')}.`
   if (counts.length === 0) return `No changes: ${unchangedCount} as declared.`
   return `${counts.join(', ')}${unchangedCount === 0 ? '' : `, ${unchangedCount} as declared`}.`

@@ -28,14 +28,14 @@ export function findUnmetNeeds(needs: Needs, wanted: Pick<DeclaredTopic, 'partit
 export function completeNewTopics(topics: readonly DeclaredTopic[], names: Iterable<string>) {
   const queues = new Set(findQueues(names))
 
-  return topics.map((topic): { topic: DeclaredTopic; problems: Problem[]; doubts: string[] } => {
+  return topics.map((topic): { topic: DeclaredTopic; problems: Problem[]; warnings: string[] } => {
     const queue = /^(.+)\.jobs(\.failed)?$/.exec(topic.name)?.[1]
     const needs = findNeeds(topic.name, { queue: queue !== undefined && queues.has(queue) ? queue : undefined })
-    if (needs === undefined) return { topic, problems: [], doubts: [] }
+    if (needs === undefined) return { topic, problems: [], warnings: [] }
 
     if (needs.isGuess) {
       const unmet = findUnmetNeeds(needs, { ...topic, configs: { 'cleanup.policy': null, ...topic.configs } })
-      return { topic, problems: [], doubts: unmet.map(({ cause }) => `the topic ${cause}`) }
+      return { topic, problems: [], warnings: unmet.map(({ cause }) => `the topic ${cause}`) }
     }
     const problems = findUnmetNeeds(needs, topic).map(({ field, cause }) => {
       return { place: fieldPlace(topic, field), text: `the topic ${topic.name} ${cause}` }
@@ -44,7 +44,7 @@ export function completeNewTopics(topics: readonly DeclaredTopic[], names: Itera
     return {
       topic: { ...topic, partitions, configs: { ...needs.defaults, ...needs.configs, ...topic.configs } },
       problems,
-      doubts: []
+      warnings: []
     }
   })
 }

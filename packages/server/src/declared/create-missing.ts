@@ -1,4 +1,4 @@
-// One attempt of a start to create the missing users, queues and subjects, and to find the other differences.
+// One startup attempt to create the missing users, queues and subjects, and to find other differences.
 import { holdsBrokerState } from '@odradek/base'
 import {
   type Change,
@@ -17,8 +17,8 @@ import type { NodeClients } from './node-clients.ts'
 import { APPLY_LOGGER, describeCreation } from './topic-creator.ts'
 
 interface Attempt {
-  /** A mistake is in the files, and waiting does not help against it. */
-  readonly failures: readonly { readonly text: string; readonly isMistake: boolean }[]
+  /** Retrying does not fix invalid input. */
+  readonly failures: readonly { readonly text: string; readonly isInvalidInput: boolean }[]
   readonly differences: readonly string[]
   /** The number of topics that the brokers have not created yet. */
   readonly waitingCount: number
@@ -77,13 +77,13 @@ export async function createMissing(
   const waiting = declarations.topics.filter((topic) => isCreatedAtStart(topic) && !existing.has(topic.name))
 
   return {
-    failures: failures.map((problem) => ({ text: formatProblem(problem), isMistake: isMistake(problem) })),
+    failures: failures.map((problem) => ({ text: formatProblem(problem), isInvalidInput: isInvalidInput(problem) })),
     differences,
     waitingCount: waiting.length
   }
 }
 
-const isMistake = ({ code }: Problem): boolean =>
+const isInvalidInput = ({ code }: Problem): boolean =>
   code === undefined || (code.startsWith('INVALID_') && code !== 'INVALID_REPLICATION_FACTOR')
 
 /** One line, for the log. */

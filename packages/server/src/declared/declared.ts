@@ -77,7 +77,7 @@ export class Declared {
       if (problems.length > 0) throw new OdradekError('CONFIG_INVALID', formatProblems(problems))
       return new Declared(declarations, config, options)
     } catch (error) {
-      // The usage of the command would hide the mistake.
+      // A USAGE error would print the help text, which hides the cause.
       if (!(error instanceof OdradekError) || error.code !== 'USAGE') throw error
       throw new OdradekError('CONFIG_INVALID', error.message)
     }
@@ -114,7 +114,7 @@ export class Declared {
     const abort = (): void => this.#closed.abort()
     stopped?.then(abort, abort)
 
-    const declarations = this.#withinReach(registry?.url !== undefined, logger)
+    const declarations = this.#selectSupported(registry?.url !== undefined, logger)
     const listenerName = this.#config.interBrokerListenerName
     const advertised = this.#config.advertisedListeners.find((endpoint) => endpoint.listenerName === listenerName)
     this.#clients = openNodeClients({ client, advertised, needsRegistry: declarations.subjects.length > 0 })
@@ -129,7 +129,7 @@ export class Declared {
 
     try {
       if (await attempt(true)) await clients.close()
-      // Only the end of the node makes a later attempt reject.
+      // A retry rejects only when the node shuts down.
       else
         retry().then(
           () => clients.close(),
@@ -148,8 +148,8 @@ export class Declared {
   }
 
   /**
-   * Resolves to true when nothing is left. A node that others may depend on keeps serving after a failure, so only
-   * the start of a development cluster fails by it, and that of a single node by a mistake in the files.
+   * Resolves to true when everything exists. A node that others may depend on keeps serving after a failure. Startup
+   * fails only on a development cluster, or on a single node with invalid input.
    */
   async #attempt(run: { clients: NodeClients; declarations: Declarations; logger: Logger; isFirst: boolean }) {
     const { clients, declarations, logger, isFirst } = run
@@ -161,11 +161,11 @@ export class Declared {
       signal
     ).catch((error) => {
       signal.throwIfAborted()
-      return { failures: [{ text: errorText(error), isMistake: false }], differences: [], waitingCount: 0 }
+      return { failures: [{ text: errorText(error), isInvalidInput: false }], differences: [], waitingCount: 0 }
     })
 
-    const isSingleMistake = isSingleNode(this.#config) && failures.some(({ isMistake }) => isMistake)
-    if (isFirst && failures.length > 0 && (this.#isDevelopment || isSingleMistake)) {
+    const isInvalidOnSingleNode = isSingleNode(this.#config) && failures.some(({ isInvalidInput }) => isInvalidInput)
+    if (isFirst && failures.length > 0 && (this.#isDevelopment || isInvalidOnSingleNode)) {
       const causes = failures.map(({ text }) => text).join('\n')
       throw new OdradekError('CONFIG_INVALID', `The declarations cannot be applied:\n${causes}`)
     }
@@ -180,7 +180,7 @@ export class Declared {
   }
 
   /** Leaves out what a node cannot create, and logs it. */
-  #withinReach(hasRegistry: boolean, logger: Logger): Declarations {
+  #selectSupported(hasRegistry: boolean, logger: Logger): Declarations {
     const { topics, connectors, subjects, skipped } = this.#declarations
     const warn = (kind: string, left: readonly { name: string }[], why: string): void => {
       const names = left.map(({ name }) => name).join(', ')
@@ -188,13 +188,13 @@ export class Declared {
     }
 
     for (const problem of skipped) logger.log('WARN', APPLY_LOGGER, formatProblem(problem))
-    for (const { topic, doubts } of listNewTopics(this.#declarations)) {
-      for (const doubt of doubts) logger.log('WARN', APPLY_LOGGER, `${formatPlace(topic.place)}: ${doubt}`)
+    for (const { topic, warnings } of listNewTopics(this.#declarations)) {
+      for (const doubt of warnings) logger.log('WARN', APPLY_LOGGER, `${formatPlace(topic.place)}: ${doubt}`)
     }
 
     const internal = topics.filter(({ name, isDeleted }) => holdsBrokerState(name) && !isDeleted)
-    warn('topics', internal, 'the brokers do that by their own settings, such as offsets.topic.num.partitions')
-    warn('connectors', connectors, 'a node knows no cluster of Connect: run odradek apply')
+    warn('topics', internal, 'the brokers create them from their own settings, such as offsets.topic.num.partitions')
+    warn('connectors', connectors, 'a node has no connection to Kafka Connect: run odradek apply')
     warn('subjects', hasRegistry ? [] : subjects, 'this node serves no schema registry')
     return { ...this.#declarations, connectors: [], subjects: hasRegistry ? subjects : [], skipped: [] }
   }
@@ -211,8 +211,8 @@ function startTopic({ name, partitions, replicas, configs, place }: DeclaredTopi
 
 /** The node knows its own rules, so it finds these without a cluster. */
 function topicProblems(topic: DeclaredTopic): Problem[] {
-  const ofName = topicNameProblem(topic.name)
-  const problems = ofName === undefined ? [] : [{ place: topic.place, text: ofName }]
+  const nameProblem = topicNameProblem(topic.name)
+  const problems = nameProblem === undefined ? [] : [{ place: topic.place, text: nameProblem }]
 
   for (const [name, value] of Object.entries(topic.configs)) {
     const text = settingProblem(name, value)

@@ -1,4 +1,4 @@
-// The clients with which a start applies its declarations. They log in as the node itself, at its listener for brokers.
+// The clients that apply declarations at startup. They log in as the node, at its inter-broker listener.
 import { Kafka, type KafkaOptions } from '@odradek/client'
 import type { HostPort } from '@odradek/config'
 import type { ApplyClients } from '@odradek/operations/apply'
@@ -18,7 +18,7 @@ interface NodeClientsOptions {
 }
 
 export async function openNodeClients({ client, advertised, needsRegistry }: NodeClientsOptions): Promise<NodeClients> {
-  const world = reachingNode(createNodeWorld({ logLevel: 'OFF', onHalt: () => {} }), client, advertised)
+  const world = withLocalRoute(createNodeWorld({ logLevel: 'OFF', onHalt: () => {} }), client, advertised)
   const { brokers, settings } = client
   const kafka = new Kafka({ 'client.id': 'odradek-apply', ...settings, brokers, world } as KafkaOptions)
   const opened = needsRegistry ? await openRegistry(kafka, world) : undefined
@@ -35,7 +35,7 @@ export async function openNodeClients({ client, advertised, needsRegistry }: Nod
 }
 
 /** A node in a container often advertises an address that only the outside reaches. */
-function reachingNode(world: World, client: NodeClient, advertised: HostPort | undefined): World {
+function withLocalRoute(world: World, client: NodeClient, advertised: HostPort | undefined): World {
   const [, host, port] = /^\[?(.*?)\]?:(\d+)$/.exec(client.brokers) ?? []
   const connect: World['network']['connect'] = (options) => {
     const isThisNode = options.host === advertised?.host && options.port === advertised.port
@@ -44,7 +44,7 @@ function reachingNode(world: World, client: NodeClient, advertised: HostPort | u
   return { ...world, network: Object.assign(Object.create(world.network), { connect }) }
 }
 
-/** A registry of its own on the topic of the node's, because the node's asks for a login that the node may not have. */
+/** A private registry on the same topic, because the node may lack credentials for the one that it serves. */
 async function openRegistry(kafka: Kafka, world: World) {
   const [{ Registry }, { SchemaRegistry }] = await Promise.all([
     import('@odradek/registry-server'),

@@ -1,4 +1,4 @@
-// The entry to the declarations of a start. A start without any loads nothing else of this folder.
+// The entry point for startup declarations. The rest of this folder loads only if there are any.
 import type { BrokerConfig } from '@odradek/config'
 import type { Declared, DeclaredOptions } from './declared.ts'
 

@@ -45,7 +45,7 @@ const REPORT_MS = 60_000
 const BATCH_RECORDS_MAX = 2_000
 const NAMES_SHOWN_MAX = 10
 
-/** Waiting does not help against these. */
+/** Retrying does not fix these errors. */
 const REFUSALS: readonly number[] = [
   ErrorCode.INVALID_CONFIG,
   ErrorCode.INVALID_PARTITIONS,
@@ -152,7 +152,7 @@ export class TopicCreator implements NonNullable<BrokerServerOptions['declared']
   }
 }
 
-/** A start cannot tell what is new from what somebody has deleted, so its log names each thing and its declaration. */
+/** Startup cannot distinguish new resources from deleted ones, so it logs each creation with its source. */
 export function describeCreation(what: string, { origin }: { readonly origin: string }): string {
   return `Created the ${what}, which was missing and is declared in ${origin}`
 }

@@ -21,16 +21,16 @@ export function withApplyClients(
   }
 
   return withKafka(args, io, async (kafka, settings, brokers) => {
-    const ofAdmin = await adminSettings(settings)
+    const adminConfig = await adminSettings(settings)
 
     // A queue has the settings of its Kafka, and would warn of each change that the plan has shown.
     const silent = { isEnabled: () => false, log() {} }
-    await using ofQueues = new Kafka({ ...ofAdmin, brokers, ...clientEnvironment(io, silent) })
+    await using queueKafka = new Kafka({ ...adminConfig, brokers, ...clientEnvironment(io, silent) })
 
     const clients: ApplyClients = {
-      admin: kafka.admin(ofAdmin),
+      admin: kafka.admin(adminConfig),
       world: io.world ?? createNodeWorld({ logLevel: 'OFF' }),
-      openQueue: (name, shape) => ofQueues.queue(name, shape),
+      openQueue: (name, shape) => queueKafka.queue(name, shape),
       registry: needsRegistry(settings) ? await openRegistry(args, io) : undefined,
       connectUrl,
       ...findCaller(settings)

@@ -32,14 +32,14 @@ export function formatAcl({ permission, operation, resourceType, patternType, re
 }
 
 /** Kafka stores these ACLs, and no request matches them. */
-export function findWhyIdle({ resourceType, resourceName, patternType, host }: Acl): string | undefined {
-  const ofHost = host === '*' || host.includes('/') ? undefined : findWhyNoAddress(host)
-  if (ofHost !== undefined) return ofHost
+export function explainIneffectiveAcl({ resourceType, resourceName, patternType, host }: Acl): string | undefined {
+  const hostProblem = host === '*' || host.includes('/') ? undefined : explainInvalidHost(host)
+  if (hostProblem !== undefined) return hostProblem
 
   const isPrefix = patternType === 'PREFIXED'
   if (resourceName === '*' && !isPrefix) return undefined
   if (resourceName.includes('*') && (isPrefix || resourceType === 'TOPIC')) {
-    return '* is a wildcard only as a whole literal name, so write the start of the names with patternType: prefix'
+    return '* is a wildcard only as a whole literal name, so write the prefix with patternType: prefix'
   }
 
   // `.` is no topic, but begins the names of some.
@@ -48,7 +48,7 @@ export function findWhyIdle({ resourceType, resourceName, patternType, host }: A
 }
 
 /** A broker compares the host as text with the client's address, as Java prints that. */
-function findWhyNoAddress(host: string): string | undefined {
+function explainInvalidHost(host: string): string | undefined {
   const [address] = host.split('%')
   if (parseSubnet(`${address}/0`) === undefined) return 'a host must be an IP address, without a port'
 
@@ -75,11 +75,11 @@ export async function validateSubnets(draft: Draft, changes: readonly AclChange[
   }
 }
 
-/** A denying entry goes before the allowing ones, which it may limit. */
+/** Creates DENY entries before the ALLOW entries that they may limit. */
 export function addGrants(draft: Draft, changes: readonly AclChange[]): void {
   const { admin, caller } = draft.clients
 
-  // The first ACL on the cluster may close it to all who have none, so the caller's own cannot wait.
+  // The first cluster ACL may deny everyone else by default, so the caller's ACLs go in the same request.
   const isOnCluster = ({ resourceType }: Acl) => resourceType === 'CLUSTER'
   const mayClose = changes.some(({ added }) => added.some((acl) => isOnCluster(acl) && acl.permission === 'DENY'))
   const mayBeOwn = ({ principal }: Acl) => caller === undefined || [caller, 'User:*'].includes(principal)
@@ -99,7 +99,7 @@ export function addGrants(draft: Draft, changes: readonly AclChange[]): void {
   }
 }
 
-/** An allowing entry goes before a denying one, which may be all that limits it. */
+/** Removes ALLOW entries before the DENY entries that may limit them. */
 export function addRevocations(draft: Draft, changes: readonly AclChange[]): void {
   const { admin } = draft.clients
 

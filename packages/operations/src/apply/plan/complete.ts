@@ -12,7 +12,7 @@ interface TopicFacts {
 }
 
 export function addResets(topic: DeclaredTopic, facts: TopicFacts): DeclaredTopic {
-  if (topic.isReference || topic.isOfQueue) return topic
+  if (topic.isReference || topic.isQueueTopic) return topic
 
   const resets = [...facts.overrides.keys()].filter((setting) => !isManagedElsewhere(topic, setting, facts))
   return { ...topic, configs: { ...Object.fromEntries(resets.map((setting) => [setting, null])), ...topic.configs } }

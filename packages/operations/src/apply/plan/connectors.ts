@@ -11,10 +11,10 @@ type TargetState = keyof typeof ACTIONS
 
 /** Such as `topics`, `kafka.topic` and `errors.deadletterqueue.topic.name`. */
 const TOPIC_SETTING = /(^|\.)topics?(\.name)?$/
-/** An alias is any word, such as `maskPassword`. It tells of a secret only before a setting that may hold one. */
+/** An alias such as `maskPassword` indicates a secret only if the setting after it can hold one. */
 const ALIAS = /^(transforms|predicates|topic\.creation)\.[^.]+\.(?!.*(value|key|salt|replacement))/
 
-/** A reference to a config provider, which the worker resolves, is no secret. */
+/** A config provider reference is not a secret, because the worker resolves it. */
 export function isHidden(name: string, value: string): boolean {
   return isSecret(name.replace(ALIAS, ''), value) && !/^(\$\{[^}]+\}|true|false)$/.test(value)
 }
@@ -24,7 +24,7 @@ export async function planConnectors(draft: Draft, connectors: readonly Declared
   const [first] = connectors
   if (first === undefined) return
   if (connectUrl === undefined) {
-    return draft.refuse(first, `the connector ${first.name} needs a Kafka Connect worker: name one with --connect`)
+    return draft.refuse(first, `the connector ${first.name} needs a Kafka Connect worker: specify one with --connect`)
   }
 
   const worker = new Worker(connectUrl, world)
@@ -60,7 +60,7 @@ function noteRenamings({ changes, notes }: Draft): void {
 
   const deleted = listNames('delete').join(' or ')
   for (const name of deleted === '' ? [] : listNames('create'))
-    notes.push({ kind: 'connector', name, text: `begins anew, without the offsets of ${deleted}` })
+    notes.push({ kind: 'connector', name, text: `starts over, without the offsets of ${deleted}` })
 }
 
 interface Planning {
@@ -176,30 +176,30 @@ async function changeConnector(
   const attempt = async (what: string, action: () => Promise<unknown>) => {
     if (report.failures.length === 0) await report.attempt(connector, what, action)
   }
-  const steer = (state: TargetState) =>
+  const setState = (state: TargetState) =>
     attempt(`make the connector ${name} ${state}`, () => worker.call('PUT', connectorPath(name, ACTIONS[state])))
 
   // Somebody may have paused it, or changed a secret, since the plan was made.
   const current = (await worker.read(name)) ?? present
   const from = toTargetState(current)
   const to = connector.state ?? from
-  if (!hasNewSettings) return await steer(to)
+  if (!hasNewSettings) return await setState(to)
 
   const { configs } = mergeConfigs(connector, current.configs)
   const save = () => worker.call('PUT', connectorPath(name, '/config'), configs)
   if (from === 'running' && to === 'running') return await attempt(`change the connector ${name}`, save)
 
-  // A paused task keeps its old settings, and would work off its backlog with them when it is resumed.
-  if (from !== 'stopped') await steer('stopped')
+  // A paused task keeps its old settings, and would process its backlog with them when resumed.
+  if (from !== 'stopped') await setState('stopped')
   await attempt(`change the connector ${name}`, () => worker.untilTasksEnd(name).then(save))
-  if (to !== 'stopped') await steer(to)
+  if (to !== 'stopped') await setState(to)
 }
 
 function planDeletion(draft: Draft, connector: DeclaredConnector, worker: Worker): void {
   const { name } = connector
   if (!draft.add({ action: 'delete', kind: 'connector', details: [] }, connector)) return
 
-  // It ends before the topics that it uses are deleted.
+  // Delete the connector before the topics that it uses.
   draft.step('connectors', (report) =>
     report.attempt(connector, `delete the connector ${name}`, () =>
       worker.call('DELETE', connectorPath(name)).catch(unlessMissing)

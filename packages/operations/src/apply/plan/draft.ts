@@ -35,7 +35,7 @@ export interface ApplyClients extends TaskClients {
   readonly registry?: Registry | undefined
   /** The REST interface of a Kafka Connect worker. */
   readonly connectUrl?: string | undefined
-  /** The principal of `admin`, such as `User:alice`, if its login tells it. */
+  /** The principal of `admin`, such as `User:alice`, if it can be derived from the login. */
   readonly caller?: string | undefined
   readonly callerPassword?: string | undefined
 }
@@ -48,24 +48,24 @@ export interface Change {
   readonly name: string
   readonly place: Place
   readonly details: readonly string[]
-  /** What needs consent. */
+  /** The consequences that need consent. */
   readonly losses: readonly string[]
 }
 
-/** What a run leaves as it is. */
+/** Information for the user that does not affect the run. */
 export interface Note {
   readonly kind: Kind
   readonly name: string
   readonly text: string
 }
 
-/** A declared connector or one of its tasks has failed. That stops no run, since the run may be the repair. */
+/** A failed connector or task. It does not block a run, because the run may fix it. */
 export interface Fault extends Problem {
   readonly name: string
 }
 
 /**
- * The order of a run. Schemas come first, because a registry cannot test all of them beforehand. Rights are added
+ * The order of writes. Schemas come first, because a registry cannot test all of them in advance. ACLs are added
  * before any is removed, and deletions come last.
  */
 export const STAGES = [
@@ -95,7 +95,7 @@ export interface PlannedConnector {
   readonly configs: Readonly<Record<string, string>>
   /** The names of those secrets. */
   readonly secrets: readonly string[]
-  /** New tasks log in anew. Those that are only paused or resumed keep their login. */
+  /** New tasks authenticate again. Paused or resumed tasks keep their session. */
   readonly startsTasks: boolean
 }
 
@@ -174,7 +174,7 @@ export class Report {
   }
 }
 
-/** For a `catch`: returns the error of a cluster or service, and throws a bug again. */
+/** For a `catch`: returns an operational error, and rethrows a bug. */
 export function operational(error: unknown): OdradekError {
   if (error instanceof OdradekError) return error
   throw error

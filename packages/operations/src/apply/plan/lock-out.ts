@@ -1,5 +1,5 @@
-// Keeps a run from taking away the rights that it needs itself. Kafka tells a client neither its principal nor the
-// super users, so a certain lock-out is refused, and a possible one needs consent.
+// Prevents a run from revoking permissions that it needs. Kafka reveals neither the client's principal nor the super
+// users, so a certain lockout is rejected, and a possible one needs consent.
 import type { AclBinding } from '@odradek/client'
 import { findLackingAcls } from '@odradek/client/admin'
 import { CLUSTER_NAME } from '@odradek/security'
@@ -9,7 +9,7 @@ import { ACL_OPERATIONS, strimziName } from '../user-names.ts'
 import type { AclChange } from './acls.ts'
 import type { Draft } from './draft.ts'
 
-interface Outlook {
+interface AclPlan {
   readonly acls: readonly AclBinding[]
   readonly changes: readonly AclChange[]
   readonly topics: readonly string[]
@@ -21,19 +21,19 @@ const onCluster = (operation: Right['operation']): Right => ({
   operation
 })
 const ALTER = onCluster('ALTER')
-const OF_SUPER_USER = (['ALTER', 'ALTER_CONFIGS', 'CLUSTER_ACTION', 'CREATE', 'IDEMPOTENT_WRITE'] as const).map(
-  onCluster
-)
+const SUPER_USER_PERMISSIONS = (
+  ['ALTER', 'ALTER_CONFIGS', 'CLUSTER_ACTION', 'CREATE', 'IDEMPOTENT_WRITE'] as const
+).map(onCluster)
 
-function formatRight({ operation, resourceType, resourceName }: Right): string {
+function formatPermission({ operation, resourceType, resourceName }: Right): string {
   const resource = resourceType === 'CLUSTER' ? 'the cluster' : `the topic ${resourceName}`
   return `${strimziName(ACL_OPERATIONS, operation)} on ${resource}`
 }
 
 /** Returns the risks that need consent, by the user whose change has them. */
-export async function checkLockOut(draft: Draft, outlook: Outlook): Promise<Map<DeclaredUser, string[]>> {
+export async function checkLockOut(draft: Draft, aclPlan: AclPlan): Promise<Map<DeclaredUser, string[]>> {
   const { caller } = draft.clients
-  const { acls, changes, topics } = outlook
+  const { acls, changes, topics } = aclPlan
 
   const own = changes.find(({ user }) => `User:${user.name}` === caller)
   if (own?.user.isDeleted) {
@@ -42,7 +42,7 @@ export async function checkLockOut(draft: Draft, outlook: Outlook): Promise<Map<
   }
 
   const [added, removed] = [changes.flatMap((each) => each.added), changes.flatMap((each) => each.removed)]
-  // A start is made by the node, which is a super user.
+  // At startup, the caller is the node, which is a super user.
   if (added.length + removed.length === 0 || draft.onlyMissing) return new Map()
 
   const before = createAclRules(acls)
@@ -58,7 +58,7 @@ export async function checkLockOut(draft: Draft, outlook: Outlook): Promise<Map<
 
   if (caller === undefined) {
     const losing = changes.filter(({ user }) => findLost(`User:${user.name}`, ALTER).some((lost) => !lost.isByDefault))
-    const risk = `it loses ${formatRight(ALTER)}: if this run is logged in as that user, it cannot undo that`
+    const risk = `it loses ${formatPermission(ALTER)}: if this run is logged in as that user, it cannot undo that`
     return new Map(losing.map(({ user }) => [user, [risk]]))
   }
 
@@ -67,10 +67,10 @@ export async function checkLockOut(draft: Draft, outlook: Outlook): Promise<Map<
       (operation): Right => ({ resourceType: 'TOPIC', resourceName, operation })
     )
   )
-  const ofDeletions = draft.changes
+  const deletePermissions = draft.changes
     .filter(({ kind, action }) => kind === 'topic' && action === 'delete')
     .map(({ name }): Right => ({ resourceType: 'TOPIC', resourceName: name, operation: 'DELETE' }))
-  const needed = [ALTER, onCluster('DESCRIBE'), onCluster('DESCRIBE_CONFIGS'), ...ofTopics, ...ofDeletions]
+  const needed = [ALTER, onCluster('DESCRIBE'), onCluster('DESCRIBE_CONFIGS'), ...ofTopics, ...deletePermissions]
   const lost = needed.flatMap((right) => findLost(caller, right))
   if (lost.length === 0) return new Map()
 
@@ -81,15 +81,17 @@ export async function checkLockOut(draft: Draft, outlook: Outlook): Promise<Map<
   const { user } = own ?? changes.find((change) => change.added.length > 0) ?? changes[0]
   const certain = lost.find(({ isByDefault }) => isSuper === false || !isByDefault)
   if (certain === undefined) {
-    return new Map([[user, [`unless ${caller} is a super user, this run loses its ${formatRight(lost[0].right)}`]]])
+    return new Map([
+      [user, [`unless ${caller} is a super user, this run loses its ${formatPermission(lost[0].right)}`]]
+    ])
   }
 
-  const fact = `this run is logged in as ${caller}, and would lose its ${formatRight(certain.right)}`
-  draft.refuse(user, `${fact}: declare that right for it, or apply as another user`, 'authorization')
+  const fact = `this run is logged in as ${caller}, and would lose its ${formatPermission(certain.right)}`
+  draft.refuse(user, `${fact}: declare that permission for it, or apply as another user`, 'authorization')
   return new Map()
 }
 
-/** A super user is known by a right that no ACL gives it. Undefined when that cannot be told. */
+/** Recognises a super user by a permission that no ACL grants. Undefined if that is inconclusive. */
 async function isSuperUser(
   { clients: { admin } }: Draft,
   facts: { caller: string; hosts: readonly string[]; before: AclRules; reliesOnDefault: boolean }
@@ -97,8 +99,9 @@ async function isSuperUser(
   const { caller: principal, hosts, before, reliesOnDefault } = facts
   const { authorizedOperations, nodes } = await admin.describeCluster({ includeAuthorizedOperations: true })
   if (authorizedOperations === undefined) return undefined
-  if (OF_SUPER_USER.some(({ operation }) => !authorizedOperations.includes(operation))) return false
-  if (OF_SUPER_USER.some((right) => hosts.every((host) => !before({ principal, host }, right).isAllowed))) return true
+  if (SUPER_USER_PERMISSIONS.some(({ operation }) => !authorizedOperations.includes(operation))) return false
+  if (SUPER_USER_PERMISSIONS.some((right) => hosts.every((host) => !before({ principal, host }, right).isAllowed)))
+    return true
 
   // A broker lists these two settings if its file has them, but hides their values.
   const [SUPER_USERS, OPEN] = ['super.users', 'allow.everyone.if.no.acl.found']

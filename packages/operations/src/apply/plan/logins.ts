@@ -16,7 +16,7 @@ const LOGIN_SETTING = /(jaas\.config|user\.info)$/
 const LOGIN_NAME = /\busername\s*=\s*["']?([^"';\s]+)|^([^\s:]+):/
 
 /** For the users that have a password already. It follows the plan of the connectors. */
-export function planRenewals(draft: Draft, logins: readonly Login[]): void {
+export function planPasswordUpdates(draft: Draft, logins: readonly Login[]): void {
   const { caller, callerPassword } = draft.clients
   const early = new Set<Login>()
 
@@ -47,8 +47,8 @@ export function planRenewals(draft: Draft, logins: readonly Login[]): void {
 
   const late = logins.filter((login) => !early.has(login))
   draft.passwordCount = logins.length
-  draft.step('grants', (report) => renewPasswords(draft, [...early], report))
-  draft.step('passwords', (report) => renewPasswords(draft, late, report))
+  draft.step('grants', (report) => updatePasswords(draft, [...early], report))
+  draft.step('passwords', (report) => updatePasswords(draft, late, report))
 }
 
 function listLoginNames({ configs }: PlannedConnector): string[] {
@@ -68,8 +68,8 @@ export function markDeletedUsers(draft: Draft, connector: PlannedConnector): voi
   }
 }
 
-/** A user that was deleted since the plan would come back without its denials. */
-async function renewPasswords(draft: Draft, logins: readonly Login[], report: Report): Promise<void> {
+/** Setting the password of a user deleted since planning would recreate it without its DENY entries. */
+async function updatePasswords(draft: Draft, logins: readonly Login[], report: Report): Promise<void> {
   if (logins.length === 0) return
   const present = await draft.clients.admin.describeUserScramCredentials()
 
@@ -83,7 +83,7 @@ async function renewPasswords(draft: Draft, logins: readonly Login[], report: Re
   await writePasswords(draft, current, report)
 }
 
-/** Also replaces that of SCRAM-SHA-256, or the old password would still work. Without a password it deletes them. */
+/** Also replaces the SCRAM-SHA-256 credential, to disable the old password. Without a password, deletes both. */
 export async function writePasswords(
   { clients }: Draft,
   changes: readonly Login[],

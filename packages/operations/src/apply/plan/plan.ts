@@ -1,9 +1,9 @@
 // Compares declarations with a cluster, and lets the cluster validate each change. It writes nothing.
-import { backoffMs, sleep } from '@odradek/world'
+import { exactBackoffMs, sleep } from '@odradek/world'
 import { type Declarations, type Problem, queueTopics } from '../declarations.ts'
 import { planConnectors } from './connectors.ts'
 import { type ApplyClients, type Change, Draft, type Fault, type Note, type PlanOptions, type Step } from './draft.ts'
-import { markDeletedUsers, planRenewals } from './logins.ts'
+import { markDeletedUsers, planPasswordUpdates } from './logins.ts'
 import { planQueues } from './queues.ts'
 import { planSubjects } from './subjects.ts'
 import { planTopics } from './topics.ts'
@@ -11,9 +11,9 @@ import { noteUndeclaredUsers, planUsers } from './users.ts'
 
 export interface Plan {
   readonly clusterId: string | null
-  /** What a run does. */
+  /** The changes that a run makes. */
   readonly changes: readonly Change[]
-  /** What differs and stays, with `onlyMissing`. */
+  /** The differences that `onlyMissing` leaves unchanged. */
   readonly differences: readonly Change[]
   readonly notes: readonly Note[]
   /** With any of them, a run changes nothing. */
@@ -28,8 +28,8 @@ export interface Plan {
   planAgain(): Promise<Plan>
 }
 
-/** The errors of a validation when a topic has changed since it was read, or a broker has not learnt of that yet. */
-const OVERTAKEN = ['TOPIC_ALREADY_EXISTS', 'UNKNOWN_TOPIC_OR_PARTITION', 'INVALID_PARTITIONS']
+/** Validation errors that indicate a concurrent change to a topic, or stale broker metadata. */
+const CONCURRENT_CHANGE_ERRORS = ['TOPIC_ALREADY_EXISTS', 'UNKNOWN_TOPIC_OR_PARTITION', 'INVALID_PARTITIONS']
 const ATTEMPTS_MAX = 6
 const BACKOFF = { initialMs: 100, maxMs: 1600 }
 
@@ -41,10 +41,10 @@ export async function planApply(
 ): Promise<Plan> {
   for (let attempt = 1; ; attempt++) {
     const plan = await planOnce(clients, declarations, options)
-    const isOvertaken = plan.problems.some(({ code = '' }) => OVERTAKEN.includes(code))
-    if (!isOvertaken || attempt === ATTEMPTS_MAX) return plan
+    const hasConcurrentChange = plan.problems.some(({ code = '' }) => CONCURRENT_CHANGE_ERRORS.includes(code))
+    if (!hasConcurrentChange || attempt === ATTEMPTS_MAX) return plan
 
-    await sleep(clients.world, backoffMs(BACKOFF, attempt - 1, clients.world))
+    await sleep(clients.world, exactBackoffMs(BACKOFF, attempt - 1))
   }
 }
 
@@ -53,14 +53,14 @@ async function planOnce(clients: ApplyClients, declarations: Declarations, optio
   const { clusterId } = await clients.admin.describeCluster()
   const draft = new Draft(clients, options)
 
-  const ofQueues = await planQueues(draft, queues, topics)
-  await planTopics(draft, [...topics, ...ofQueues.filter(({ name }) => !topics.some((own) => own.name === name))])
+  const queueOwned = await planQueues(draft, queues, topics)
+  await planTopics(draft, [...topics, ...queueOwned.filter(({ name }) => !topics.some((own) => own.name === name))])
   await planSubjects(draft, subjects)
   const logins = await planUsers(draft, users, [...topics.map(({ name }) => name), ...queues.flatMap(queueTopics)])
   await noteUndeclaredUsers(draft, users)
   await planConnectors(draft, connectors)
   for (const connector of draft.connectors) markDeletedUsers(draft, connector)
-  planRenewals(draft, logins)
+  planPasswordUpdates(draft, logins)
 
   const { changes, differences, notes, problems, faults, steps } = draft
   const touched = new Set([...changes, ...differences].map(({ kind, name }) => `${kind} ${name}`))

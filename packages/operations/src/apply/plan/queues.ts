@@ -28,7 +28,7 @@ export async function planQueues(
   for (const queue of queues.filter((each) => queueTopics(each).every((name) => states.has(name)))) {
     await planQueue(draft, draft.isComplete ? withDefaultRetention(queue, states, topics) : queue, states)
 
-    const [jobs, failed] = toTopics(queue).map((topic) => ({ ...topic, configs: {}, isOfQueue: true }))
+    const [jobs, failed] = toTopics(queue).map((topic) => ({ ...topic, configs: {}, isQueueTopic: true }))
     shaped.push(...[jobs, { ...failed, partitions: undefined }].filter(({ name }) => states.get(name) !== MISSING))
 
     // A worker creates this one when it needs it, and it has the only copy of some jobs. A hidden one is refused later.
@@ -80,7 +80,7 @@ async function planQueue(draft: Draft, queue: DeclaredQueue, states: States): Pr
     const settings = findDifferences(required, state.entries)
     return Object.keys(settings).length === 0 ? [] : { topic, state, settings }
   })
-  const ofGroup = Object.entries(findDifferences(READ_ALL_JOBS, described.entries))
+  const groupSettings = Object.entries(findDifferences(READ_ALL_JOBS, described.entries))
 
   // At startup, the broker has already created the queue's topics if they are also declared as topics.
   const isGroupMissing = draft.onlyMissing && ownSettings(described).size === 0
@@ -92,7 +92,7 @@ async function planQueue(draft: Draft, queue: DeclaredQueue, states: States): Pr
         ([name, value]) => `${name} of ${topic.name}: ${state.entries.get(name)?.value} -> ${value}`
       )
     ),
-    ...(missing.length === 2 ? [] : ofGroup).map(([name, value]) => `${name} of the group: ${value}`)
+    ...(missing.length === 2 ? [] : groupSettings).map(([name, value]) => `${name} of the group: ${value}`)
   ]
   const expiring = wrong.find(({ settings }) => Number(settings['retention.ms']) > 0)
   const losses = expiring
@@ -105,13 +105,14 @@ async function planQueue(draft: Draft, queue: DeclaredQueue, states: States): Pr
     return
 
   if (wrong.some(({ state }) => isBeingRestored(state))) {
-    return draft.refuse(queue, `the queue ${queue.name} is being restored: apply again when the restore has ended`)
+    return draft.refuse(queue, `the queue ${queue.name} is being restored: apply again when the restore has finished`)
   }
   await validateCreations(draft, missing)
   await validateSettings(draft, wrong)
 
-  const ofGroups = ofGroup.length === 0 ? [] : [{ ...group, ops: ofGroup.map(([name, value]) => ({ name, value })) }]
-  await admin.incrementalAlterConfigs(ofGroups, { validateOnly: true }).catch((refusal) => {
+  const groupAlterations =
+    groupSettings.length === 0 ? [] : [{ ...group, ops: groupSettings.map(([name, value]) => ({ name, value })) }]
+  await admin.incrementalAlterConfigs(groupAlterations, { validateOnly: true }).catch((refusal) => {
     draft.fail(queue, `cannot set the settings of the group ${group.name}`, operational(refusal))
   })
 

@@ -1,5 +1,4 @@
-// Plans the schemas. The registry says whether it has a schema and whether a new one is compatible, so formatting is no
-// difference.
+// Plans the schemas. The registry decides whether a schema exists and is compatible, so formatting is ignored.
 import { counted } from '@odradek/base'
 import { findSubjectGap } from '../../cluster/whole-lists.ts'
 import { differenceLines, schemaLines } from '../../schema-difference.ts'
@@ -8,7 +7,7 @@ import { type Draft, operational, type Registry } from './draft.ts'
 
 const SHOWN_LINES_MAX = 20
 
-/** A 404 with another code comes from a server that is no registry. */
+/** A 404 with another error code comes from a server that is not a registry. */
 function unlessAbsent<T>(found: Promise<T>): Promise<T | undefined> {
   return found.catch((error) => {
     if (Math.floor(error.errorCode / 100) === 404) return undefined
@@ -22,7 +21,7 @@ export async function planSubjects(draft: Draft, subjects: readonly DeclaredSubj
   if (registry === undefined) {
     return draft.refuse(
       subjects[0],
-      `the subject ${subjects[0].name} needs a schema registry: name one with --registry`
+      `the subject ${subjects[0].name} needs a schema registry: specify one with --registry`
     )
   }
 
@@ -79,7 +78,7 @@ async function planSubject(draft: Draft, subject: DeclaredSubject, planning: Pla
     draft.notes.push({ kind: 'subject', name, text })
   }
 
-  // A declared level becomes the subject's own, so that a change of the registry's level does not lift it.
+  // Store a declared level on the subject, so that changing the global level does not affect it.
   const presentLevel = level && (await registry.compatibilityLevel(name))
   const ownLevel = await registry.compatibilityLevel(name, { defaultToGlobal: false })
   const hasUndeclaredLevel = level === undefined && ownLevel !== undefined
@@ -156,7 +155,7 @@ async function checkSchema(
   if (newLevel === 'NONE') return
 
   if (newLevel !== undefined) {
-    const advice = 'apply the level with the present schema first'
+    const advice = 'apply the level with the current schema first'
     draft.refuse(subject, `the new schema of ${name} cannot be tested by a new level: ${advice}`, 'compatibilityLevel')
   } else if (result?.isCompatible === false) {
     // Foreign text: Confluent's API mixes the old schema and its options into the list of messages.

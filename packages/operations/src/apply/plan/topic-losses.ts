@@ -1,5 +1,5 @@
-// What the changes of a topic would lose. An empty topic loses nothing. A shorter retention counts also where it
-// removes no record yet, so that the need for consent does not depend on the minute of the run.
+// Finds the data that a topic change would lose. An empty topic loses nothing. A shorter retention counts even if no
+// record expires yet, so that the need for consent does not depend on timing.
 import type { ConfigEntry } from '@odradek/client'
 import {
   compareRetentions,
@@ -48,15 +48,17 @@ export async function findLosses(clients: TaskClients, change: RiskyChange): Pro
     const isTiered = entries.get(REMOTE_STORAGE)?.value === 'true'
     const { deleted } =
       total === undefined ? {} : await lossByRetention(clients, { topic, partitions, before, after, isTiered })
-    const others = deleted === undefined || deleted === total ? '' : `, and later more of its ${formatRecords(total)}`
-    losses.push(`the retention removes ${formatRecords(deleted)} now${others}`)
+    const others =
+      deleted === undefined || deleted === total ? '' : `, and more later (${formatRecords(total)} in total)`
+    losses.push(`shorter retention deletes ${formatRecords(deleted)} now${others}`)
   }
   if (compactsMore)
-    losses.push(`compaction keeps only the last of each key among ${formatRecords(total)}, and none without a key`)
+    losses.push(`compaction keeps only the latest record per key among ${formatRecords(total)}, and none without a key`)
   if (leavesTier) losses.push(`tiered storage loses ${formatRecords(await countRemoteOnly(clients, topic))}`)
   if (electsUnclean) losses.push('a replica that lacks records may become the leader')
   if (movesKeys) losses.push('more partitions move keys, so the records of a key are no longer in order')
-  if (removesReplicas) losses.push(`copies of ${formatRecords(total)} are deleted, so fewer brokers may fail`)
+  if (removesReplicas)
+    losses.push(`copies of ${formatRecords(total)} are deleted, so the topic tolerates fewer broker failures`)
 
   const content = contentByName(topic)
   return content === undefined ? losses : [...losses, `the topic probably holds ${content}`]

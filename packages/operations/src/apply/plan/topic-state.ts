@@ -51,7 +51,7 @@ export async function readTopicStates(
     } else if (description === undefined && error?.code === 'UNKNOWN_TOPIC_OR_PARTITION') {
       states.set(name, MISSING)
     } else if (error?.code === 'TOPIC_AUTHORIZATION_FAILED') {
-      draft.refuse(topic, `cannot read the topic ${name}: this user needs the right ${right} on it`)
+      draft.refuse(topic, `cannot read the topic ${name}: this user needs the permission ${right} on it`)
     } else {
       draft.fail(topic, `cannot read the topic ${name}`, error)
     }

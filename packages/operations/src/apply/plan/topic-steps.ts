@@ -1,5 +1,5 @@
-// The writes to topics. The cluster validates each of them while the plan is made. A write that another run has
-// overtaken is no failure here: the check after the run compares the result.
+// Topic writes, each validated by the cluster during planning. A write that a concurrent run made first is not a
+// failure, because the final comparison checks the result.
 import { errorText, type OdradekError, ZERO_UUID } from '@odradek/base'
 import type { Admin } from '@odradek/client'
 import { findDifferences } from '@odradek/client/admin'
@@ -29,11 +29,11 @@ export interface TopicChange {
 /** For a topic that leaves the number to the broker. */
 const PARTITIONS_GUESS = 20
 
-/** Kafka's error names no operation. */
+/** Kafka's authorization error does not include the missing permission. */
 function refuse(draft: Draft, topic: DeclaredTopic, refusal: { what: string; right: string; error: OdradekError }) {
   const { what, right, error } = refusal
   if (error.code === 'TOPIC_AUTHORIZATION_FAILED') {
-    return draft.refuse(topic, `cannot ${what}: this user needs the right ${right} on it`)
+    return draft.refuse(topic, `cannot ${what}: this user needs the permission ${right} on it`)
   }
 
   // Foreign text: Apache Kafka returns INVALID_CONFIG for both an unknown name and an invalid value.
@@ -101,11 +101,11 @@ export function removesReplicas({ topic, replicas }: TopicChange): boolean {
   return replicas?.counts.some((count) => count > Number(topic.replicas)) === true
 }
 
-/** The minimum ISR changes with the replicas: it falls before they go, and rises after they have come. */
+/** The minimum ISR is lowered before replicas are removed, and raised after they are added. */
 export async function planMoves(draft: Draft, changes: readonly TopicChange[]): Promise<void> {
   const { clients } = draft
 
-  // Replicas go first, which takes no time: a topic that needed no consent may not stay empty while others are copied.
+  // Removals are instant and run first: an empty topic may receive records while other topics are copied.
   const moving = changes
     .filter(({ replicas }) => replicas !== undefined)
     .sort((a, b) => Number(removesReplicas(b)) - Number(removesReplicas(a)))
@@ -122,7 +122,7 @@ export async function planMoves(draft: Draft, changes: readonly TopicChange[]): 
     const atReplicas = { ...topic, place: fieldPlace(topic, 'replicas'), lines: {} }
 
     if (authorizedOperations?.includes('ALTER') === false) {
-      draft.refuse(atReplicas, `cannot ${what}: this user needs the right Alter on the cluster`)
+      draft.refuse(atReplicas, `cannot ${what}: this user needs the permission Alter on the cluster`)
       continue
     }
     await planReplicationFactor(clients, change).catch((error) => {
@@ -208,8 +208,8 @@ export async function planSettings(draft: Draft, all: readonly TopicChange[]): P
 }
 
 /**
- * The topics whose retention somebody else has changed since the plan, for which the counted losses do not hold. A
- * restore marks its topic in that way too.
+ * Finds topics whose retention changed after planning, which invalidates the counted losses. A restore's sentinel is
+ * such a change too.
  */
 async function findStale(admin: Admin, changes: readonly TopicChange[]): Promise<Map<string, Error>> {
   const resources = changes.map(({ topic }) => toResource(topic))

@@ -40,7 +40,7 @@ import { describeUnknown, formatSetting } from './wording.ts'
 
 type ReplicaView = Awaited<ReturnType<typeof readReplicas>>
 
-const IS_MOVING = 'is being moved: apply again when its moves have ended'
+const IS_MOVING = 'is being moved: apply again when its reassignments have finished'
 
 export async function planTopics(draft: Draft, topics: readonly DeclaredTopic[]): Promise<void> {
   const states = await readTopicStates(draft, topics)
@@ -100,7 +100,7 @@ async function addCreations(draft: Draft, missing: readonly DeclaredTopic[]): Pr
   const siblings = names.flatMap((name) => findQueueSibling(name) ?? [])
   const { existing, forbidden } = await lookUpTopics(draft.clients.admin, siblings)
 
-  return completeNewTopics(missing, [...names, ...existing]).flatMap(({ topic, problems, doubts }) => {
+  return completeNewTopics(missing, [...names, ...existing]).flatMap(({ topic, problems, warnings }) => {
     if (holdsBrokerState(topic.name)) {
       const cause = 'does not exist yet, and only the brokers create it, by their own settings'
       if (isBare(topic)) draft.notes.push({ kind: 'topic', name: topic.name, text: `it ${cause}` })
@@ -116,7 +116,7 @@ async function addCreations(draft: Draft, missing: readonly DeclaredTopic[]): Pr
     draft.problems.push(...problems)
 
     const hidden = forbidden.find((name) => name === findQueueSibling(topic.name))
-    if (hidden !== undefined) doubts.push(`the topic may belong to a queue: this user may not describe ${hidden}`)
+    if (hidden !== undefined) warnings.push(`the topic may belong to a queue: this user may not describe ${hidden}`)
 
     const counts = { replicas: Number(topic.replicas), minIsr: Number(topic.configs[MIN_ISR]) }
     if (counts.minIsr > counts.replicas) {
@@ -126,7 +126,10 @@ async function addCreations(draft: Draft, missing: readonly DeclaredTopic[]): Pr
     const settings = Object.entries(topic.configs).flatMap(([name, value]) =>
       value === null ? [] : `${name}: ${formatSetting(name, value)}`
     )
-    draft.add({ action: 'create', kind: 'topic', details: [describeShape(topic), ...settings], losses: doubts }, topic)
+    draft.add(
+      { action: 'create', kind: 'topic', details: [describeShape(topic), ...settings], losses: warnings },
+      topic
+    )
     return topic
   })
 }
@@ -145,7 +148,7 @@ function compare(
 
   const unnamed = [...state.own.values()].filter(({ name }) => !Object.hasOwn(topic.configs, name))
   const listed = unnamed.map(({ name, value }) => `${name}=${value ?? '(hidden)'}`)
-  if (listed.length > 0 && !topic.isOfQueue) {
+  if (listed.length > 0 && !topic.isQueueTopic) {
     const isManaged = draft.isComplete && !topic.isReference
     const hint = draft.onlyMissing || topic.isReference ? '' : ' (see --complete)'
     note(
@@ -154,7 +157,7 @@ function compare(
   }
 
   refuseUnknownResets(draft, topic, [...state.entries.keys()])
-  for (const { cause } of findKeptFaults({ topic, state })) note(`it ${cause}`)
+  for (const { cause } of findUnrepairedNeeds({ topic, state })) note(`it ${cause}`)
 
   // A replica counts when it has been copied, so that a run continues one that was killed.
   const replicas = view?.find(state)
@@ -178,8 +181,8 @@ function compare(
   }
 }
 
-/** What the owner of a topic needs, and neither the topic has nor the run gives it. */
-function findKeptFaults({ topic, state }: Pick<TopicChange, 'topic' | 'state'>): Obstacle[] {
+/** The owner's requirements that the topic will still not meet after the run. */
+function findUnrepairedNeeds({ topic, state }: Pick<TopicChange, 'topic' | 'state'>): Obstacle[] {
   const needs = findNeeds(topic.name, {})
   if (needs === undefined || needs.isGuess) return []
 
@@ -231,21 +234,21 @@ async function addChange(draft: Draft, change: TopicChange): Promise<boolean> {
   const details = describeChange(change)
   if (draft.onlyMissing) return draft.add({ action: 'change', kind: 'topic', details }, topic)
 
-  const ofOwner = await checkOwner(draft, change)
-  const obstacles = [...findObstacles(change), ...ofOwner.obstacles, ...checkMinIsr(draft, change)]
+  const ownerCheck = await checkOwner(draft, change)
+  const obstacles = [...findObstacles(change), ...ownerCheck.obstacles, ...checkMinIsr(draft, change)]
   for (const { field, cause } of obstacles) draft.refuse(topic, `the topic ${topic.name} ${cause}`, field)
   if (obstacles.length > 0) return false
 
   const losses = await findLosses(draft.clients, toRisks(change))
-  return draft.add({ action: 'change', kind: 'topic', details, losses: [...losses, ...ofOwner.doubts] }, topic)
+  return draft.add({ action: 'change', kind: 'topic', details, losses: [...losses, ...ownerCheck.warnings] }, topic)
 }
 
 function toRisks(change: TopicChange): RiskyChange {
   const { topic, state, partitions } = change
-  const movesKeys = partitions !== undefined && !topic.isOfQueue
+  const movesKeys = partitions !== undefined && !topic.isQueueTopic
 
   // The settings that a queue needs keep its jobs.
-  const settings = topic.isOfQueue ? {} : change.settings
+  const settings = topic.isQueueTopic ? {} : change.settings
   return { state, settings, movesKeys, removesReplicas: removesReplicas(change) }
 }
 
@@ -261,11 +264,17 @@ function planRecounts(draft: Draft, changes: readonly TopicChange[]): void {
       for (const change of unmarked) {
         const { topic, state } = change
         const risk = risksOfStages[stage]
-        const ofStage = { state, settings: {}, movesKeys: false, removesReplicas: false, [risk]: toRisks(change)[risk] }
+        const stageRisks = {
+          state,
+          settings: {},
+          movesKeys: false,
+          removesReplicas: false,
+          [risk]: toRisks(change)[risk]
+        }
 
-        const [loss] = await findLosses(draft.clients, ofStage)
+        const [loss] = await findLosses(draft.clients, stageRisks)
         if (loss === undefined) continue
-        const conflict = new Refusal('CONFLICT', `it was empty when the plan was made, and by now ${loss}`)
+        const conflict = new Refusal('CONFLICT', `it was empty when the plan was made, but now ${loss}`)
         report.add(topic, `change the ${stage} of the topic ${topic.name}`, conflict)
       }
     })
@@ -284,8 +293,8 @@ function describeChange({ topic, state, settings, partitions, replicas }: TopicC
   for (const [name, value] of Object.entries(settings)) {
     const before = formatSetting(name, valueAfter(name, state.entries, {}))
     const inherited = findInherited(state.entries.get(name))
-    const ofReset = inherited === undefined ? 'default' : `default ${formatSetting(name, inherited)}`
-    const after = value === null ? ofReset : formatSetting(name, value)
+    const resetValue = inherited === undefined ? 'default' : `default ${formatSetting(name, inherited)}`
+    const after = value === null ? resetValue : formatSetting(name, value)
     details.push(`${name}: ${state.own.has(name) ? '' : 'default '}${before} -> ${after}`)
   }
   return details
@@ -293,7 +302,7 @@ function describeChange({ topic, state, settings, partitions, replicas }: TopicC
 
 function findObstacles(change: TopicChange): Obstacle[] {
   const { topic, state, settings, partitions, replicas } = change
-  if (isBeingRestored(state)) return [{ cause: 'is being restored: apply again when the restore has ended' }]
+  if (isBeingRestored(state)) return [{ cause: 'is being restored: apply again when the restore has finished' }]
 
   const obstacles: Obstacle[] = []
   const add = (field: string, cause: string) => obstacles.push({ field, cause })
@@ -315,8 +324,8 @@ function findObstacles(change: TopicChange): Obstacle[] {
     add('replicas', `has ${MIN_ISR}=${minIsr}, which is more than its replicas: declare a lower one too`)
   }
 
-  const ofTier = findWhyTierStays(state.entries, settings)
-  if (ofTier !== undefined) add(REMOTE_STORAGE, ofTier)
+  const tieringObstacle = findWhyTierStays(state.entries, settings)
+  if (tieringObstacle !== undefined) add(REMOTE_STORAGE, tieringObstacle)
 
   const content = guardedContent(topic.name)
   const needed = findNeeds(topic.name, {})?.configs ?? {}
@@ -346,25 +355,25 @@ function checkMinIsr(draft: Draft, change: TopicChange): Obstacle[] {
   return []
 }
 
-/** An export has the topics of queues and of Connect, and somebody may give them the shape of the others. */
+/** An export includes the topics of queues and Connect, and a bulk edit may break them. */
 async function checkOwner(
   { clients }: Draft,
   change: TopicChange
-): Promise<{ obstacles: Obstacle[]; doubts: string[] }> {
+): Promise<{ obstacles: Obstacle[]; warnings: string[] }> {
   const { topic, state, settings, partitions } = change
   const changed = RETENTION.filter((name) => changesValue(name, change))
-  if (changed.length === 0 && partitions === undefined) return { obstacles: [], doubts: [] }
+  if (changed.length === 0 && partitions === undefined) return { obstacles: [], warnings: [] }
 
   // A topic whose queue cannot be looked up is treated as a queue's.
   const found = await findOwningQueue(clients.admin, topic.name).catch(operational)
   const queue = found instanceof Error ? topic.name.replace(/\.jobs(\.failed)?$/, '') : found
   const needs = findNeeds(topic.name, { queue })
-  if (needs === undefined) return { obstacles: [], doubts: [] }
+  if (needs === undefined) return { obstacles: [], warnings: [] }
 
   const configs = Object.fromEntries(changed.map((name) => [name, valueAfter(name, state.entries, settings)]))
   const unmet = findUnmetNeeds({ ...needs, isGuess: needs.isGuess || found instanceof Error }, { partitions, configs })
-  if (needs.isGuess) return { obstacles: [], doubts: unmet.map(({ cause }) => `the topic ${cause}`) }
-  return { obstacles: unmet, doubts: [] }
+  if (needs.isGuess) return { obstacles: [], warnings: unmet.map(({ cause }) => `the topic ${cause}`) }
+  return { obstacles: unmet, warnings: [] }
 }
 
 function changesValue(name: string, { state: { entries }, settings }: TopicChange): boolean {
@@ -390,5 +399,7 @@ async function findDeletionObstacle({ clients }: Draft, state: TopicState): Prom
   const content = guardedContent(state.name)
   if (content !== undefined && !isRepair) return `it holds ${content}`
   if (isBeingRestored(state)) return 'it is being restored'
-  return state.authorizedOperations?.includes('DELETE') === false ? 'this user needs the right Delete on it' : undefined
+  return state.authorizedOperations?.includes('DELETE') === false
+    ? 'this user needs the permission Delete on it'
+    : undefined
 }

@@ -10,7 +10,7 @@ import {
   type AclChange,
   addGrants,
   addRevocations,
-  findWhyIdle,
+  explainIneffectiveAcl,
   formatAcl,
   isExpressible,
   validateSubnets
@@ -44,7 +44,9 @@ export async function planUsers(
   const access = users.length === 0 ? undefined : await readAccess(draft, users)
   if (access === undefined) return []
 
-  const compared = [...users, ...findTwins(draft, users, access)].map((user) => compare(draft, user, access))
+  const compared = [...users, ...findAlternatePrincipals(draft, users, access)].map((user) =>
+    compare(draft, user, access)
+  )
   const planned = compared.map((change) => ({ change, outline: outline(change) }))
   const made = planned.filter(({ outline }) => outline?.action === 'create' || (outline && !draft.onlyMissing))
   const changes = made.map(({ change }) => change)
@@ -102,7 +104,7 @@ const hasOnlySha256 = ({ credentials }: UserState): boolean =>
   credentials.length === 1 && credentials[0].mechanism === 'SCRAM-SHA-256'
 const gainsSha512 = (change: UserChange): boolean => hasPassword(change) && hasOnlySha256(change.state)
 
-/** Undefined when the cluster does not tell. `acls` is undefined on a cluster without an authorizer. */
+/** Undefined if the users cannot be read. `acls` is undefined on a cluster without an authorizer. */
 async function readAccess(draft: Draft, [first]: readonly DeclaredUser[]) {
   const { admin } = draft.clients
   const fail = (error: OdradekError): undefined => {
@@ -110,7 +112,7 @@ async function readAccess(draft: Draft, [first]: readonly DeclaredUser[]) {
     else draft.refuse(first, 'cannot read the users: this user needs Describe and DescribeConfigs on the cluster')
   }
 
-  // The ACLs come first, because their request is refused at once where a right is lacking.
+  // Read the ACLs first, because that request fails immediately without permission.
   const acls = await admin.describeAcls().catch(operational)
   if (acls instanceof Error && acls.code !== 'SECURITY_DISABLED') return fail(acls)
 
@@ -150,7 +152,7 @@ const isPresent = ({ acls, quotas, credentials }: UserState): boolean =>
  * One resource stands for `ann` or for `CN=ann`, by its authentication. So a change of that must not leave the other
  * one behind. Returns those that a deletion without an authentication includes.
  */
-function findTwins(draft: Draft, users: readonly DeclaredUser[], access: Access): DeclaredUser[] {
+function findAlternatePrincipals(draft: Draft, users: readonly DeclaredUser[], access: Access): DeclaredUser[] {
   const declared = new Set(users.map(({ name }) => name))
 
   return users.flatMap((user) => {
@@ -172,18 +174,18 @@ function compare(draft: Draft, user: DeclaredUser, access: Access): UserChange {
 
   const lacksAuthorizer = access.acls === undefined && user.acls.length > 0 && !isDeleted
   if (lacksAuthorizer) {
-    const cause = 'the cluster has no authorizer, so everybody may do everything'
+    const cause = 'the cluster has no authorizer, so every request is allowed'
     if (draft.onlyMissing) note(`gets no ACLs: ${cause}`)
     else draft.refuse(user, `the user ${name} cannot have ACLs: ${cause}. Set authorizer.class.name`, 'authorization')
   }
 
   const kept = isDeleted ? [] : state.acls.filter((acl) => !isExpressible(acl))
-  for (const acl of kept) note(`keeps "${formatAcl(acl)}", which a file cannot name`)
+  for (const acl of kept) note(`keeps "${formatAcl(acl)}", which a file cannot express`)
   if (access.withClientQuotas.has(name)) {
-    note('keeps quotas for client ids, which a file cannot name, and which take precedence over its own')
+    note('keeps quotas for client ids, which a file cannot express, and which take precedence over its own')
   }
   for (const acl of isDeleted ? [] : user.acls) {
-    const cause = findWhyIdle(acl)
+    const cause = explainIneffectiveAcl(acl)
     if (cause !== undefined) note(`"${formatAcl(acl)}" has no effect: ${cause}`)
   }
   if (!isDeleted && name === '*' && Object.keys(user.quotas).length > 0) {
@@ -210,7 +212,7 @@ function compare(draft: Draft, user: DeclaredUser, access: Access): UserChange {
   }
 }
 
-/** Other tools take the whole principal. With its start twice, the ACLs would apply to nobody. */
+/** Other tools expect the full principal. With a doubled prefix, the ACLs would match nobody. */
 function checkName(draft: Draft, user: DeclaredUser): void {
   const { name } = user
   const [start] = /^(User:|CN=(?=CN=))/.exec(name) ?? []
@@ -257,7 +259,7 @@ function outline(change: UserChange) {
   if (details.length === 0) return undefined
   if (user.isDeleted) return { action: 'delete', details } as const
 
-  // A user with any part exists. What it lacks may have been taken from it, and a start must not give that back.
+  // A user with any ACL, quota or password exists. Startup must not restore what may have been revoked.
   return { action: isPresent(state) ? 'change' : 'create', details } as const
 }
 
@@ -279,9 +281,9 @@ function alterQuotas({ clients }: Draft, changes: readonly UserChange[], options
 const changesQuotas = ({ quotas }: UserChange): boolean => Object.keys(quotas).length > 0
 
 async function validate(draft: Draft, { changes, renewed }: Writes): Promise<void> {
-  const ofQuotas = changes.filter(changesQuotas)
-  const { errors } = await alterQuotas(draft, ofQuotas, { validateOnly: true })
-  for (const { user } of ofQuotas) {
+  const quotaChanges = changes.filter(changesQuotas)
+  const { errors } = await alterQuotas(draft, quotaChanges, { validateOnly: true })
+  for (const { user } of quotaChanges) {
     const error = errors.get(quotaEntityKey({ user: user.name }))
     if (error !== undefined) draft.fail(user, `cannot set the quotas of ${user.name}`, error)
   }
@@ -296,16 +298,16 @@ async function validate(draft: Draft, { changes, renewed }: Writes): Promise<voi
 
   const { authorizedOperations } = await draft.clients.admin.describeCluster({ includeAuthorizedOperations: true })
   if (authorizedOperations?.includes('ALTER') === false) {
-    draft.refuse(first, `cannot change the user ${first.name}: this user needs the right Alter on the cluster`)
+    draft.refuse(first, `cannot change the user ${first.name}: this user needs the permission Alter on the cluster`)
   }
 }
 
 function addSteps(draft: Draft, changes: readonly UserChange[]): void {
   addGrants(draft, changes)
   draft.step('grants', async (report) => {
-    const ofQuotas = changes.filter(changesQuotas)
-    const { errors } = await alterQuotas(draft, ofQuotas, { validateOnly: false })
-    for (const { user } of ofQuotas) {
+    const quotaChanges = changes.filter(changesQuotas)
+    const { errors } = await alterQuotas(draft, quotaChanges, { validateOnly: false })
+    for (const { user } of quotaChanges) {
       report.add(user, `set the quotas of ${user.name}`, errors.get(quotaEntityKey({ user: user.name })))
     }
   })

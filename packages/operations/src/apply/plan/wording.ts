@@ -22,12 +22,12 @@ export function formatRecords(count: number | undefined): string {
   return counted(count, 'record').replace(/\d(?=(\d{3})+ )/g, '$&,')
 }
 
-/** Follows a name that no topic setting has. People often write that of a broker, or another unit. */
+/** Describes an unknown topic setting, which is often a broker setting or has the wrong unit. */
 export function describeUnknown(name: string): string {
   const inMs = name.replace(/\.(seconds|minutes|hours|days)$/, '.ms')
   const definitions = [...topicConfigDefinitions.values()]
 
   const ofBroker = definitions.find(({ synonyms }) => synonyms.includes(inMs))?.name
   const meant = ofBroker ?? closest(inMs.replace(/[_-]/g, '.'), [...topicConfigDefinitions.keys()])
-  return `which is no setting of a topic${meant === undefined ? '' : `: did you mean ${meant}?`}`
+  return `which is not a topic setting${meant === undefined ? '' : `: did you mean ${meant}?`}`
 }

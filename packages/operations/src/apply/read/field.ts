@@ -81,11 +81,11 @@ export class Field {
 
   /** For a map or list whose emptiness removes something. */
   filled(empty: '[]' | '{}'): this {
-    if (this.#isBlank) this.refuse(`has no value: write ${empty} if it is to be empty`)
+    if (this.#isBlank) this.refuse(`has no value: write ${empty} to make it empty`)
     return this
   }
 
-  /** A template leaves this behind for a value that it lacks, so it is not taken for null. */
+  /** A template renders a missing value as blank, so a blank is not treated as null. */
   get #isBlank(): boolean {
     return this.#node === null || (isScalar(this.#node) && this.#node.value === null && !this.#node.source)
   }
@@ -107,10 +107,10 @@ export class Field {
     if (text === undefined) return undefined
 
     const count = Number(exactInteger(text))
-    return count >= 1 && count <= COUNT_MAX ? count : this.refuse(`must be a whole number from 1 on, not ${text}`)
+    return count >= 1 && count <= COUNT_MAX ? count : this.refuse(`must be a positive integer, not ${text}`)
   }
 
-  /** Upper and lower case are the same. */
+  /** Case-insensitive. */
   choice<T extends string>(choices: readonly T[]): T | undefined {
     const text = this.text()
     if (text === undefined) return undefined
@@ -169,7 +169,7 @@ export class Field {
       const keyField = this.#child(key, key, parent.#position.path)
       const scalar = keyField.#node
       if (!isScalar(scalar)) {
-        keyField.refuse('has a name that is no text')
+        keyField.refuse('has a key that is not a string')
         continue
       }
 
@@ -200,7 +200,7 @@ export class Field {
 
       const meant = Object.hasOwn(hints, name) ? hints[name] : closest(name, names)
       const advice = meant === undefined ? `the fields here are ${names.join(', ')}` : `did you mean ${meant}?`
-      field.refuse(/^\s/.test(name) ? 'is indented with other blanks than spaces' : `is unknown: ${advice}`)
+      field.refuse(/^\s/.test(name) ? 'is indented with whitespace other than spaces' : `is unknown: ${advice}`)
     }
 
     const fields = names.map((name) => [

@@ -10,7 +10,7 @@ import { readModule } from './module.ts'
 import { readResources, type Text } from './resources.ts'
 import type { SeenFiles } from './seen-files.ts'
 
-export interface Surroundings {
+export interface ReadContext {
   /** The folder of relative paths. */
   readonly cwd: string
   /** For passwords, and for a module. */
@@ -29,22 +29,18 @@ const FILE_BYTES_MAX = 64 * 2 ** 20
 /** A link may lead back to its own folder. */
 const FOLDER_DEPTH_MAX = 16
 
-/** The same for texts of YAML or JSON. */
-export function parseDeclarations(texts: readonly Text[], surroundings: Partial<Surroundings> = {}): Declarations {
+/** Reads declarations from YAML or JSON strings. */
+export function parseDeclarations(texts: readonly Text[], context: Partial<ReadContext> = {}): Declarations {
   const problems: Problem[] = []
-  const declarations = readResources(
-    texts,
-    { ...surroundings, sources: createNodeProviderSources(surroundings) },
-    problems
-  )
+  const declarations = readResources(texts, { ...context, sources: createNodeProviderSources(context) }, problems)
   requireNoProblems(problems)
   return mergeDeclarations([declarations])
 }
 
-/** Refuses wrong files, and files that declare nothing at all. */
-export async function readDeclarations(paths: readonly string[], surroundings: Surroundings): Promise<Declarations> {
-  const { cwd, env, seen } = surroundings
-  const files = new Files(surroundings)
+/** Rejects invalid files, and input without any declaration. */
+export async function readDeclarations(paths: readonly string[], context: ReadContext): Promise<Declarations> {
+  const { cwd, env, seen } = context
+  const files = new Files(context)
   for (const path of paths) await files.add(path, 0)
 
   const { texts, problems } = files
@@ -52,9 +48,9 @@ export async function readDeclarations(paths: readonly string[], surroundings: S
   const skipped = files.skipped.filter(({ place }) => !loaded.has(resolve(cwd, place.file)))
   for (const { file, text } of texts) seen?.add(resolve(cwd, file), text)
 
-  const ofYaml = texts.filter(({ file }) => !MODULE.test(file))
+  const yamlTexts = texts.filter(({ file }) => !MODULE.test(file))
   const parts = [
-    readResources(ofYaml, { ...surroundings, sources: openSources(surroundings) }, problems),
+    readResources(yamlTexts, { ...context, sources: openSources(context) }, problems),
     { ...NOTHING, skipped }
   ]
   for (const { file, text } of texts.filter((each) => MODULE.test(each.file))) {
@@ -70,13 +66,13 @@ export async function readDeclarations(paths: readonly string[], surroundings: S
   throw new Refusal('USAGE', `There is no topic, queue, user, subject or connector in ${paths.join(', ')}${only}`)
 }
 
-function openSources(surroundings: Surroundings): ProviderSources {
-  const sources = createNodeProviderSources(surroundings)
+function openSources(context: ReadContext): ProviderSources {
+  const sources = createNodeProviderSources(context)
   return {
     ...sources,
     readText(path) {
       const text = sources.readText(path)
-      surroundings.seen?.add(resolve(surroundings.cwd, path), text)
+      context.seen?.add(resolve(context.cwd, path), text)
       return text
     }
   }
@@ -86,10 +82,10 @@ class Files {
   readonly texts: Text[] = []
   readonly problems: Problem[] = []
   readonly skipped: Problem[] = []
-  readonly #surroundings: Surroundings
+  readonly #context: ReadContext
 
-  constructor(surroundings: Surroundings) {
-    this.#surroundings = surroundings
+  constructor(context: ReadContext) {
+    this.#context = context
   }
 
   async add(file: string, depth: number): Promise<void> {
@@ -102,17 +98,17 @@ class Files {
   }
 
   async #add(file: string, depth: number): Promise<void> {
-    const { cwd, input } = this.#surroundings
+    const { cwd, input } = this.#context
     if (file === '-' && input !== undefined) return this.#addBytes('standard input', await readAll(input), false)
 
     const path = resolve(cwd, file)
     const { isDirectory, size } = await nodeDisk.stat(path)
     if (isDirectory) return await this.#addFolder(file, depth)
 
-    // A module runs when it is loaded, so it must be named.
+    // Loading a module executes it, so the user must pass its path explicitly.
     const isInFolder = depth > 0
     if (isInFolder && !RESOURCES.test(file) && !isKustomizationFile(file)) {
-      const text = MODULE.test(file) ? 'a module is loaded only if it is named' : 'it is not .yaml, .yml or .json'
+      const text = MODULE.test(file) ? 'a module is loaded only if you pass its path' : 'it is not .yaml, .yml or .json'
       return void this.skipped.push({ place: { file }, text })
     }
 
@@ -124,7 +120,7 @@ class Files {
     if (depth === FOLDER_DEPTH_MAX) throw new Error(`folders are read to a depth of ${FOLDER_DEPTH_MAX}`)
 
     // Kubernetes mounts each file of a ConfigMap a second time, under `..data`.
-    const names = await nodeDisk.readdir(resolve(this.#surroundings.cwd, folder))
+    const names = await nodeDisk.readdir(resolve(this.#context.cwd, folder))
     for (const name of names.filter((each) => !each.startsWith('.') && each !== 'node_modules')) {
       await this.add(join(folder, name), depth + 1)
     }

@@ -12,14 +12,14 @@ const TIMEOUT_MS = 60_000
 const LIMITS = { itemsMax: 100_000, objectsMax: 1_000_000 }
 
 export interface Module {
-  /** As the user has named it. */
+  /** The path as the user typed it. */
   readonly file: string
   readonly path: string
   readonly text: string
   readonly env: Readonly<Record<string, string | undefined>>
 }
 
-/** Adds what is wrong to `problems`. */
+/** Adds errors to `problems`. */
 export async function readModule({ file, path, text, env }: Module, problems: Problem[]): Promise<Declarations> {
   const url = pathToFileURL(path).href
   const data = { url, queueKey: QUEUE_OPTIONS, collectorKey: SCHEMA_COLLECTOR, ...LIMITS }
@@ -68,5 +68,5 @@ function describeFailure(error: unknown): string {
 
   if (code === 'ENETDOWN') return `${text}. Declare topics in a module that only defines them`
   const needsCompiler = /^ERR_(UNSUPPORTED_(TYPESCRIPT_SYNTAX|NODE_MODULES)|UNKNOWN_FILE_EXTENSION)/.test(code ?? '')
-  return needsCompiler ? `${text}. Give the compiled JavaScript instead` : text
+  return needsCompiler ? `${text}. Pass the compiled JavaScript instead` : text
 }

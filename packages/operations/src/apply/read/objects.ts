@@ -90,7 +90,7 @@ function isPlainObject(value: unknown): value is object {
 function toCount(field: string, value: number | undefined, refuse: Refuse): number | undefined {
   if (value === undefined || value === -1) return undefined
   if (Number.isInteger(value) && value >= 1 && value < 2 ** 31) return value
-  return refuse(`${field} must be a whole number from 1 on, not ${typeof value === 'string' ? `'${value}'` : value}`)
+  return refuse(`${field} must be a positive integer, not ${typeof value === 'string' ? `'${value}'` : value}`)
 }
 
 function toSetting(name: string, value: unknown, refuse: Refuse): string | null {
@@ -102,7 +102,7 @@ function toSetting(name: string, value: unknown, refuse: Refuse): string | null 
   // JavaScript has rounded such a number, and only the largest long is known for sure.
   const isLongMax = value === 2 ** 63
   if (Number.isInteger(value) && !Number.isSafeInteger(value) && !isLongMax) {
-    return refuse(`${name} has more digits than a number keeps: write it as a string`) ?? null
+    return refuse(`${name} has more digits than a number can hold: write it as a string`) ?? null
   }
 
   const parsed = parseTopicSetting(name, isLongMax ? String(2n ** 63n - 1n) : String(value))

@@ -175,7 +175,7 @@ function listItems(document: Field, depth: number): Field[] {
 
 /** Undefined for a document that is skipped or wrong. */
 function readResource(document: Field, { problems, skipped }: Findings): Resource | undefined {
-  if (!document.isMap) return document.refuse('is no resource, which has apiVersion, kind, metadata and spec')
+  if (!document.isMap) return document.refuse('is not a resource, which has apiVersion, kind, metadata and spec')
 
   if (isEncryptedSecret(document)) return void skipped.push({ place: document.place, text: 'encrypted with SOPS' })
 

@@ -1,5 +1,5 @@
-// Remembers the files that a run has read. It may wait for a person or for moves, and must not undo what a newer run
-// has applied meanwhile.
+// Tracks the files that a run has read. After waiting for confirmation or reassignments, the run must not undo the
+// changes of a newer run.
 import { fileText } from '@odradek/base'
 import { createNodeProviderSources, nodeDisk } from '@odradek/world/node'
 

@@ -98,8 +98,9 @@ export function readConnector({ declared, spec }: Resource): DeclaredConnector {
   }
   if (!configs.get('connector.class') && !declared.isDeleted) fields.class.required()
 
-  const ofPause = fields.pause.isTrue() ? 'paused' : 'running'
-  const state = fields.state.choice(['running', 'paused', 'stopped']) ?? (fields.pause.isAbsent ? undefined : ofPause)
+  const pauseState = fields.pause.isTrue() ? 'paused' : 'running'
+  const state =
+    fields.state.choice(['running', 'paused', 'stopped']) ?? (fields.pause.isAbsent ? undefined : pauseState)
   return { ...declared, configs: Object.fromEntries(configs), state, lines: listLines(settings) }
 }
 
@@ -112,7 +113,7 @@ export function readSubject({ declared, spec, annotations }: Resource, sources: 
 
   if (!fields.mode.isAbsent) fields.mode.refuse('is not supported: a run neither compares nor sets modes')
   if (fields.compatibilityLevel.isNull) {
-    fields.compatibilityLevel.refuse('cannot be reset with null: name a level, or leave it out to keep the present one')
+    fields.compatibilityLevel.refuse('cannot be reset with null: name a level, or leave it out to keep the current one')
   }
   for (const name of ['schema-id', 'schema-version']) {
     const field = annotations.get(`schemaregistry.jikkou.io/${name}`)

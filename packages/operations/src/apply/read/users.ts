@@ -93,7 +93,7 @@ function readRule(rule: Field, { principal, clusterNames }: RuleContext): Requir
     resource.type.text()?.toLowerCase() === 'cluster' &&
     !clusterNames.includes(resource.name.text() ?? CLUSTER_NAME)
   ) {
-    resource.name.refuse('does not limit a right on the cluster: leave it out, or choose another type')
+    resource.name.refuse('does not limit a permission on the cluster: leave it out, or choose another type')
   }
   const isPrefix = resource.patternType.choice(['literal', 'prefix']) === 'prefix' && !isCluster
 

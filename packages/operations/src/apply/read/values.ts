@@ -42,7 +42,7 @@ export function parseTopicSetting(name: string, given: string): { value: string 
   const isInteger = ['SHORT', 'INT', 'LONG'].includes(definition.type)
   const value = isInteger ? (exactInteger(text) ?? text) : text
   if (name === 'retention.ms' && isRestoreMark(Number(value))) {
-    return { cause: `cannot be ${value}, which marks a topic that is being restored: -1 keeps records for ever` }
+    return { cause: `cannot be ${value}, which marks a topic that is being restored: -1 keeps records forever` }
   }
 
   try {
