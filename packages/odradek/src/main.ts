@@ -50,6 +50,10 @@ const parts: Readonly<Record<string, Part>> = {
     about: 'write a topic to an Iceberg table in a directory or in S3',
     run: async (args, io) => (await import('./commands/table.ts')).table(args, io)
   },
+  resnapshot: {
+    about: 'take a new snapshot of a table that a PostgreSQL source captures',
+    run: async (args, io) => (await import('./commands/resnapshot.ts')).resnapshot(args, io)
+  },
   backup: {
     about: 'back up a running cluster to a directory or to S3',
     run: async (args, io) => (await import('./commands/backup.ts')).backup(args, io)

@@ -59,7 +59,7 @@ class Pipeline implements AsyncDisposable {
     for (let quiet = 0; quiet < 4; quiet = this.reader.offset?.requests === undefined ? quiet + 1 : 0) await this.ping()
   }
 
-  async assertEqual(message?: string): Promise<void> {
+  async assertEqual(message = 'the sink differs from the table'): Promise<void> {
     await this.settle()
     const columns = this.#shape?.columns ?? []
     const rows = [...this.#rows.values()].map((row) =>

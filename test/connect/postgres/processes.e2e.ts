@@ -30,7 +30,7 @@ postgresTest('the guide copies a table, follows its changes and cleans up', asyn
   }
   const guide = readFileSync(join(repositoryRoot, 'docs/guides/connect-postgres.md'), 'utf8')
   const local = guide.replace(new RegExp(Object.keys(places).join('|'), 'g'), (found) => places[found])
-  const [, cleanUp] = /```sh\n(.*?)```/s.exec(local) ?? []
+  const [[, resnapshot], [, cleanUp]] = local.matchAll(/```sh\n(.*?)```/gs)
   saveFiles(local, shell.folder)
   const run = (script: string) =>
     shell.start(script, { PGHOST: '127.0.0.1', PGPORT: String(port), PGUSER: 'postgres', PGPASSWORD: PASSWORD })
@@ -40,6 +40,9 @@ postgresTest('the guide copies a table, follows its changes and cleans up', asyn
     if (isServer) worker = run(line)
     else await (isLater ? soon(check) : check())
   }
+  await database.shows('TABLE orders_copy', ['1|12.50'])
+  await database.sql('UPDATE orders_copy SET total = 0; INSERT INTO orders_copy VALUES (9, 9)')
+  assert.deepEqual(await once(run(resnapshot), 'exit'), [0, null], shell.output)
   await database.shows('TABLE orders_copy', ['1|12.50'])
   assert.ok(worker)
   worker.kill('SIGINT')

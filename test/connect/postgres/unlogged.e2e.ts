@@ -91,7 +91,7 @@ postgresTest('a table is copied again for changes within its types, and for thos
   const renamedBack = await copied(
     'ALTER TABLE t RENAME twice TO n; UPDATE t SET n = 3; ALTER TABLE t RENAME n TO twice'
   )
-  assert.deepEqual([...renamedBack, ...(await copied('SELECT'))], [])
+  assert.deepEqual([...renamedBack, ...(await copied('SELECT'))], ['r 1 - 1|z|(2,)|3'])
 })
 
 postgresTest('a generated column that takes the name of an ordinary one removes its values', async (database) => {

@@ -12,7 +12,7 @@ export interface TableName {
 }
 
 export interface CatalogColumn extends Column {
-  /** Its place in the table, from 1 on. A dropped column leaves a gap. */
+  /** Its column number, starting at 1. A dropped column leaves a gap. */
   readonly number?: number
   readonly isRequired: boolean
   readonly isGenerated: boolean
@@ -94,7 +94,7 @@ export async function capturedTables({ database, settings }: Session): Promise<P
   return [...tables, ...roots].filter(settings.isCaptured)
 }
 
-/** A deferrable primary key is no `key`: two rows can share it within a transaction. */
+/** A deferrable primary key is not a `key`: two rows can share it within a transaction. */
 export async function describeTable({ database, settings }: Session, id: number): Promise<CatalogTable | undefined> {
   const [table] = await database.objects<CatalogTable>(
     `SELECT ${TABLE_NAME},

@@ -40,7 +40,7 @@ interface Table {
   readonly identity: readonly string[]
   /** The indexes of the columns of each key that two rows may share within a transaction. */
   readonly sharedKeys: readonly (readonly number[])[]
-  /** Transactions that commit before this place may be older than the key of the records. */
+  /** Transactions that commit before this position may be older than the key of the records. */
   readonly keyKnownLsn: bigint
   /**
    * Whether ALTER TABLE has rewritten its rows during this stream, so that consumers may have other large values or
@@ -77,10 +77,10 @@ export class Changes {
   #bounds: TransactionRecords | undefined
   #replicationOrigin: Origin['replicationOrigin']
   #lastCommitLsn: bigint | undefined
-  /** Changes are counted, since the rows of one COPY share a place in the log. */
+  /** Changes are counted, since the rows of one COPY share a log position. */
   #count = 0
 
-  /** `snapshot` waits until the stream has reached its place. */
+  /** `snapshot` waits until the stream has reached its position. */
   constructor(session: Session, position: Position, snapshot: Snapshot | undefined) {
     this.#session = session
     this.position = position
@@ -114,7 +114,7 @@ export class Changes {
       case 'relation':
         return this.#onRelation(message.relation)
       case 'message':
-        if (!message.isTransactional) return this.#onLoneMessage(message)
+        if (!message.isTransactional) return this.#onNonTransactionalMessage(message)
     }
     if (this.#transaction === undefined) throw new Error('pgoutput sent a change outside of a transaction')
     // A poll may have identified columns that were hidden because their identity was in doubt.
@@ -205,7 +205,7 @@ export class Changes {
     const { relation } = envelopes
     const names = presentNames(table)
     const hasKeyColumns = doubts.every(({ columns }) => columns.every((i) => names[i] !== undefined))
-    if (!hasKeyColumns) return this.#giveUpRows(relation)
+    if (!hasKeyColumns) return this.#oweSnapshot(relation)
 
     await this.#awaitVisibility()
     const published = (await capturedTables(this.#session)).find(({ id }) => id === tableId)
@@ -225,7 +225,7 @@ export class Changes {
     // A column that is gone has no value any more. One of another type has a value that does not fit these records.
     const isRetyped = ({ name }: Column, i: number): boolean =>
       isWanted(i) && names[i] === undefined && present.columns.some((column) => column.name === name)
-    if (rows.length > 0 && relation.columns.some(isRetyped)) return this.#giveUpRows(relation)
+    if (rows.length > 0 && relation.columns.some(isRetyped)) return this.#oweSnapshot(relation)
 
     envelopes.setState(findState(this.position, relation))
     const records: SourceRecord[] = []
@@ -236,18 +236,18 @@ export class Changes {
     return records
   }
 
-  /** For keys in doubt whose columns have changed since. Only another copy of the table mends them. */
-  #giveUpRows({ id, schema, name }: Relation): [] {
+  /** For keys in doubt whose columns have changed since. Only a new snapshot repairs them. */
+  #oweSnapshot({ id, schema, name }: Relation): [] {
     this.position = withOwed(this.position, Drift.VALUES, id)
     if (!this.#session.settings.resnapshots)
       this.#session.warn(
-        `rows of ${schema}.${name} may have shared their keys, so copies may lack some. To copy the table again, restart the source with unlogged.changes=snapshot`
+        `rows of ${schema}.${name} may have shared their keys, so consumers may lack some. For a new snapshot, restart the source with unlogged.changes=snapshot`
       )
     return []
   }
 
   /** Its `lsn` is its end. The stream after a snapshot delivers the messages beyond that snapshot. */
-  #onLoneMessage(message: LogicalMessage): SourceRecord[] {
+  #onNonTransactionalMessage(message: LogicalMessage): SourceRecord[] {
     const records = messageRecord(this.#session, message, this.#origin(message.lsn))
     this.#advance(message.lsn)
     return this.position.lsn < message.lsn ? [] : endingAt(records, this.position)
@@ -304,7 +304,7 @@ export class Changes {
     this.#tables.set(relation.id, { ...table, shape: findState(position, relation)?.shape })
   }
 
-  #isWhollyCopied(relation: Relation): boolean {
+  #isFullyCopied(relation: Relation): boolean {
     const { tables, scope } = this.position
     const isFirstSnapshot = tables !== undefined && scope === undefined
     return !isFirstSnapshot || this.#copied.has(relation.id) || !this.#session.settings.isSnapshotted(relation)
@@ -312,7 +312,7 @@ export class Changes {
 
   #isCopied(relation: Relation, row: Tuple): boolean | Promise<boolean> {
     const { partial } = this.position
-    if (this.#isWhollyCopied(relation)) return true
+    if (this.#isFullyCopied(relation)) return true
     return (
       partial?.tableId === relation.id &&
       this.#snapshot !== undefined &&
@@ -332,14 +332,14 @@ export class Changes {
     const { settings, warn } = this.#session
     if (settings.skipped.has('t')) {
       warn(
-        `${relation.schema}.${relation.name} was truncated, but copies keep its rows. With skipped.operations=none the source sends truncates, and with unlogged.changes=snapshot it also makes up for this one`
+        `${relation.schema}.${relation.name} was truncated, but consumers keep its rows. With skipped.operations=none the source sends truncates, and with unlogged.changes=snapshot it also makes up for this one`
       )
       this.position = withOwed(this.position, Drift.ROWS, relation.id)
     }
     // Sinks take the truncate of a loading generation for its opening one, so that generation must not complete.
     if (findState(this.position, relation)?.generation?.isComplete === false)
       this.position = withOwed(this.position, Drift.VALUES, relation.id)
-    return this.#isWhollyCopied(relation) || this.position.partial?.tableId === relation.id || this.#hasStrayRows
+    return this.#isFullyCopied(relation) || this.position.partial?.tableId === relation.id || this.#hasStrayRows
       ? [{ op: 't' }]
       : []
   }
@@ -392,7 +392,7 @@ export class Changes {
       : []
     for (const i of lost)
       this.#session.warn(
-        `a row of ${relation.schema}.${relation.name} with a new key lacks its large value in ${relation.columns[i].name}, since the table was altered afterwards: copy the table again`
+        `a row of ${relation.schema}.${relation.name} with a new key lacks its large value in ${relation.columns[i].name}, since the table was altered afterwards: run odradek resnapshot for its topic`
       )
     if (missing.length === 0 || !keyColumns.every(exists)) return row
     await this.#awaitVisibility()

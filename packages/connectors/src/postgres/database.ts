@@ -1,5 +1,5 @@
 // A connection to PostgreSQL through the optional package `pg`. Values travel as text in both directions, so that no
-// digit is lost. Errors that time can cure are RetriableErrors.
+// digit is lost. Transient errors are RetriableErrors.
 
 import { RetriableError } from '@odradek/connect'
 import type { World } from '@odradek/world'

@@ -1,4 +1,4 @@
-// The records that are no changes of rows: heartbeats, the bounds of transactions, and logical messages.
+// The records other than row changes: heartbeats, transaction boundaries, and logical messages.
 
 import type { ConnectHeader, ConnectObject, Field, Schema, SourceRecord } from '@odradek/connect'
 import { stringsInHashOrder } from '@odradek/java'

@@ -9,15 +9,15 @@ export type Format = 'debezium' | 'odradek'
 
 export interface Position {
   readonly format: Format
-  /** The identifier of the database cluster, since a place in the log means nothing in another one. */
+  /** The identifier of the database cluster, since a log position means nothing in another one. */
   readonly system: string
-  /** A promoted standby begins a new timeline, in which the old places have other changes. Old offsets have none. */
+  /** A promoted standby begins a new timeline, in which the old positions have other changes. Old offsets have none. */
   readonly timeline: number | undefined
-  /** Transactions whose commit begins before this place are delivered. */
+  /** Transactions whose commit begins before this position are delivered. */
   readonly lsn: bigint
   /** The number of delivered changes of the transaction that commits at `lsn`. */
   readonly changes: number
-  /** The marks of the wholly copied tables, with commas. Undefined when no table needs a snapshot. */
+  /** The marks of the fully copied tables, with commas. Undefined when no table needs a snapshot. */
   readonly tables: string | undefined
   readonly partial: PartialCopy | undefined
   /** The publication and the filters of the last complete snapshot. Undefined until the first is complete. */

@@ -1,10 +1,10 @@
-// The part `source` of records, which names the place of a change in the database.
+// The part `source` of records, which gives the position of a change in the database.
 
 import { type ConnectObject, type Field, integer, type Schema, type SchemaType } from '@odradek/connect'
 import type { Format } from './position.ts'
 import type { Source } from './session.ts'
 
-/** The place of a change in the database, and the offset of its records. */
+/** The position of a change in the database, and the offset of its records. */
 export interface Origin {
   readonly lsn: bigint
   readonly timeUs: number

@@ -1,4 +1,4 @@
-// The stream of a replication slot. The socket rests while the queue is full; status messages continue meanwhile, so
+// The stream of a replication slot. The socket is paused while the queue is full; status messages continue meanwhile, so
 // that the server keeps the connection of a task that is paused or waits for Kafka. The slot is only ever told
 // positions that the worker has stored.
 

@@ -2,10 +2,12 @@
 // and the source confirms it by storing the token in its offset, together with the scheduled snapshot.
 
 import { errorText, OdradekError } from '@odradek/base'
-import { type Settings, sleep } from '@odradek/connect'
+import { type ConnectObject, list, type Settings, sleep, wholePattern } from '@odradek/connect'
 import type { World } from '@odradek/world'
+import { fromOffset, type Position } from './position.ts'
 import { readRouters } from './source-settings.ts'
-import { decodeRegistry, listTables, type TableState } from './tables/state.ts'
+import { listTables } from './tables/state.ts'
+import { findReload } from './tables/transitions.ts'
 
 const SETTING = 'resnapshot.tables'
 const TIMEOUT_MS = 60_000
@@ -25,8 +27,10 @@ export interface ResnapshotOptions {
 export interface ResnapshotResult {
   readonly connector: string
   readonly table: string
-  /** False if the request is saved, but the source has not picked it up. */
+  /** False if the request is saved, but the source has not published the first records. */
   readonly isConfirmed: boolean
+  /** The failed sinks of the topic, which recover from the new generation. */
+  readonly restarted: readonly string[]
 }
 
 export async function requestResnapshot(options: ResnapshotOptions): Promise<ResnapshotResult> {
@@ -35,16 +39,42 @@ export async function requestResnapshot(options: ResnapshotOptions): Promise<Res
   const token = world.random.bytes(6).toString('hex')
   const tokens = new URLSearchParams(config[SETTING] ?? '')
   tokens.set(table, token)
-  await call(options, `/${encodeURIComponent(connector)}/config`, { [SETTING]: String(tokens) })
+  await call(options, `/${encodeURIComponent(connector)}/config`, 'PATCH', { [SETTING]: String(tokens) })
 
   const deadlineMs = world.clock.monotonicMs() + TIMEOUT_MS
   while (world.clock.monotonicMs() < deadlineMs && !signal.aborted) {
     await sleep(world, CHECK_MS, signal)
     // The change restarts the task, and workers reject requests during the rebalance.
-    const tables = await readTables(options, connector).catch(() => [])
-    if (tables.some(([, state]) => state.token === token)) return { connector, table, isConfirmed: true }
+    const position = await readPosition(options, connector, config).catch(() => undefined)
+    const state = position?.registry?.tables[table]
+    if (position === undefined || state?.token !== token || !hasPublished(position, state.shape.id)) continue
+
+    const restarted = await restartFailedSinks(options, readRouters(config)(state.topic))
+    return { connector, table, isConfirmed: true, restarted }
   }
-  return { connector, table, isConfirmed: false }
+  return { connector, table, isConfirmed: false, restarted: [] }
+}
+
+function hasPublished(position: Position, tableId: number): boolean {
+  const request = findReload(position, tableId)
+  return (
+    request === undefined || Boolean(request.hasTruncated || request.cursor) || position.partial?.tableId === tableId
+  )
+}
+
+async function restartFailedSinks(options: ResnapshotOptions, topic: string): Promise<string[]> {
+  type Expanded = { info: { config: Settings }; status: { tasks: { state: string }[] } }
+  const connectors = await call<Record<string, Expanded>>(options, '?expand=info&expand=status')
+  const readsTopic = (config: Settings): boolean =>
+    config['topics.regex']
+      ? wholePattern(config, 'topics.regex').test(topic)
+      : list(config.topics ?? '').includes(topic)
+  const failed = Object.entries(connectors)
+    .filter(([, { info, status }]) => status.tasks.some(({ state }) => state === 'FAILED') && readsTopic(info.config))
+    .map(([name]) => name)
+  for (const name of failed)
+    await call(options, `/${encodeURIComponent(name)}/restart?includeTasks=true&onlyFailed=true`, 'POST')
+  return failed
 }
 
 async function findTable(options: ResnapshotOptions): Promise<{ connector: string; table: string; config: Settings }> {
@@ -55,7 +85,7 @@ async function findTable(options: ResnapshotOptions): Promise<{ connector: strin
     if (!/Postgres(?:Source|Connector)$/.test(config['connector.class']?.trim() ?? '')) continue
 
     const route = readRouters(config)
-    for (const [table, { topic, isGone }] of await readTables(options, connector)) {
+    for (const [table, { topic, isGone }] of listTables((await readPosition(options, connector, config))?.registry)) {
       if (!isGone && [table, topic, route(topic)].includes(target)) matches.push({ connector, table, config })
     }
   }
@@ -70,18 +100,33 @@ async function findTable(options: ResnapshotOptions): Promise<{ connector: strin
   )
 }
 
-async function readTables(options: ResnapshotOptions, connector: string): Promise<[string, TableState][]> {
+async function readPosition(
+  options: ResnapshotOptions,
+  connector: string,
+  config: Settings
+): Promise<Position | undefined> {
+  const prefix = (config['topic.prefix'] || config['database.server.name'])?.trim()
   const path = `/${encodeURIComponent(connector)}/offsets`
-  const { offsets } = await call<{ offsets: { offset: { registry?: string } | null }[] }>(options, path)
-  return offsets.flatMap(({ offset }) => (offset?.registry ? listTables(decodeRegistry(offset.registry)) : []))
+  const { offsets } = await call<{ offsets: { partition: ConnectObject; offset: ConnectObject | null }[] }>(
+    options,
+    path
+  )
+  // A config provider may supply the prefix.
+  const stored = (offsets.find(({ partition }) => partition.server === prefix) ?? offsets.at(-1))?.offset
+  return stored?.registry ? fromOffset(stored) : undefined
 }
 
-async function call<T>({ world, url }: ResnapshotOptions, path: string, patch?: Settings): Promise<T> {
+async function call<T>(
+  { world, url }: ResnapshotOptions,
+  path: string,
+  method: 'GET' | 'PATCH' | 'POST' = 'GET',
+  patch?: Settings
+): Promise<T> {
   const address = `${url.origin}${url.pathname.replace(/\/$/, '')}/connectors${path}`
   try {
     const credentials = Buffer.from(decodeURIComponent(`${url.username}:${url.password}`)).toString('base64')
     const { status, body } = await world.network.request({
-      method: patch === undefined ? 'GET' : 'PATCH',
+      method,
       url: address,
       headers: { 'content-type': 'application/json', ...(url.username && { authorization: `Basic ${credentials}` }) },
       body: patch && JSON.stringify(patch),
@@ -89,7 +134,7 @@ async function call<T>({ world, url }: ResnapshotOptions, path: string, patch?: 
       bodyBytesMax: RESPONSE_BYTES_MAX
     })
     if (status >= 300) throw new Error(`HTTP ${status} ${body.toString().slice(0, 500)}`)
-    return JSON.parse(body.toString())
+    return JSON.parse(body.toString() || 'null')
   } catch (error) {
     throw new OdradekError(
       'USAGE',

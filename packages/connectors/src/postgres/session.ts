@@ -1,4 +1,4 @@
-// The surroundings of the source between two losses of its connections.
+// The context of the source. A session lasts until its connections are lost.
 
 import type { ConnectHeader, ConnectObject, SourceContext } from '@odradek/connect'
 import { type Access, Database } from './database.ts'
@@ -15,7 +15,7 @@ export interface Source extends Access {
   readonly topicOwners: Map<string, string>
   /** The last position that the worker has stored, or 0. */
   storedLsn(): bigint
-  /** Logs each text once. */
+  /** Logs each message once. */
   warn(message: string): void
 }
 

@@ -101,7 +101,7 @@ function parseSignal(text: string): Signal {
 
 function tableMatcher(names: readonly unknown[]): (table: string) => boolean {
   const patterns = names.flatMap((name) => {
-    if (typeof name !== 'string') throw new Error('a data collection must be a text')
+    if (typeof name !== 'string') throw new Error('a data collection must be a string')
     return namePatterns('data-collections', name.replaceAll('"', ''))
   })
   return (table) => patterns.some(({ matches }) => matches(table))

@@ -23,7 +23,7 @@ interface Slot {
 }
 
 export interface Server extends Pick<Position, 'system' | 'timeline' | 'lsn'> {
-  /** The ancestors of the server's timeline, each with the place where the server left it. */
+  /** The ancestors of the server's timeline, each with the position where the server left it. */
   readonly history: ReadonlyMap<number, bigint>
 }
 

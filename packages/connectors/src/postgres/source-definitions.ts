@@ -71,7 +71,7 @@ export const sourceSettings = defineSettings(
     },
     'slot.drop.on.stop': {
       ...setting.boolean(false),
-      doc: 'For trials: each stop of the task drops the slot, and the next start is like the first.'
+      doc: 'For testing: each stop of the task drops the slot, and the next start is like the first.'
     },
     'publication.name': {
       ...setting.matching(setting.string('dbz_publication'), /^[ -~]{1,63}$/, 'at most 63 ASCII characters'),
@@ -90,12 +90,12 @@ export const sourceSettings = defineSettings(
       doc: 'Items PATTERN:IDENTITY, which are applied to tables at each start.'
     },
     'schema.include.list': { ...setting.stringOrEmpty(), doc: 'Patterns for the captured schemas.' },
-    'schema.exclude.list': { ...setting.stringOrEmpty(), doc: 'Patterns for the schemas that are left out.' },
+    'schema.exclude.list': { ...setting.stringOrEmpty(), doc: 'Patterns for the schemas that are excluded.' },
     'table.include.list': {
       ...setting.stringOrEmpty(),
       doc: 'Patterns for the captured tables, as SCHEMA.TABLE. A pattern without a match gets a warning.'
     },
-    'table.exclude.list': { ...setting.stringOrEmpty(), doc: 'Patterns for the tables that are left out.' },
+    'table.exclude.list': { ...setting.stringOrEmpty(), doc: 'Patterns for the tables that are excluded.' },
     'column.include.list': {
       ...setting.stringOrEmpty(),
       doc: 'Patterns for the columns in values, as SCHEMA.TABLE.COLUMN.'
@@ -115,11 +115,11 @@ export const sourceSettings = defineSettings(
     },
     'message.prefix.exclude.list': {
       ...setting.stringOrEmpty(),
-      doc: 'Patterns for the prefixes of the messages that are left out.'
+      doc: 'Patterns for the prefixes of the messages that are excluded.'
     },
     'table.poll.interval.ms': {
       ...setting.int(10000, { min: 1, max: INT_MAX }),
-      doc: 'The time between searches for new tables, and for changes outside of the log.'
+      doc: 'The time between catalog polls, which find new tables and schema changes.'
     },
     'unlogged.changes': {
       ...setting.oneOf(['warn', 'snapshot'], 'warn'),
@@ -147,7 +147,7 @@ export const sourceSettings = defineSettings(
     },
     'signal.enabled.channels': {
       ...setting.list(['source']),
-      doc: 'The ways of signals: source (that table) and kafka.'
+      doc: 'The signal channels: source (that table) and kafka.'
     },
     'signal.kafka.topic': {
       ...setting.matching(setting.stringOrEmpty(), /^[\w.-]*$/, 'the name of a topic'),

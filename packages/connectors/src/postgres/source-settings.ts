@@ -225,7 +225,7 @@ function readFilters(read: Reader) {
   }
 }
 
-/** A connector that may have run with other channels, or without brokers for its signals, goes on without them. */
+/** A connector that may have run with other channels, or without brokers for its signals, continues without them. */
 function readSignalChannels(read: Reader, settings: Settings, mayHaveRun: boolean) {
   const name = 'signal.enabled.channels'
   const channels = read.get(name).map((channel) => channel.toLowerCase())

@@ -111,7 +111,7 @@ async function* readWithRetries(base: Omit<Source, 'storedLsn'>, hasOffset: bool
       const retriesMax =
         settings.retriesMax < 0 && !hasOffset && reached === undefined ? FIRST_RETRIES_MAX : settings.retriesMax
       if (!(error instanceof RetriableError)) throw error
-      // The worker would go on after a RetriableError.
+      // The worker would retry after a RetriableError.
       if (retries === retriesMax) throw new Error(error.message, { cause: error })
       const delayMs = exactBackoffMs({ initialMs: RETRY_MS, maxMs: RETRY_MAX_MS }, retries)
       context.log(`${error.message}; the next attempt follows in ${delayMs} ms`, 'WARN')

@@ -7,9 +7,9 @@ import type { Session } from './session.ts'
 export async function reportUnmatched(session: Session, captured: readonly PublishedTable[]): Promise<void> {
   const { database, settings, warn } = session
   const { patterns, publication } = settings
-  const tables = await database.objects<TableName & { columns: string[]; isStreamed: boolean }>(
+  const tables = await database.objects<TableName & { columns: string[]; isStreamed: boolean; isPartition: boolean }>(
     `SELECT ${TABLE_NAME}, ARRAY(SELECT attname FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped) AS columns,
-       (n.nspname, c.relname) IN (SELECT schemaname, tablename FROM pg_publication_tables WHERE pubname = $1) AS "isStreamed"
+       (n.nspname, c.relname) IN (SELECT schemaname, tablename FROM pg_publication_tables WHERE pubname = $1) AS "isStreamed", c.relispartition AS "isPartition"
      FROM ${TABLES} WHERE c.relkind IN ('r', 'p') AND n.nspname NOT IN ('pg_catalog', 'information_schema')`,
     [publication]
   )
@@ -30,6 +30,8 @@ export async function reportUnmatched(session: Session, captured: readonly Publi
   if (captured.length === 0) warn(`no table of the publication ${publication} is captured`)
   for (const table of tables) {
     if (!settings.hasTableList || table.isStreamed || !settings.isCaptured(table)) continue
+    // `publishTables` adds such a table, or reports why it cannot.
+    if (settings.publicationMode === 'filtered' && !table.isPartitioned && !table.isPartition) continue
     const hint = table.isPartitioned ? '; its partitions have their own names without publish_via_partition_root' : ''
     warn(`the publication ${publication} has no changes of the table ${fullName(table)}${hint}`)
   }

@@ -79,6 +79,7 @@ const commands = [
   'apply',
   'export',
   'table',
+  'resnapshot',
   'backup',
   'restore',
   'certs',
@@ -150,6 +151,7 @@ async function commandSpec(command: string): Promise<CommandSpec | undefined> {
   if (command === 'apply') return (await import('./apply.ts')).spec
   if (command === 'export') return (await import('./export.ts')).spec
   if (command === 'table') return (await import('./table.ts')).spec
+  if (command === 'resnapshot') return (await import('./resnapshot.ts')).spec
   if (command === 'backup') return (await import('./backup.ts')).spec
   if (command === 'restore') return (await import('./restore.ts')).spec
   if (command === 'doctor') return (await import('./doctor.ts')).spec

@@ -57,7 +57,7 @@ export class Snapshot {
   readonly #stale: readonly SnapshotRequest[]
 
   /**
-   * Opens a transaction on the session's connection. A temporary slot is the only way to learn the exact place of a
+   * Opens a transaction on the session's connection. A temporary slot is the only way to learn the exact position of a
    * snapshot.
    */
   static async begin(session: Session, position: Position, lockTimeoutMs = 0): Promise<Snapshot> {
@@ -193,8 +193,12 @@ export class Snapshot {
       envelopes.setState(next)
       yield { records: [], position }
     }
-    if (table.request?.truncates && position.partial === undefined)
-      yield { records: envelopes.toRecords({ op: 't' }, this.#origin(position)), position, isBarrier: true }
+    if (table.request?.truncates && position.partial === undefined) {
+      // Only this offset has the flag, which `odradek resnapshot` waits for.
+      const requests = position.requests.map((one) => (one === table.request ? { ...one, hasTruncated: true } : one))
+      const records = envelopes.toRecords({ op: 't' }, this.#origin(position))
+      yield { records, position: { ...position, requests }, isBarrier: true }
+    }
     return position
   }
 

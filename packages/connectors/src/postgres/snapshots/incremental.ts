@@ -221,7 +221,8 @@ export class IncrementalSnapshots {
       if (records.length === 0 && !isNewAndEmpty) position = withCarrier(position, table.id, 'completion')
     }
 
-    yield { records: endingAt(records, position), position }
+    // `odradek resnapshot` waits for the stored offset of the first chunk.
+    yield { records: endingAt(records, position), position, isBarrier: isFirst && request.reload === 'manual' }
     if (next === undefined && !request.carries) context.log(`the snapshot of ${qualifiedName(table)} is complete`)
     return position
   }

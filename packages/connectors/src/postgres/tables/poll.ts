@@ -85,6 +85,8 @@ export function adoptTables(session: Session, start: Position, poll: CatalogPoll
       if (!legacy.hasOtherNames) state = { ...state, sinceLsn: '0' }
     } else if (start.tables !== undefined && !copied.has(table.mark)) continue
     position = withState(position, qualifiedName(table), state)
+    // Sinks need the column numbers before the first rename.
+    if (state.describesColumns) position = withCarrier(position, table.id, 'shape')
   }
   return position
 }
@@ -121,7 +123,8 @@ export function applyPoll(
       state = { ...startGeneration(state, session.world.clock.now()), describesColumns: true }
 
     position = schedule(session, position, { table, state, isShared: isShared(table) })
-    const hasNewShape = earlier !== undefined && state.describesColumns && state.version > earlier.version
+    const hasNewShape =
+      earlier !== undefined && findState(position, table)?.describesColumns && state.version > earlier.version
     if (hasNewShape && findReload(position, table.id) === undefined) position = withCarrier(position, table.id, 'shape')
   }
   return position

@@ -1,0 +1,49 @@
+// odradek resnapshot: asks a PostgreSQL source for a new snapshot of one table.
+import { requestResnapshot } from '@odradek/connectors/resnapshot'
+import { createNodeWorld } from '@odradek/world/node'
+import { type CommandSpec, readArguments, usageError } from './support/arguments.ts'
+import type { CommandIo } from './support/io.ts'
+
+const DEFAULT_URL = 'http://localhost:8083'
+
+export const spec: CommandSpec = {
+  usage: 'resnapshot TOPIC',
+  about:
+    'Takes a new snapshot of the PostgreSQL table behind a topic, while its changes keep streaming. Upsert sinks replace their rows when the snapshot is complete, and failed sinks of the topic are restarted. TOPIC can also be SCHEMA.TABLE.',
+  least: 1,
+  most: 1,
+  options: {
+    connect: {
+      value: 'URL',
+      help: `a Connect worker, as http[s]://[USER:PASSWORD@]HOST:PORT (default: ${DEFAULT_URL})`
+    },
+    connector: { value: 'NAME', help: 'the source connector, if several capture the table' }
+  },
+  exitCodes: {
+    0: 'the source has started the snapshot',
+    2: 'the request is saved, but the source did not start the snapshot within a minute'
+  }
+}
+
+export async function resnapshot(argv: readonly string[], io: CommandIo): Promise<number> {
+  const args = readArguments(spec, argv, io)
+  if (args === undefined) return 0
+
+  const url = URL.parse(args.text('connect') ?? DEFAULT_URL)
+  if (url === null || !/^https?:$/.test(url.protocol))
+    throw usageError(`--connect must be a URL such as ${DEFAULT_URL}`)
+
+  const options = { url, target: args.rest[0], connector: args.text('connector') }
+  const { connector, table, isConfirmed, restarted } = await requestResnapshot({
+    ...options,
+    world: createNodeWorld(),
+    signal: io.signal
+  })
+  io.out(
+    isConfirmed
+      ? `Connector ${connector} has started a snapshot of ${table}.\n`
+      : `The snapshot of ${table} will start when connector ${connector} is running and has caught up. Check its status, and restart failed sinks afterwards.\n`
+  )
+  for (const sink of restarted) io.out(`Restarted the failed tasks of ${sink}.\n`)
+  return isConfirmed ? 0 : 2
+}
