@@ -126,6 +126,10 @@ postgresTest(
 
     await topic.load(generation(2), rows('9|9'))
     await topic.shows('2', "SELECT state #>> '{stagedLayout,generation}' FROM odradek_generations")
+    const [staging] = await database.sql("SELECT tablename FROM pg_tables WHERE tablename ~ 'staging'")
+    await database.sql(`DROP TABLE ${staging}`)
+    await topic.change(generation(2), '9|9')
+    await topic.shows('true', "SELECT state #>> '{generations,staged,isComplete}' FROM odradek_generations")
     await topic.load(generation(3), rows('1|10 4|40'))
     await topic.shows('3', "SELECT state #>> '{stagedLayout,generation}' FROM odradek_generations")
     await topic.restart()

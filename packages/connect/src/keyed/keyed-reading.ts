@@ -1,4 +1,4 @@
-// How a task reads for a sink that keeps one row for each key: whole topics, in the order of time, and without
+// How a task reads for an upsert sink: whole topics, in timestamp order, and without
 // unnoticed losses. The checkpoints of the loss watch are the metadata of the group's offsets.
 
 import { topicPartitionKey } from '@odradek/base'
@@ -125,7 +125,7 @@ export class KeyedReading {
     this.#options.consumer.pause(this.#order.fullPartitions())
   }
 
-  /** Takes the records of a poll, and returns those whose turn it is. Brokers that are away only delay them. */
+  /** Takes the records of a poll, and returns those that are next in order. Brokers that are down only delay them. */
   async admit(polled: readonly ConsumerRecord[]): Promise<readonly ConsumerRecord[]> {
     const { consumer } = this.#options
     try {
@@ -352,16 +352,16 @@ export class KeyedReading {
       tombstones: `If no row was deleted, set ${consent}`,
       moved: `If no row was deleted since, set ${consent}`,
       recreated: `To keep the rows, set ${consent}`,
-      emptied: `To go on without those rows, set ${consent}`
+      emptied: `To continue without those rows, set ${consent}`
     }
-    throw new LossError(`${cause}. For a true copy, ${remedies[kind]}. ${alternatives[kind]}`, loss)
+    throw new LossError(`${cause}. To recover, ${remedies[kind]}. ${alternatives[kind]}`, loss)
   }
 
   #waitAfter(error: unknown): never[] {
     const { signal, warn } = this.#options
     if (signal.aborted) return []
     if (!isTemporary(error)) throw error
-    warn(`the records wait, because the offsets of their topics are unknown: ${error.message}`)
+    warn(`delivery is delayed, because the offsets of their topics are unknown: ${error.message}`)
     return []
   }
 

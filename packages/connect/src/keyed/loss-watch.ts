@@ -1,14 +1,14 @@
-// Notices that a topic has lost records which a copy with one row for each key needs. There are these kinds of loss:
+// Detects that a topic has lost records which an upsert sink needs. There are these kinds of loss:
 //
-//   changes     Retention or DeleteRecords has removed records after the copy's position.
-//   tombstones  Compaction has left a gap there, and the copy was behind for longer than delete.retention.ms.
-//   snapshot    A new copy reads the changes of a database, whose first records are gone.
+//   changes     Retention or DeleteRecords has removed records after the sink's position.
+//   tombstones  Compaction has left a gap there, and the sink was behind for longer than delete.retention.ms.
+//   snapshot    A new sink reads the changes of a database, whose first records are gone.
 //               For other topics that is ordinary.
 //   moved       A compacted topic has gaps, and old records of keys that have moved since (moved-keys.ts).
-//   recreated   The copy has rows of an earlier topic with the same name (table-notes.ts).
-//   emptied     The table was emptied, put back or replaced, but the position has stayed (table-notes.ts).
+//   recreated   The sink has rows of an earlier topic with the same name (table-notes.ts).
+//   emptied     The table was emptied, rolled back or replaced, but the position has stayed (table-notes.ts).
 //
-// The watch sees each record before the copy does. What it knows of a position is a checkpoint, which the copy stores.
+// The watch sees each record before the sink does. What it knows of a position is a checkpoint, which the sink stores.
 
 import { topicPartitionKey } from '@odradek/base'
 import { type Admin, type ConsumerRecord, KafkaError, type TopicPartition } from '@odradek/client'
@@ -16,19 +16,19 @@ import { isChangeEvent } from '../data/change-event.ts'
 import type { SchemaAndValue } from '../data/schema.ts'
 import { type MovableRecord, MovedKeys } from './moved-keys.ts'
 
-/** A new copy has this long for its first reading, however soon tombstones go. */
+/** A new sink has this long for its first reading, however soon tombstones go. */
 const FIRST_READING_MS = 600_000
 /** A topic's settings are read again after this time. */
 const SETTINGS_MS = 300_000
 
 export interface Checkpoint {
-  /** The copy lacks nothing before this offset. */
+  /** The sink lacks nothing before this offset. */
   readonly offset: number
-  /** No tombstone that the copy still needs is older than this. */
+  /** No tombstone that the sink still needs is older than this. */
   readonly safeMs?: number | undefined
   /** Whether the last record was in a transaction, so that a marker may follow it. Undefined if that is unknown. */
   readonly isTransactional?: boolean | undefined
-  /** Set while the copy has rows of moved keys, and has not reached the topic's end. */
+  /** Set while the sink has rows of moved keys, and has not reached the topic's end. */
   readonly hasMovedKeys?: true | undefined
 }
 
@@ -51,7 +51,7 @@ export interface LossWatchOptions {
     caughtUpAgoMs(partition: TopicPartition): number
   }
   beginningOffsets(partitions: readonly TopicPartition[]): Promise<ReadonlyMap<string, number>>
-  /** How long the topic keeps the tombstones that the copy needs. Infinity without compaction. */
+  /** How long the topic keeps the tombstones that the sink needs. Infinity without compaction. */
   readTombstoneMs(topic: string): Promise<number>
   /** Throws, unless the user accepts the loss. */
   onLoss(loss: Loss): void
@@ -67,9 +67,9 @@ interface Progress extends TopicPartition {
   start: number | undefined
   /** Whether the consumer may have jumped to the log's start. */
   mayHaveJumped: boolean
-  /** For a new copy: the log's start, until a record shows whether the topic is a database's. */
+  /** For a new sink: the log's start, until a record shows whether the topic is a database's. */
   missedBefore: number
-  /** Whether compaction has left a gap before the copy has reached the topic's end. */
+  /** Whether compaction has left a gap before the sink has reached the topic's end. */
   hasGaps: boolean
   hasMovedKeys: boolean
   hasReachedEnd: boolean
@@ -106,7 +106,7 @@ export class LossWatch {
       .some((each) => each.topic === topic && (each.missedBefore > 0 || each.start !== undefined))
   }
 
-  /** A partition without a checkpoint is new to the copy. */
+  /** A partition without a checkpoint is new to the sink. */
   async begin(partitions: readonly (TopicPartition & { readonly stored: Checkpoint | undefined })[]): Promise<void> {
     const starts = await this.#options.beginningOffsets(partitions)
     const nowMs = this.#options.clock.now()
@@ -193,7 +193,7 @@ export class LossWatch {
     this.#isDatabase.set(topic, isFlattened || isChangeEvent(value))
   }
 
-  /** After `see`, and before the copy gets those records. */
+  /** After `see`, and before the sink gets those records. */
   checkDecoded(): void {
     for (const [topic, { partitions }] of this.#findCatchingUp()) this.#checkMovedKeys(topic, partitions)
 
@@ -201,7 +201,7 @@ export class LossWatch {
       const isDatabase = progress.missedBefore > 0 ? this.#isDatabase.get(progress.topic) : undefined
       if (isDatabase === undefined) continue
 
-      const cause = `${key} has the changes of a database, but none before offset ${progress.missedBefore}, so a new copy lacks the rows that have not changed since`
+      const cause = `${key} has the changes of a database, but none before offset ${progress.missedBefore}, so a new table lacks the rows that have not changed since`
       if (isDatabase) this.#options.onLoss({ kind: 'snapshot', topic: progress.topic, cause })
       progress.missedBefore = 0
     }
@@ -217,7 +217,7 @@ export class LossWatch {
     return { offset, isTransactional, ...(isCompacted && { safeMs }), ...movedKeysMark(progress) }
   }
 
-  /** What holds for any offset that the copy has reached since `begin`. */
+  /** What holds for any offset that the sink has reached since `begin`. */
   earlierCheckpoint(partition: TopicPartition, offset: number): Checkpoint {
     const progress = this.#partitions.get(topicPartitionKey(partition))
     return {
@@ -228,7 +228,7 @@ export class LossWatch {
     }
   }
 
-  /** The compacted topics whose end the copy has yet to reach, or whose records up to there it has yet to check. */
+  /** The compacted topics whose end the sink has yet to reach, or whose records up to there it has yet to check. */
   #findCatchingUp(): Map<string, { keptMs: number; partitions: Progress[] }> {
     const topics = new Map<string, { keptMs: number; partitions: Progress[] }>()
     for (const [topic, partitions] of Map.groupBy(this.#partitions.values(), ({ topic }) => topic)) {
@@ -243,7 +243,7 @@ export class LossWatch {
     const isDatabase = this.#isDatabase.get(topic) === true
     const hasMovedKeys = this.#movedKeys.has(topic, { isDatabase }) || partitions.some((each) => each.hasMovedKeys)
     if (hasMovedKeys && partitions.some(({ hasGaps }) => hasGaps)) {
-      const cause = `keys of ${topic} have got another partition or type, and the topic was compacted. Compaction keeps their earlier records, but not their tombstones, so the copy may get rows that were deleted`
+      const cause = `keys of ${topic} have got another partition or type, and the topic was compacted. Compaction keeps their earlier records, but not their tombstones, so the table may get rows that were deleted`
       this.#options.onLoss({ kind: 'moved', topic, cause })
     }
 
@@ -281,7 +281,7 @@ export class LossWatch {
     const { next, start, safeMs, topic } = progress
     const key = topicPartitionKey(progress)
 
-    // A transaction ends with a marker, which takes one offset and is no record.
+    // A transaction ends with a marker, which takes one offset and is not a record.
     const isMarker = end === next + 1 && (progress.isTransactional ?? isTransactional)
     if (isMarker === undefined) {
       if (start !== undefined)
@@ -301,7 +301,7 @@ export class LossWatch {
       })
     } else if (!isMarker && mayLackTombstones) {
       const since = new Date(safeMs).toISOString()
-      const cause = `${key} was compacted ahead of the copy, which was last up to date at ${since}. The topic keeps tombstones for ${keptMs} ms (delete.retention.ms), so the copy may keep rows that were deleted`
+      const cause = `${key} was compacted ahead of the copy, which was last up to date at ${since}. The topic keeps tombstones for ${keptMs} ms (delete.retention.ms), so the table may keep rows that were deleted`
       onLoss({ kind: 'tombstones', topic, cause })
     }
 
@@ -314,7 +314,7 @@ export class LossWatch {
 const movedKeysMark = (progress: Progress | undefined): Pick<Checkpoint, 'hasMovedKeys'> =>
   progress?.hasMovedKeys ? { hasMovedKeys: true } : {}
 
-/** A client that may not read the topic's settings assumes no compaction, and says so. */
+/** A client that may not read the topic's settings assumes no compaction, and logs a warning. */
 export async function readTombstoneMs(
   admin: Pick<Admin, 'describeConfigs'>,
   topic: string,

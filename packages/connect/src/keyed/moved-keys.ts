@@ -1,5 +1,5 @@
-// Notices the records of a compacted topic that no tombstone can remove, because their key has since got another
-// partition or other bytes. Once compaction has removed the key's tombstone too, a copy that reads such a record gets a
+// Detects the records of a compacted topic that no tombstone can remove, because their key has since got another
+// partition or other bytes. Once compaction has removed the key's tombstone too, a sink that reads such a record gets a
 // deleted row back.
 //
 // With Kafka's default partitioner the hash of a key shows its move. With any other, a key in two partitions does.
@@ -9,7 +9,7 @@ import type { ConsumerRecord } from '@odradek/client'
 import { keyForm } from './key-form.ts'
 import { KeyHomes } from './key-homes.ts'
 
-/** So many keys of a topic are remembered. A move of keys takes most of them along, so a sample shows it. */
+/** This many keys of a topic are remembered. A move of keys takes most of them along, so a sample shows it. */
 const SAMPLED_KEYS_MAX = 50_000
 const PLAIN_KEY_BYTES_MAX = 64
 
@@ -49,7 +49,7 @@ export class MovedKeys {
     else if (oldForm !== undefined && oldForm !== keyForm(record.rawKey)) this.#reformed.add(topic)
   }
 
-  /** The copy has reached the topic's end, so it sees all further tombstones. */
+  /** The sink has reached the topic's end, so it sees all further tombstones. */
   forget(topic: string): void {
     for (const topics of [this.#displaced, this.#reformed, this.#scattered, this.#sightings, this.#oldForms])
       topics.delete(topic)

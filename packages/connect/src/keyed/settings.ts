@@ -1,4 +1,4 @@
-// The settings of the worker for a sink that keeps one row for each key. Such a sink lists them among its own.
+// The settings of the worker for an upsert sink. Such a sink lists them among its own.
 
 import { setting } from '@odradek/config/define'
 import { flag, type Settings } from '../settings.ts'
@@ -23,7 +23,7 @@ export const keyedCopySettings = {
       /^(?:\d{4}-(?:0[1-9]|1[0-2])-(?:0[1-9]|[12]\d|3[01])T(?:[01]\d|2[0-3])(?::[0-5]\d){1,2}Z)?$/,
       'a time such as 2030-01-31T12:00Z'
     ),
-    doc: 'The sink goes on until this time although its table may lack records, which a topic has lost or a restore has removed.'
+    doc: 'Until this time, the sink continues even if its table may lack records because of expiry or a restore.'
   }
 }
 

@@ -1,7 +1,7 @@
-// Notices that a copy and its position no longer belong together: the topic was created again, or the table was
-// emptied, put back to an earlier state, or replaced in the settings.
+// Detects that a sink and its position no longer belong together: the topic was recreated, or the table was
+// emptied, rolled back, or replaced in the settings.
 //
-// A group loses its offsets with their topic, and a table loses everything with its rows. So what a copy has last known
+// A group loses its offsets with their topic, and a table loses everything with its rows. So what a sink has last known
 // of both is kept in the worker's offsets, where no source has this name. Each topic has a note, and one more for each
 // of its tables.
 
@@ -29,7 +29,7 @@ interface Options {
   readonly settings: Settings
   /** Whether this task alone reads the topic. Other tasks would delete rows unseen. */
   isWhole(topic: string): boolean
-  /** Whether the task has begun the topic at offsets that a copy has committed, and nobody has set. */
+  /** Whether the task has begun the topic at offsets that a sink has committed, and nobody has set. */
   isContinued(topic: string): boolean
   onLoss(loss: Loss): void
   warn(message: string): void
@@ -114,7 +114,7 @@ export class TableNotes implements CopyWatch {
     return (await this.#options.offsets.get(this.#owner, subject)) as Note | undefined
   }
 
-  /** A worker that has only sinks may never have needed its offsets, so the copy goes on without them. */
+  /** A worker that has only sinks may never have needed its offsets, so the sink continues without them. */
   readonly #warn = ({ message }: Error): void =>
     this.#options.warn(
       `an emptied table or a new topic may go unnoticed, because the worker's offsets fail: ${message}`

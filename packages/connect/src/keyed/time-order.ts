@@ -70,7 +70,7 @@ class Queue<Item extends OrderedRecord> {
   #leastCount: number | undefined
   /** The last waiting records from times when the topic had fewer partitions, by the most that it can have had. */
   readonly #displaced = new Map<number, Item>()
-  /** So many of the last records have not been looked at by `findDisplaced`. */
+  /** This many of the last records have not been looked at by `findDisplaced`. */
   #unseen = 0
 
   constructor({ topic, partition }: TopicPartition) {
@@ -170,7 +170,7 @@ export class TimeOrder<Item extends OrderedRecord = ConsumerRecord> {
     return [...this.#queues.values()].filter(({ bytes }) => bytes >= bytesMax).map(({ source }) => source)
   }
 
-  /** Returns the records whose turn it is. After an error all polled records wait. */
+  /** Returns the records that are next in order. After an error all polled records wait. */
   async merge(polled: readonly Item[]): Promise<readonly Item[]> {
     const assigned = Map.groupBy(this.#log.assignment(), ({ topic }) => topic)
     for (const record of polled) this.#enqueue(record)

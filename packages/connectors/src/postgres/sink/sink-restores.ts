@@ -1,4 +1,4 @@
-// Notices a table or a server that was put back to an earlier state, while the connector's offsets go on. It writes
+// Detects a table or a server that was rolled back, while the connector's offsets continue. It writes
 // nothing to the database. The evidence is this:
 //
 //   a table   It has another id or file than in its note, and lacks the sink's last change.
@@ -108,7 +108,7 @@ export class RestoreWatch {
     this.#position = position ?? this.#position
   }
 
-  /** Before the commit of offsets. If the server is away, a note loses its change; this task keeps the newer one. */
+  /** Before the commit of offsets. If the server is down, a note loses its change; this task keeps the newer one. */
   async flush(database: Database | undefined): Promise<void> {
     const { notes } = this.#options
     if (this.#position !== undefined && this.#unnoted.size > 0) await notes.put(SERVER, this.#position)

@@ -40,7 +40,7 @@ export interface Row {
   readonly omitted?: readonly Cell[]
 }
 
-/** Undefined for a record that the settings ignore. Throws a DataError for a record that is no row. */
+/** Undefined for a record that the settings ignore. Throws a DataError for a record that is not a row. */
 export function toRow(record: SinkRecord, settings: SinkSettings): Row | undefined {
   const event = isChangeEvent(record.value) ? record.value : undefined
   const table = (): TableNames => tableNames(record.topic, (name) => sourceVariable(event?.source, name), settings)

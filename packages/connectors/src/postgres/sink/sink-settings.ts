@@ -74,7 +74,7 @@ const sinkSettings = defineSettings(
       ...setting.listOrEmpty(),
       doc: 'The fields that are not written, as FIELD or TOPIC:FIELD.'
     },
-    'table.name.normalize': { ...setting.boolean(false), doc: 'Whether signs in names of tables become _.' },
+    'table.name.normalize': { ...setting.boolean(false), doc: 'Whether special characters in table names become _.' },
     'topics.to.tables.mapping': {
       ...setting.matching(setting.stringOrEmpty(), /^(?:[^:,]+:[^:,]+(?:,|$))*$/, 'items TOPIC:TABLE'),
       type: 'LIST',
@@ -86,11 +86,11 @@ const sinkSettings = defineSettings(
     },
     'max.retries': {
       ...setting.int(undefined, { min: 0, max: INT_MAX }),
-      doc: 'The number of repetitions of a batch; by default without a limit.'
+      doc: 'The maximum number of retries of a batch. Unlimited by default.'
     },
     'retry.backoff.ms': {
       ...setting.int(undefined, { min: 0, max: INT_MAX }),
-      doc: 'The time between them; by default it grows.'
+      doc: 'The delay between retries. By default, exponential backoff.'
     },
     'delete.enabled': { ...setting.boolean(false), doc: 'Whether tombstones and deletes remove rows.' },
     'absent.fields': {
@@ -108,7 +108,7 @@ const sinkSettings = defineSettings(
     },
     'quote.sql.identifiers': {
       ...setting.hidingDefault(setting.oneOf(['always', 'never'], 'always')),
-      doc: "With never, names are written in small letters; that is the default under Debezium's class."
+      doc: "With never, names are written in lowercase; that is the default under Debezium's class."
     },
     'db.timezone': {
       ...setting.string('UTC'),
@@ -204,7 +204,7 @@ export function readSinkSettings(given: Settings, { isStored = false }: Settings
     usesDefaults: read.get('replace.null.with.default'),
     retriesMax: read.get('max.retries') ?? Number.POSITIVE_INFINITY,
     retryDelayMs: read.get('retry.backoff.ms'),
-    /** New names are in small letters, but a table or column with the exact name is used too. */
+    /** New names are lowercase, but a table or column with the exact name is used too. */
     prefersLowerCase:
       dialect === 'debezium' && !read.isGiven('quote.sql.identifiers') && !flag(given, 'quote.identifiers', false),
     canDelete,

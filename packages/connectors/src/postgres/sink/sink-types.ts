@@ -55,7 +55,7 @@ function counted(format: (count: bigint) => string, ...spellings: ReadonlyMap<st
   return (value) => {
     const number = value instanceof Date ? value.getTime() : value
     if (typeof number !== 'bigint' && !Number.isInteger(number))
-      throw new DataError(`${describeKind(value)} is no valid date or time`)
+      throw new DataError(`${describeKind(value)} is not a valid date or time`)
     const count = BigInt(number as number | bigint)
     for (const [text, infinite] of infinities) {
       if (count === infinite) return text
@@ -214,7 +214,7 @@ function parseObject(text: string): ConnectValue {
   try {
     return JSON.parse(text)
   } catch {
-    throw new DataError('the value for an hstore is no valid JSON')
+    throw new DataError('the value for an hstore is not valid JSON')
   }
 }
 

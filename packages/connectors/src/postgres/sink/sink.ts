@@ -212,20 +212,20 @@ class TableSink implements Sink {
     return this.#database
   }
 
-  /** The sinks of the other class names go on after a restore. */
+  /** The sinks of the other class names continue after a restore. */
   #onRestore(event: string): void {
     const nowMs = this.#access.world.clock.now()
-    const cause = `${event}, so the copy may lack records that the connector had written`
+    const cause = `${event}, so the table may lack records that the connector had written`
     const rewind = 'stop the connector, and set its offsets back to the time of the restored rows'
     if (this.#settings.dialect !== 'odradek' || acceptsLoss(this.#context.settings, nowMs)) {
       this.#warn(cause)
       return
     }
 
-    throw new Error(`${cause}. For a true copy, ${rewind}. Then, or if no row is missing, set ${formatConsent(nowMs)}`)
+    throw new Error(`${cause}. To recover, ${rewind}. Then, or if no row is missing, set ${formatConsent(nowMs)}`)
   }
 
-  /** A table that only gets inserts may be a staging table. The worker watches that of a keyed copy. */
+  /** A table that only gets inserts may be a staging table. The worker watches that of an upsert sink. */
   #onEmptied(table: string): void {
     if (this.#context.copyWatch === undefined)
       this.#warn(`the table ${table} was dropped or emptied, and gets only the records after the connector's offsets`)

@@ -15,7 +15,7 @@ import type { Row } from '../sink-rows.ts'
 import { withExistingAliases } from './alter.ts'
 import { createProjection, type Layout } from './layout.ts'
 import { holdTarget, loadTarget, type Target, updateTarget } from './store.ts'
-import { type Change, enterGeneration, enterShape, type TransitionContext } from './transitions.ts'
+import { type Change, checkStaging, enterGeneration, enterShape, type TransitionContext } from './transitions.ts'
 
 interface Options extends TransitionContext {
   readonly connectorSettings: Settings
@@ -24,6 +24,7 @@ interface Options extends TransitionContext {
 
 interface Entry {
   target: Target
+  hasStaging?: boolean
   readonly projections: Map<Shape, (row: Row) => Row>
 }
 
@@ -69,6 +70,8 @@ export class GenerationRouter {
     const layout = isStaged ? state.stagedLayout : state.layout
     const hasNoRows = isStaged ? layout === undefined : state.awaitsFirstRow
     if (isOpening || hasNoRows) return undefined
+    entry.hasStaging ??= await checkStaging(this.#options, entry.target)
+    if (!entry.hasStaging) return undefined
 
     const isComparable = shape !== undefined && layout !== undefined && shape.tableId === layout.tableId
     const project =

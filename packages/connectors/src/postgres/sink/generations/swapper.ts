@@ -4,7 +4,7 @@
 import { GenerationBarrier, RetriableError, type TopicProgress } from '@odradek/connect'
 import { SqlError } from '../../database.ts'
 import { findStagedTargets, type Target } from './store.ts'
-import { swap, type TransitionContext } from './transitions.ts'
+import { checkStaging, swap, type TransitionContext } from './transitions.ts'
 
 const SEARCH_INTERVAL_MS = 30_000
 const FOREIGN_KEY_VIOLATION = '23503'
@@ -52,6 +52,7 @@ export class Swapper {
         if (!(error instanceof RetriableError)) throw error
       })
       if (!ends || (ends.topicId && target.state.topicId && ends.topicId !== target.state.topicId)) continue
+      if (!(await checkStaging(context, target))) continue
 
       await swap(context, target, ends).catch((error) => {
         if (!(error instanceof SqlError)) throw error

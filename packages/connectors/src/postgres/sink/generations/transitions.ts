@@ -22,7 +22,7 @@ import { newColumnType, requireAutoCreate, withColumnNames } from '../sink-table
 import { inZone, plainTarget, sqlColumnType, toSqlText } from '../sink-types.ts'
 import { addColumn, alterInPlace, type NewColumn } from './alter.ts'
 import { allCells, identify, type Layout, renumber, sourceColumnNames } from './layout.ts'
-import { type Target, type TargetState, updateTarget } from './store.ts'
+import { holdTarget, type Target, type TargetState, updateTarget } from './store.ts'
 import { swapIn } from './swap.ts'
 
 export interface Change {
@@ -115,6 +115,17 @@ export async function enterShape(context: TransitionContext, target: Target, cha
       return { layout, awaitsFirstRow: false }
     })
   )
+}
+
+/** False if someone has dropped the staging table. The target then keeps its rows until the next generation. */
+export async function checkStaging({ database, warn }: TransitionContext, target: Target): Promise<boolean> {
+  const { table, staging, topic, state } = target
+  if (state.stagedLayout === undefined || (await describeTable(database, staging)) !== undefined) return true
+
+  // Another task's swap also drops the staging table.
+  await holdTarget(database, target)
+  warn(`${table} is no longer updated, because its staging table was dropped. Run \`${formatResnapshot(topic)}\``)
+  return false
 }
 
 /** Makes the staged generation visible. */
