@@ -149,7 +149,7 @@ test('a user that is no super user keeps its rights, and may change its own pass
 
   const asItself = { login: saveLogin('ci', 'one'), env: { PASSWORD: 'two' } }
   assert.match(await apply(withRights('DescribeConfigs cluster'), '', asItself), /^1 .*would lose its Alter/s)
-  assert.match(await apply(topic('team', '') + topic('other', ''), '', asItself), /^1 .*right Describe on it/s)
+  assert.match(await apply(topic('team', '') + topic('other', ''), '', asItself), /^1 .*permission Describe on it/s)
   assert.equal(await hasTopic('team'), false)
 
   assert.match(await apply(topic('team', '') + file, '', asItself), /^0 .*Applied/s)
