@@ -439,7 +439,8 @@ postgresTest('the source sends all rows to a topic that was created again', asyn
   await copies.recreate()
   await copies.send(toRecord(9, 0, { isChange: true }))
   await copies.worker.request('PUT', '/connectors/source/resume')
-  await hasRecords(8)
+  // The stale row, the truncate that opens the generation, and the five rows.
+  await hasRecords(7)
   await copies.reach(
     ids(5).map((id) => ({ id, n: 0 })),
     { more: { 'truncate.enabled': 'true' } }
