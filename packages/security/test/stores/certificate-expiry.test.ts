@@ -10,6 +10,7 @@ const create = (commonName: string, days: number, issuer?: MadeCertificate, keyP
 
 const keys = createKeys()
 const [root, renewed] = [500, 900].map((days) => create('root', days, undefined, keys))
+const malformed = { certificate: '-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n', key: '' }
 const leaf = create('leaf', 800, root)
 
 const rows: [string, MadeCertificate[], MadeCertificate[], [isAuthority: boolean, day: number, warning: number]][] = [
@@ -17,6 +18,7 @@ const rows: [string, MadeCertificate[], MadeCertificate[], [isAuthority: boolean
   ['an issuer in the key store', [leaf, root], [], [true, 500, 470]],
   ['an unrelated authority with the same name', [leaf], [create('root', 1)], [false, 800, 786]],
   ['a renewed issuer beside its predecessor', [leaf, root], [root, renewed], [false, 800, 786]],
+  ['a malformed trusted entry', [leaf], [malformed, root], [true, 500, 470]],
   ['a tie', [create('leaf', 500, root)], [root], [true, 500, 470]],
   ['a short-lived certificate', [create('leaf', 10, root)], [root], [false, 10, 9]],
   ['a self-signed certificate', [root], [renewed], [false, 500, 486]]
