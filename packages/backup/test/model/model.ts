@@ -69,7 +69,10 @@ export class Model {
     const findIndex = (byMs: number) => this.commits.findLastIndex((commit) => commit.timeMs <= byMs) + 1
     const last = findIndex(timeMs)
     const first = findIndex(next.timeMs) > last ? findIndex(previous.timeMs) : last
-    return [undefined, ...this.commits.map(({ offset }) => offset)].slice(first, last + 1)
+    const offsets = [undefined, ...this.commits.map(({ offset }) => offset)].slice(first, last + 1)
+    // Any record that compaction removed could have been the group's first commit, so it starts at the beginning.
+    const isFirstInDoubt = first === 0 && findIndex(next.timeMs) > last && next.timeMs - previous.timeMs > ROLL_MS
+    return isFirstInDoubt ? [0, ...offsets] : offsets
   }
 
   /** Whether compaction can have removed the first commit since the previous backup, before the next one saved it. */
