@@ -162,6 +162,7 @@ export class Batch {
   async commit(): Promise<boolean> {
     const { settings, context } = this.#environment
     const { branch } = settings.forTable(this.table.name)
+    this.#addResumedRanges()
     for (const [source, range] of this.#ranges) range.checkpoint = context.checkpoint?.(source, range.next)
     const check = () => ({
       ...this.#offsets.advance(this.#ranges),
@@ -187,6 +188,15 @@ export class Batch {
 
   discard(): Promise<void> {
     return this.table.discard(this.#files.map((file) => file.file_path))
+  }
+
+  /** A partition without records of the new generation must also pass the records that were skipped. */
+  #addResumedRanges(): void {
+    for (const [source, next] of this.#environment.context.resumedAt ?? []) {
+      const stored = this.#offsets.next(source)
+      const hasAdvanced = this.#ranges.entries().some(([{ partition }, range]) => partition === source.partition && range.next > range.stored)
+      if (stored < next && !hasAdvanced) this.#ranges.set(source, { stored, next })
+    }
   }
 
   /** The truncates that mark a generation need no order if the topic has no rows in the table. */

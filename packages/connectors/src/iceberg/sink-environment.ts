@@ -7,6 +7,7 @@ import type { Advise } from './columns/rules.ts'
 import type { Parquet } from './data/parquet.ts'
 import { TableWriter } from './data/table-writer.ts'
 import type { WrittenFile } from './data/types.ts'
+import type { Source } from './offsets.ts'
 import type { IcebergSettings } from './settings.ts'
 import { FolderCatalog } from './table/folder-catalog.ts'
 import { type TableFile, toTableFile } from './table/manifests.ts'
@@ -27,6 +28,8 @@ export interface TableContext extends SinkContext {
    * Whether the table's offsets pass a rejected record even when no row follows it. In Connect the group's offsets do.
    */
   readonly passesRejected?: boolean
+  /** The offsets of the generation at which the command has resumed. The next commit stores them. */
+  readonly resumedAt?: ReadonlyMap<Source, number> | undefined
   /** What is stored with a partition's offset, so that the next run notices lost records. */
   checkpoint?(partition: SinkPartition, offset: number): Checkpoint | undefined
 }

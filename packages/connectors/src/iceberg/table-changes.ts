@@ -53,16 +53,16 @@ export function newTable({ settings }: SinkEnvironment, name: string, columns: T
 }
 
 interface ChangeOptions {
-  readonly keyChange: KeyChange | undefined
+  readonly keyChange?: KeyChange | undefined
   /** Waits until table maintenance has applied all equality deletes, and is idle. */
-  settle(): Promise<void>
+  settle?(): Promise<void>
 }
 
 export async function changeTable(
   environment: SinkEnvironment,
   table: Table,
   cause: Cause,
-  { keyChange, settle }: ChangeOptions
+  { keyChange, settle }: ChangeOptions = {}
 ): Promise<void> {
   let notes: readonly string[] = []
   let needsBackfill = false
@@ -75,7 +75,7 @@ export async function changeTable(
   })
 
   if (needsBackfill) {
-    await settle()
+    await settle?.()
     await table.refresh()
     const { plan, updates, schema } = await planChange(environment, table, cause, keyChange)
     const check = createFence(table)

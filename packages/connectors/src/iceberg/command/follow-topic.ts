@@ -17,6 +17,7 @@ import { storeRules } from '../table-changes.ts'
 import { CREATED_PROPERTY, TableColumns } from '../table-columns.ts'
 import { type BadRecordOptions, BadRecords } from './bad-records.ts'
 import { type Preview, previewColumns } from './preview.ts'
+import { recover } from './recovery.ts'
 import { RememberedOptions } from './remembered-options.ts'
 import { type ReaderOptions, type ReadRecord, TopicReader } from './topic-reader.ts'
 import { lockTable } from './writer-lock.ts'
@@ -42,14 +43,26 @@ interface Run {
 }
 
 export async function followTopic(world: World, options: FollowOptions): Promise<{ read: number; skipped: number }> {
-  const run = await open(world, options)
+  let run = await open(world, options)
+  const earlier = { read: 0, skipped: 0 }
   const { catalog } = run.sink.environment
   await using _lock =
     catalog instanceof FolderCatalog ? await lockTable(world, catalog.files, catalog.location(run.table)) : undefined
 
   await checkTable(run)
   try {
-    await follow(world, run, options)
+    await follow(world, run, options).catch(async (error) => {
+      const resumedAt = await recover(run.sink.environment, { error, table: run.table, topic: options.topic, losses: options.losses })
+      await run.sink.maintenance.finish()
+      await run.sink.close()
+      earlier.read = run.reader.count
+      earlier.skipped = run.badRecords.count
+
+      options.consumer.assign([])
+      options.losses?.takeResets()
+      run = { ...(await open(world, options, resumedAt)), remembered: run.remembered }
+      await follow(world, run, options)
+    })
   } catch (error) {
     const reason = copyReason(error)
     if (reason.reason !== 'NEW_TABLE_ADVISED') throw error
@@ -66,7 +79,7 @@ export async function followTopic(world: World, options: FollowOptions): Promise
     throw new Error(
       `${run.table} lacks records that have expired unread. It has the later ones, and the next run goes on`
     )
-  return { read: run.reader.count, skipped: run.badRecords.count }
+  return { read: earlier.read + run.reader.count, skipped: earlier.skipped + run.badRecords.count }
 }
 
 /** Writes nothing. */
@@ -76,7 +89,7 @@ export async function previewTable(world: World, options: FollowOptions): Promis
   return await previewColumns(run.sink.environment, run.table, await run.reader.read({ isSample: true }))
 }
 
-async function open(world: World, options: FollowOptions): Promise<Run> {
+async function open(world: World, options: FollowOptions, resumedAt?: TableContext['resumedAt']): Promise<Run> {
   const { consumer, settings, signal, advise, deadLetters } = options
   const connector = icebergSink(world, '')
   connector.check?.(settings)
@@ -91,6 +104,7 @@ async function open(world: World, options: FollowOptions): Promise<Run> {
     signal,
     advise,
     explain: (message, reason) => remembered.addTo(message, reason),
+    resumedAt,
     hasOneTable: true,
     passesRejected: deadLetters !== undefined,
     log: (message) => reporter.warn(message),
@@ -156,7 +170,7 @@ async function follow(world: World, run: Run, options: FollowOptions): Promise<v
       if (isReadable || !(await reader.isAtEnd()) || (!stopsAtEnd && !reader.hasSeenRecords)) continue
 
       // The barrier of a complete snapshot can lie beyond the end offsets at startup.
-      if (sink.swaps.has(options.topic)) continue
+      if (sink.swaps.has(options.topic) && !reader.hasUndecidedLoss) continue
 
       await sink.flush({ isFinal: true })
       // A conflict rewinds the consumer.

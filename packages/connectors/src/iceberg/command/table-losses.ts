@@ -24,23 +24,28 @@ import { findUnknownRow } from './unknown-rows.ts'
 
 /** A comparison of the table with its topic answers for the gaps that are met in this time. */
 const COMPARED_MS = 600_000
-const WAYS_ON = {
+const REMEDIES = {
   changes:
-    'For a true copy, have the source send all rows again, and write a new table with --name NEW_TABLE --accept-loss. ' +
-    'To go on in this table without those records, add --accept-loss',
-  tombstones: 'For a true copy, write a new table with --name NEW_TABLE. To keep such rows, add --accept-loss',
-  snapshot: 'For a true copy, have the source send all rows again, and add --accept-loss',
-  moved:
-    'For a true copy, have the source send all rows to a new topic. If no row was deleted since, add --accept-loss',
+    'To recover, take a new snapshot at the source, and write a new table with --name NEW_TABLE --accept-loss. ' +
+    'To continue in this table without those records, add --accept-loss',
+  tombstones: 'To recover, write a new table with --name NEW_TABLE. To keep such rows, add --accept-loss',
+  snapshot: 'To recover, take a new snapshot at the source, and add --accept-loss',
+  moved: 'To recover, have the source send a snapshot to a new topic. If no row was deleted since, add --accept-loss',
   recreated:
-    'For a true copy, have the source send all rows again, and write a new table with --name NEW_TABLE. ' +
+    'To recover, take a new snapshot at the source, and write a new table with --name NEW_TABLE. ' +
     'To keep the rows, add --accept-loss. ' +
     'If the topic was restored from a backup, add --sink iceberg.restored.records=skip'
 }
 
-function lossError(kind: keyof typeof WAYS_ON, cause: string): OdradekError {
-  const needsNewTable = kind !== 'snapshot' && kind !== 'moved'
-  return new OdradekError('CONNECTOR_FAILED', `${cause}. ${WAYS_ON[kind]}`, needsNewTable ? newTableReason() : {})
+export class LostRecordsError extends OdradekError {
+  /** The message without its advice, which is for topics without generations. */
+  readonly problem: string
+
+  constructor(kind: keyof typeof REMEDIES, problem: string) {
+    const needsNewTable = kind !== 'snapshot' && kind !== 'moved'
+    super('CONNECTOR_FAILED', `${problem}. ${REMEDIES[kind]}`, needsNewTable ? newTableReason() : {})
+    this.problem = problem
+  }
 }
 
 export interface LossOptions {
@@ -99,8 +104,15 @@ export class TableLosses {
     if (offsets !== undefined && sources.length > 0) this.checkTopic(sources[0], offsets.copyState(sources[0]))
   }
 
-  checkTopic({ topic }: TopicIdentity, { table, hasRows, hasEarlierTopic }: CopyState): void {
-    if (hasRows && hasEarlierTopic) this.#onLoss(recreatedTopicLoss(topic, table))
+  /** The offset at which this run has resumed the partition after a failure. */
+  findResumed({ topicId, partition }: Source): number | undefined {
+    const resumed = this.#environment.context.resumedAt?.entries()
+    return resumed?.find(([each]) => each.topicId === topicId && each.partition === partition)?.[1]
+  }
+
+  checkTopic(source: TopicIdentity, { table, hasRows, hasEarlierTopic }: CopyState): void {
+    const isResumed = this.findResumed({ ...source, partition: 0 }) !== undefined
+    if (hasRows && hasEarlierTopic && !isResumed) this.#onLoss(recreatedTopicLoss(source.topic, table))
   }
 
   /**
@@ -146,7 +158,11 @@ export class TableLosses {
   async #begin(sources: readonly Source[]): Promise<TableOffsets | undefined> {
     const table = await loadTable(this.#environment, this.#table)
     const offsets = table && new TableOffsets(table, this.#environment.settings)
-    await this.watch.begin(sources.map((source) => ({ ...source, stored: offsets?.checkpoint(source) })))
+    const findCheckpoint = (source: Source) => {
+      const [stored, offset] = [offsets?.checkpoint(source), this.findResumed(source)]
+      return offset === undefined || offset < (stored?.offset ?? 0) ? stored : { offset }
+    }
+    await this.watch.begin(sources.map((source) => ({ ...source, stored: findCheckpoint(source) })))
     for (const source of sources) this.#sources.set(source.partition, source)
     return offsets
   }
@@ -163,7 +179,7 @@ export class TableLosses {
       this.#warnOnce(cause)
       this.hasPassedLoss = true
     } else if (kind !== 'tombstones') {
-      throw lossError(kind, cause)
+      throw new LostRecordsError(kind, cause)
     } else if (world.clock.monotonicMs() > this.#comparedUntilMs) {
       this.#suspected ??= loss
     }
@@ -178,7 +194,7 @@ export class TableLosses {
       table === undefined ? 0 : await countOrphanRows(this.#environment, table, { consumer, partitions, decode })
 
     const evidence = count === undefined ? '' : `: the topic has no record for ${count} of its keys`
-    if (count !== 0) throw lossError('tombstones', cause + evidence)
+    if (count !== 0) throw new LostRecordsError('tombstones', cause + evidence)
     this.#suspected = undefined
     this.#comparedUntilMs = this.#environment.world.clock.monotonicMs() + COMPARED_MS
   }

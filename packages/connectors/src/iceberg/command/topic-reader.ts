@@ -78,6 +78,10 @@ export class TopicReader {
     return this.#placed.size > 0
   }
 
+  get hasUndecidedLoss(): boolean {
+    return this.losses?.watch.hasUndecidedLoss(this.#options.topic) === true
+  }
+
   /** The next records. While there is no table, they are as many as a sample may have. */
   async read({ isSample = false } = {}): Promise<ReadRecord[]> {
     const records: ReadRecord[] = []
@@ -128,7 +132,7 @@ export class TopicReader {
   async readPositions(): Promise<number[]> {
     const { consumer } = this.#options
     const positions: number[] = []
-    for (const each of this.#isRewound ? [] : consumer.assignment())
+    for (const each of this.#isRewound || this.hasUndecidedLoss ? [] : consumer.assignment())
       positions[each.partition] = this.#order.waitingFrom(each) ?? (await consumer.position(each))
     return positions
   }
@@ -257,7 +261,7 @@ export class TopicReader {
           : new TableOffsets(table, this.#environment.settings).next({ topic, partition, topicId })
       this.#order.drop([{ topic, partition }])
       await this.losses?.place({ topic, partition, topicId })
-      await this.#seek({ topic, partition }, next)
+      await this.#seek({ topic, partition }, Math.max(next, this.losses?.findResumed({ topic, partition, topicId }) ?? 0))
       this.#placed.set(partition, topicId)
       this.#topicId = topicId
       moved.add(partition)
