@@ -559,7 +559,7 @@ test('a missing bucket is no missing file, and offsets of a later version are no
   )
   await assert.rejects(files.read('s3://lake/a'), /the bucket lake refuses/)
   Object.assign(lake.metadata.properties, { 'odradek.offsets.main.c': '{"version":2,"topics":[]}' })
-  await assert.rejects(commit(), /use a later Odradek/)
+  await assert.rejects(commit(), /upgrade Odradek/)
 })
 
 test('rows for a table that was dropped and created again are read again, and their files are not committed', async () => {

@@ -129,7 +129,7 @@ test('requests are repeated a limited number of times, and only after a temporar
     ['PUT', reply(503), 5, /503/],
     ['PUT', reply(400), 1, /the bucket lake refuses/],
     ['GET', noBucket, 1, /the bucket lake refuses/],
-    ['POST', reply(409), 20, /other writers always came first/],
+    ['POST', reply(409), 20, /every attempt conflicted with another writer/],
     ['POST', reply(503), 20, /20 times.*503/],
     ['POST', reply(403, { error: { message: 'no rights' } }), 1, /refuses to commit.*no rights/]
   ] as const) {

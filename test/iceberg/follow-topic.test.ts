@@ -341,7 +341,7 @@ test('the advice of a new table names the settings that only the old one remembe
   await assert.rejects(failure, { reason: 'NEW_TABLE_ADVISED', details: { retypedFields: ['id'] } })
   await assert.rejects(
     failure,
-    /NEW_TABLE and \S+id=string.*pin was once left out.*pin=omit\n.*so also set \S+partition-by=bucket\(id,4\)$/s
+    /NEW_TABLE and \S+id=string.*pin was previously excluded.*pin=omit\n.*so also set \S+partition-by=bucket\(id,4\)$/s
   )
 })
 

@@ -457,7 +457,7 @@ test('deletes are applied although snapshots cannot expire or files cannot be re
   ] as const) {
     const { lake, maintenance } = await withUpdate({ 'iceberg.upkeep.snapshots': '1' })
     lake.intercept = (request) => isRefused(request) && reply(status)
-    await assert.rejects(maintenance(), /old snapshots or their files stay/)
+    await assert.rejects(maintenance(), /could not remove old snapshots or their files/)
     assert.deepEqual([await lake.rows(), await contents(lake)], [UPDATED, [0, 0]])
   }
 })

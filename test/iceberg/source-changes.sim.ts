@@ -311,7 +311,7 @@ test("a key that only the record's key has becomes a column, and a tombstone tha
 
   const [copy, settings] = [new Copy(), { 'iceberg.tables.default-id-columns': 'id' }]
   await copy.run([{ key: 'user:7', value: { id: '7' } }], settings)
-  await assert.rejects(copy.run([{ key: 'user:7', value: null }], settings), /The tombstone names no row/)
+  await assert.rejects(copy.run([{ key: 'user:7', value: null }], settings), /The tombstone matches no row/)
 })
 
 const keyOf = (columns: string) => ({ 'iceberg.tables.default-id-columns': columns })
@@ -592,7 +592,7 @@ test('no snapshot is advised after a change of a column of the key, since it wou
   assert.doesNotMatch(warnings, /brings them up to date/)
 })
 
-test('the consent to go on without a primary key does not cover the next one that the same run reads', async () => {
+test('the consent to continue without a primary key does not cover the next one that the same run reads', async () => {
   const records = [
     put('id', { id: 1, tenant: 1 }),
     put('', { id: 2, tenant: 1 }),

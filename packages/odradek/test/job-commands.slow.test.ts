@@ -50,7 +50,7 @@ for (const [line, reason] of Object.entries({
   'backup a --verify --topic b': /cannot be combined/,
   'backup ': /The location/,
   'restore a --with-deleted': /needs --as-of/,
-  'table orders': /Name the place/,
+  'table orders': /Specify the table location/,
   'table orders --to a --key id': /needs --upsert/,
   'table orders --to s3:/a': /--to is a folder/,
   'table order --to a': /did you mean orders/,

@@ -1,4 +1,4 @@
-// What a task has collected for one snapshot of one table: rows of one schema, their files, and their offsets.
+// The pending snapshot of one table: rows of one schema, their files, and their offsets.
 
 import { topicPartitionKey } from '@odradek/base'
 import { DataError, readGeneration, type SinkRecord } from '@odradek/connect'
@@ -20,7 +20,7 @@ import { Upserts } from './upserts.ts'
 /** The memory for the statistics of one column of a stored file. */
 const COLUMN_BYTES = 700
 
-/** The log was truncated, or the record is one of the last of a topic that has been created again since. */
+/** The log was truncated, or the record belongs to a topic that has since been recreated. */
 export class ShortLogError extends Error {}
 
 /** What must happen before a batch can take a record. `reopen` switches between the visible and the staging table. */
@@ -65,19 +65,19 @@ export class Batch {
     return (this.#upserts?.memoryBytes ?? 0) + this.#files.length * this.table.metadata['last-column-id'] * COLUMN_BYTES
   }
 
-  /** Before the first record of a partition. */
+  /** Call before the first record of a partition. */
   async begin(source: Source, record: SinkRecord, change?: RowChange): Promise<void> {
     if (this.#ranges.has(source)) return
     const { offset } = record
     // The topic's former task may have committed since the table was loaded.
-    const lookAgain = async () => {
+    const reload = async () => {
       const table = (await loadTable(this.#environment, this.table.name)) ?? this.table
       return new TableOffsets(table, this.#environment.settings).copyState(source)
     }
     // A staged generation replaces all rows, so it does not matter what the visible table has missed.
     const isReplaced = change && this.generations.place(source, record, change).state.staged !== undefined
     if (!isReplaced)
-      await this.#environment.context.copyWatch?.check(source, this.#offsets.copyState(source), lookAgain)
+      await this.#environment.context.copyWatch?.check(source, this.#offsets.copyState(source), reload)
 
     const stored = this.#offsets.next(source)
     this.#ranges.set(source, { stored, next: stored })
@@ -87,7 +87,7 @@ export class Batch {
     const state = `${this.table.name} has ${topicPartitionKey(source)} up to offset ${stored}`
     if (stored > ((await context.endOffset?.(source)) ?? stored))
       throw new ShortLogError(
-        `${state}, but the log ends before that; to go on, remove the table's property ${this.#offsets.property}`
+        `${state}, but the log ends before that; to continue, remove the table's property ${this.#offsets.property}`
       )
     context.log(`${state}, so the records before it are skipped`)
   }
@@ -128,9 +128,7 @@ export class Batch {
     this.#hasSkipped = true
   }
 
-  /**
-   * Refuses a truncate that has no order with the table's other records, since it could remove rows that came after it.
-   */
+  /** Rejects a truncate that cannot be ordered against the table's other records, since it could remove later rows. */
   async truncate(source: Source, record: SinkRecord): Promise<void> {
     const { offset, timestamp } = record
     const { context } = this.#environment
@@ -142,7 +140,7 @@ export class Batch {
     ]
     if (!isInOrder || topics.some((topic) => topic !== source.topic))
       throw new DataError(
-        `Field op is a truncate, which has no order with the records that ${this.table.name} gets from other partitions. Write a new table from a new snapshot in a new topic`,
+        `Field op is a truncate, which cannot be ordered against the records that ${this.table.name} gets from other partitions. Write a new table from a new snapshot in a new topic`,
         newTableReason()
       )
 
@@ -178,7 +176,7 @@ export class Batch {
     }
     await storeFiles(this.table, this.#writer.finish(), this.#files)
     if (this.#files.length === 0 && !this.#truncates && !this.#hasSkipped && !this.generations.hasChanged) return false
-    // The offsets pass the rejected records too, which are never looked at again.
+    // The offsets also pass the rejected records, so their dead letters must be stored first.
     await context.flushRejected?.()
     await this.table.refresh()
     await commitSnapshot(this.table, { branch, added: this.#files.splice(0), truncates: this.#truncates, check })

@@ -1,4 +1,4 @@
-// What a record means for a table, and which tables it is for. Without upserts a record is a row as it stands.
+// Converts a record to a row change, and routes it to its tables. Without upserts, every record is appended as is.
 
 import {
   type ConnectValue,
@@ -13,7 +13,7 @@ import {
 import type { SourceRow } from './columns/options.ts'
 import { findNameProblem, type IcebergSettings } from './settings.ts'
 
-/** A record that could not be decoded takes its turn too, so that the records before it are committed first. */
+/** An undecodable record keeps its position in the stream, so that earlier records are committed first. */
 export interface TableRecord extends SinkRecord {
   readonly failure?: DataError | undefined
 }

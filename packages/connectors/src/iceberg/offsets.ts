@@ -26,7 +26,7 @@ export interface Range {
   checkpoint?: Checkpoint | undefined
 }
 
-/** How far the table has a partition of an earlier topic with the same name. */
+/** The table's position in a partition of an earlier topic with the same name. */
 export interface EarlierEnd {
   readonly next: number
   readonly latestMs: number
@@ -65,7 +65,7 @@ export class TableOffsets {
     const text = this.#table.metadata.properties[this.property]
     const stored: Stored = text === undefined ? { version: VERSION, commits: 0, topics: [] } : JSON.parse(text)
     if (stored.version !== VERSION)
-      throw new Error(`${this.property} of ${this.#table.name} has version ${stored.version}: use a later Odradek`)
+      throw new Error(`${this.property} of ${this.#table.name} has version ${stored.version}: upgrade Odradek`)
     return stored
   }
 
@@ -85,7 +85,7 @@ export class TableOffsets {
     return findTopic(this.read(), source)?.offsets[source.partition] ?? 0
   }
 
-  /** What is known of the table's position in a partition. Undefined if the table has never read it. */
+  /** The table's checkpoint for a partition. Undefined if the table has never read it. */
   checkpoint(source: Source): Checkpoint | undefined {
     const { offsets, latestMs, checkpoints } = findTopic(this.read(), source) ?? {}
     const [next, stored] = [offsets?.[source.partition], checkpoints?.[source.partition]]
@@ -100,7 +100,7 @@ export class TableOffsets {
     }
   }
 
-  /** The property with these checkpoints. Undefined if they tell nothing new. */
+  /** The property with these checkpoints. Undefined if they add no information. */
   withCheckpoints(checkpoints: ReadonlyMap<Source, Checkpoint>): Settings | undefined {
     const stored = this.read()
     let isChanged = false
@@ -118,7 +118,7 @@ export class TableOffsets {
     return isChanged ? { [this.property]: JSON.stringify(stored) } : undefined
   }
 
-  /** A choice for restored records is one for all topics that are created again. */
+  /** Setting `iceberg.restored.records` applies to every recreated topic. */
   copyState(source: Source): CopyState {
     const { name, metadata } = this.#table
     const hasChosen = this.#settings['iceberg.restored.records'] !== 'fail'
@@ -131,7 +131,7 @@ export class TableOffsets {
     }
   }
 
-  /** Whether the table has records of an earlier topic with this name, and has not gone on with the present one. */
+  /** Whether the table has records of an earlier topic with this name, and none of the current one. */
   #hasOnlyEarlierTopic(source: Source): boolean {
     const stored = this.read()
     if (source.topicId === undefined || findTopic(stored, source) !== undefined) return false

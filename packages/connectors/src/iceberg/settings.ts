@@ -1,4 +1,4 @@
-// The settings of the Iceberg sink: those of Apache's connector, and more for upserts, sizes and upkeep.
+// The settings of the Iceberg sink: those of Apache's connector, and additions for upserts, sizes and maintenance.
 
 import {
   ConfigError,
@@ -61,7 +61,7 @@ const definitions = definePluginSettings({
     'Creates missing tables, with the properties `iceberg.tables.auto-create-props.NAME`.'
   ),
   'iceberg.tables.evolve-schema-enabled': flag(
-    'Adds, widens and renames columns. Without it, fields that have no column are left out. ' +
+    'Adds, widens and renames columns. Without it, fields that have no column are ignored. ' +
       '`iceberg.tables.retype.FIELD=true` lets a field that does not fit get a new column, and ' +
       '`iceberg.tables.rename.FIELD=NAME` follows a rename.'
   ),
@@ -73,9 +73,9 @@ const definitions = definePluginSettings({
     ...setting.listOrEmpty(),
     doc: "Adds columns such as `_offset` for the record's `time`, `key`, `topic`, `partition`, `offset` or `headers`."
   },
-  [REKEY_SETTING]: flag('A table of upserts follows when the keys of its records get other fields.'),
+  [REKEY_SETTING]: flag('An upsert table adopts a changed record key that comes without a snapshot.'),
   'iceberg.tables.schema-force-optional': flag('New columns are optional.'),
-  'iceberg.tables.schema-case-insensitive': flag('A field finds its column in any case.'),
+  'iceberg.tables.schema-case-insensitive': flag('Fields match columns case-insensitively.'),
   'iceberg.tables.replace-null-with-default': {
     ...setting.boolean(true),
     doc: 'A null becomes the default of its field, except in upserts.'
@@ -94,23 +94,23 @@ const definitions = definePluginSettings({
   },
   'iceberg.catalog.uri': text('The address of the REST catalog. `iceberg.catalog.header.NAME` adds a header.'),
   'iceberg.catalog.warehouse': text(
-    'An absolute path or `s3://BUCKET/PREFIX`; for a REST catalog, what that asks for.'
+    'An absolute path or `s3://BUCKET/PREFIX`; for a REST catalog, its warehouse name.'
   ),
   'iceberg.catalog.new-tables.location': text(
     'For a REST catalog that chooses no location: new tables go to `NAMESPACE/TABLE` below this one.'
   ),
   'iceberg.catalog.token': secret('A bearer token.'),
   'iceberg.catalog.credential': secret('`ID:SECRET` for OAuth 2.'),
-  'iceberg.catalog.oauth2-server-uri': text("The server of tokens; default: the catalog's `v1/oauth/tokens`."),
+  'iceberg.catalog.oauth2-server-uri': text("The token endpoint; default: the catalog's `v1/oauth/tokens`."),
   'iceberg.catalog.scope': text('The scope of the token; default: `catalog`.'),
   'iceberg.catalog.rest.auth.type': {
     ...setting.oneOf(['none', 'basic', 'oauth2', 'sigv4']),
-    doc: 'The login; only `sigv4` must be named.'
+    doc: 'The authentication method; only `sigv4` must be set explicitly.'
   },
   'iceberg.catalog.rest.auth.basic.password': secret('The password of `iceberg.catalog.rest.auth.basic.username`.'),
   'iceberg.catalog.rest.signing-name': text('The service for SigV4, such as `glue`; default: `execute-api`.'),
   'iceberg.catalog.rest.signing-region': text('The region for SigV4.'),
-  'iceberg.catalog.rest.access-key-id': text("The key for SigV4; default: AWS's chain of providers."),
+  'iceberg.catalog.rest.access-key-id': text("The key for SigV4; default: AWS's credential provider chain."),
   'iceberg.catalog.rest.secret-access-key': secret('The secret of that key.'),
   'iceberg.catalog.rest.session-token': secret('The token of that key.'),
   'iceberg.catalog.client.region': text('The region of the bucket; default: `AWS_REGION`.'),
@@ -120,7 +120,7 @@ const definitions = definePluginSettings({
     'With `true` the bucket is a part of the path; the default with an endpoint.'
   ),
   'iceberg.catalog.s3.access-key-id': text(
-    "The key for S3 if the catalog vends none; default: AWS's chain of providers."
+    "The key for S3 if the catalog vends none; default: AWS's credential provider chain."
   ),
   'iceberg.catalog.s3.secret-access-key': secret('The secret of that key.'),
   'iceberg.catalog.s3.session-token': secret('The token of that key.'),
@@ -134,7 +134,7 @@ const definitions = definePluginSettings({
   },
   'iceberg.control.commit.interval-ms': count(300_000, 0, 'How long a record waits for its commit.'),
   'iceberg.control.commit.bytes': count(512 * MIB, 1, 'A task commits earlier when it has collected this much.'),
-  'iceberg.buffer.bytes': count(64 * MIB, 1, 'The memory of a task for rows that are in no file yet.'),
+  'iceberg.buffer.bytes': count(64 * MIB, 1, 'The memory per task for rows that are not written to a file yet.'),
   'iceberg.control.topic': {
     ...setting.string('control-iceberg'),
     doc: "Only read, for the files that Apache's sink has left uncommitted."
@@ -156,7 +156,7 @@ const definitions = definePluginSettings({
   'iceberg.upkeep.commits': count(10, 1, 'After this many commits, snapshots expire and small files are merged.'),
   'iceberg.upkeep.deleted-percent': {
     ...setting.wholeNumber(30, { min: 0, max: 100 }),
-    doc: 'A file is written again when this much of it is deleted. With `0`, upkeep leaves no delete files; that is the default for an older table that has no position deletes.'
+    doc: 'A file is rewritten when this percentage of its rows is deleted. With `0`, maintenance leaves no delete files; that is the default for an older table that has no position deletes.'
   }
 })
 
@@ -187,7 +187,7 @@ export const icebergClass: SinkClass = {
   families: /^iceberg\./
 }
 
-/** A name becomes a part of paths, here or in the catalog, and a record may have chosen it. */
+/** A table name becomes part of paths, and with dynamic routing it comes from a record. */
 export function findNameProblem(name: string, { isRest }: { isRest: boolean }): string | undefined {
   const levels = name.split('.')
   if (Buffer.byteLength(name) > NAME_BYTES_MAX) return `the name of a table has at most ${NAME_BYTES_MAX} bytes`

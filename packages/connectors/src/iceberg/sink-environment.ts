@@ -1,4 +1,4 @@
-// What the parts of a task share: its settings, its catalog, and the writing of files.
+// The settings, catalog and file writing that the components of a task share.
 
 import type { ReasonOptions } from '@odradek/base'
 import { type Checkpoint, type SinkContext, type SinkPartition, withPrefix } from '@odradek/connect'
@@ -17,12 +17,12 @@ import { type Catalog, Table } from './table/table.ts'
 
 const PARALLEL_WRITES = 8
 
-/** What the command adds to the context of a worker. */
+/** The extensions of a worker's context that `odradek table` provides. */
 export interface TableContext extends SinkContext {
   readonly advise?: Advise | undefined
   /** Adds what the command knows about this reason to a warning. */
   readonly explain?: (message: string, reason: ReasonOptions) => string
-  /** Messages then need not name the table. */
+  /** If set, messages omit the table name. */
   readonly hasOneTable?: boolean
   /**
    * Whether the table's offsets pass a rejected record even when no row follows it. In Connect the group's offsets do.
@@ -30,7 +30,7 @@ export interface TableContext extends SinkContext {
   readonly passesRejected?: boolean
   /** The offsets of the generation at which the command has resumed. The next commit stores them. */
   readonly resumedAt?: ReadonlyMap<Source, number> | undefined
-  /** What is stored with a partition's offset, so that the next run notices lost records. */
+  /** The checkpoint to store with a partition's offset, so that the next run detects lost records. */
   checkpoint?(partition: SinkPartition, offset: number): Checkpoint | undefined
 }
 

@@ -69,7 +69,7 @@ export class IcebergSink implements Sink {
   readonly #retries: Retries
   readonly #route: ReturnType<typeof createRouter>
   readonly #positions = new Map<string, Position>()
-  /** Undefined for a missing table of dynamic routing, which is looked for again after the next commit. */
+  /** Undefined for a missing table under dynamic routing. It is looked up again after the next commit. */
   readonly #batches = new Map<string, Batch | undefined>()
   readonly #watches = new Map<string, SourceWatch>()
   readonly #warnings = new Set<string>()
@@ -100,7 +100,7 @@ export class IcebergSink implements Sink {
         this.#scheduleCommit()
         if (!this.#addAtOnce(position, record)) await this.#add(position, records, at)
       }
-      await this.#keepLimits()
+      await this.#enforceLimits()
     })
   }
 
@@ -127,7 +127,7 @@ export class IcebergSink implements Sink {
       this.#releasedMeanwhile.push(...partitions)
       return
     }
-    if (partitions.some((partition) => this.heldFrom(partition) !== undefined)) this.#startAgain()
+    if (partitions.some((partition) => this.heldFrom(partition) !== undefined)) this.#rewind()
     for (const partition of partitions) this.#positions.delete(topicPartitionKey(partition))
   }
 
@@ -144,12 +144,12 @@ export class IcebergSink implements Sink {
       this.#hasTakenOver = true
       await step()
     } catch (error) {
-      this.#startAgain()
-      // Without a worker that rewinds, a retry would leave out the dropped records.
+      this.#rewind()
+      // Without a worker that rewinds, a retry would lose the dropped records.
       if (this.environment.context.rewind === undefined) throw new Error((error as Error).message, { cause: error })
       // The client's errors, such as a timeout, may be retriable too.
       if ((error as RetriableError).retriable) throw this.#retries.afterFailure(error as RetriableError)
-      // After the rewind the records of a deleted topic do not come again.
+      // If the topic was deleted, its records are not redelivered after the rewind.
       if (error instanceof ShortLogError && !this.#shortLogs.has(error.message)) {
         this.#shortLogs.add(error.message)
         return
@@ -165,7 +165,7 @@ export class IcebergSink implements Sink {
     }
   }
 
-  #startAgain(): void {
+  #rewind(): void {
     this.#drop()
     this.environment.context.rewind?.()
   }
@@ -191,7 +191,7 @@ export class IcebergSink implements Sink {
     return position
   }
 
-  /** The way of nearly all records, without a promise. A table that has taken the record skips it in `#add`. */
+  /** The synchronous fast path. If it fails, `#add` skips the tables that already have the record. */
   #addAtOnce(source: Source, record: SinkRecord): boolean {
     try {
       const change = toChange(record, this.environment.settings)
@@ -356,7 +356,7 @@ export class IcebergSink implements Sink {
     return batch
   }
 
-  async #keepLimits(): Promise<void> {
+  async #enforceLimits(): Promise<void> {
     const { 'iceberg.buffer.bytes': memoryMax, 'iceberg.control.commit.bytes': commitBytes } = this.environment.settings
     const batches = [...this.#batches.values()].filter((batch) => batch !== undefined)
     const sum = (name: `${'buffered' | 'pinned' | 'stored'}Bytes`) =>

@@ -1,4 +1,4 @@
-// Creates a table for records, or changes its columns and its key so that it takes them.
+// Creates a table for records, or evolves its schema and key so that they fit.
 
 import { ConfigError, DataError, isObject } from '@odradek/connect'
 import { type RowChange, type TableRecord, toChange } from './changes.ts'
@@ -103,7 +103,7 @@ async function planChange(environment: SinkEnvironment, table: Table, cause: Cau
   return { plan, schema, updates: columns.updates(plan.schema, keyIds) }
 }
 
-/** Stores the settings for columns that no record has brought into the table, since later runs need not repeat them. */
+/** Stores column rules even if no record has used them, since later runs need not repeat them. */
 export async function storeRules(environment: SinkEnvironment, table: Table): Promise<void> {
   let notes: readonly string[] = []
   await table.update(() => {
@@ -145,7 +145,7 @@ export function planTable(
     expectsOne: columns.isNewTable && environment.context.hasOneTable === true
   })
 
-  // A mistyped name would otherwise go unnoticed, and a field that should stay out would be written.
+  // Otherwise a misspelled name would go unnoticed, and a field that should be excluded would be written.
   const isUsed = (path: string) => sources.some((each) => hasField(each.change, path) || hasField(each.row, path))
   const { rules = new Map() } = columns.options
   const isInMap = (path: string) =>
@@ -155,7 +155,7 @@ export function planTable(
     return isInMap(path) && changes.some((each) => toJson(each).includes(`${name}:`))
   }
   const unused = columns.newRules.filter((path) => rules.has(path) && !isUsed(path) && !isUsedInMap(path))
-  const warnings = unused.map((path) => `None of the next records has the field ${path}, which a setting names`)
+  const warnings = unused.map((path) => `None of the next records has the field ${path}, which a setting refers to`)
   const allNotes = [...notes, ...columns.ruleNotes, ...warnings]
   return {
     schema: keyPaths.length > 0 ? withKey(schema, keyPaths, environment.advise) : schema,
@@ -176,7 +176,7 @@ function planDelete(columns: TableColumns, change: RowChange, base: TableSchema)
   }
 }
 
-/** Each change of a database's table or of a key is handled at its own record, so the look ahead ends before it. */
+/** Each schema or key change is handled at its own record, so the lookahead ends there. */
 function* laterRows(environment: SinkEnvironment, columns: TableColumns, { record: first, change, later }: Cause) {
   const { settings } = environment
   const firstKey = recordKeyNames(first)
@@ -212,7 +212,7 @@ function withKey(schema: TableSchema, paths: readonly string[], advise: Advise):
     const isNested = schema.fields.some((field) => field.name === path && typeof field.type !== 'string')
     if (type === 'float' || type === 'double' || isNested)
       throw new ConfigError(
-        `The id column ${path} must have a primitive type other than float and double. To keep it as text, ${advise([COLUMN_SETTING + path, 'string'])}`
+        `The id column ${path} must have a primitive type other than float and double. To store it as a string, ${advise([COLUMN_SETTING + path, 'string'])}`
       )
     if (id === undefined) throw new DataError(`Field ${path} is an id column, and has no value`)
     return id

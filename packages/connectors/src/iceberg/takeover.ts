@@ -68,7 +68,7 @@ export async function adoptAnnouncedFiles(environment: SinkEnvironment): Promise
   }
 }
 
-/** From where the coordinator has finished its last commit. */
+/** Reads from the end of the coordinator's last commit. */
 async function* readControlTopic(environment: SinkEnvironment): AsyncGenerator<ConsumerRecord> {
   const { world, settings, context } = environment
   const { signal } = context
@@ -151,11 +151,11 @@ async function adopt(
     throw new Error(
       `Apache's sink has announced ${added[0].file_path}, and the snapshots that tell whether ${table.name} has its rows have expired: check that, then set iceberg.control.topic to an unused name`
     )
-  // Others remove old files that no snapshot uses, and a missing one would break every query.
+  // Orphan file cleanup may have removed a file, and a missing file would break every query.
   for (const { file_path: path } of added) {
     if ((await table.files.list(path)).length === 0) {
       throw new Error(
-        `Apache's sink has announced ${path}, which is gone with its rows; to go on without them, set iceberg.control.topic to an unused name`
+        `Apache's sink has announced ${path}, which is gone with its rows; to continue without them, set iceberg.control.topic to an unused name`
       )
     }
   }
@@ -170,7 +170,7 @@ async function adopt(
     return offsets.advance(ranges)
   }
   await commitSnapshot(table, { branch, added, summary: { [name]: JSON.stringify(committed) }, check })
-  environment.context.log(`${table.name} has got ${added.length} files that Apache's sink had left uncommitted`)
+  environment.context.log(`${table.name} has adopted ${added.length} files that Apache's sink had left uncommitted`)
 }
 
 /** An announcement has the names of the partition's fields, but not the id of its spec. */

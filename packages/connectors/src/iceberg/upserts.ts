@@ -26,7 +26,7 @@ import { TableRows } from './table/table-rows.ts'
 import { columnIds, recordKeyNames, type TableColumns } from './table-columns.ts'
 
 const OBJECT_BYTES = 100
-/** A guess for the record and for the value that will be read. */
+/** An estimate for the record and for the value that will be read. */
 const GAP_BYTES = 16 * 1024
 const RESELECT =
   'Set unavailable.value.reselect=true at the source and update the row there; this record can then be skipped'
@@ -37,10 +37,7 @@ interface Gaps {
   /** The columns that the source no longer has. One of them may have the value under its former name. */
   readonly absent: readonly number[]
   readonly record: SinkRecord
-  /**
-   * The delete of the row, if the record has come after it. A source that repeats its last records repeats that delete
-   * too.
-   */
+  /** The row's delete, if it preceded the record. A source that resends its last records also resends that delete. */
   readonly deletion?: Pending | undefined
 }
 
@@ -115,7 +112,7 @@ export class Upserts {
     if (recordKey !== undefined) this.#watch.setHasOtherKeys(record, recordKey !== key)
   }
 
-  /** `followsLast` tells that no offset lies between the record and the last one that the table has. */
+  /** `followsLast` indicates that the record directly follows the last offset that the table has. */
   delete(record: SinkRecord, change: RowChange, { followsLast }: { followsLast: boolean }): void {
     const isTombstone = record.value === null
     const recordKey = () => toJson({ schema: record.keySchema, value: record.key })
@@ -125,7 +122,7 @@ export class Upserts {
     if (isTombstone && lacksKey && this.#watch.isRepeatedDelete(record, recordKey(), { followsLast })) return
     if (isTombstone && this.#watch.state(record).hasOtherKeys) {
       const problem = `the keys of this topic's records are not their values of ${this.#keyNames.join(', ')}`
-      throw new DataError(`The tombstone names no row, because ${problem}`)
+      throw new DataError(`The tombstone matches no row, because ${problem}`)
     }
 
     this.#deleteRow(change)
@@ -189,7 +186,7 @@ export class Upserts {
     const primaryKey = this.#environment.advise(['iceberg.tables.default-id-columns', recordKeyNames(record).join()])
     throw new DataError(
       `The update lacks its old row, so ${this.#keyNames.join(', ')} may have changed. Such a key needs ` +
-        `REPLICA IDENTITY FULL at the source. To go on with the primary key, ${primaryKey} in place of the present one`
+        `REPLICA IDENTITY FULL at the source. To continue with the primary key, ${primaryKey} in place of the current one`
     )
   }
 

@@ -32,13 +32,14 @@ const LARGE_RECORDS = { 'max.request.size': 128 << 20, 'buffer.memory': 128 << 2
 export const spec: CommandSpec = {
   usage: 'table TOPIC',
   about:
-    'Writes a topic to an Iceberg table until it is stopped, by its registered schemas or its JSON. Each run continues the last.',
+    'Writes a topic to an Iceberg table until it is stopped. Columns come from registered schemas or JSON. Each run resumes where the last one ended.',
   least: 1,
   most: 1,
+  exitCodes: { 1: 'a record does not fit, the topic has lost records, or the command failed for another reason' },
   options: {
     to: {
       value: 'LOCATION',
-      help: 'a folder or s3://BUCKET/PREFIX; with --catalog, the warehouse if that asks for one'
+      help: 'a folder or s3://BUCKET/PREFIX; with --catalog, the warehouse, if the catalog needs one'
     },
     catalog: { value: 'URL', help: 'a REST catalog; its token may be in ODRADEK_CATALOG_TOKEN' },
     name: { value: 'TABLE', help: 'default: the topic with _ for dots; in a catalog, in the namespace default' },
@@ -50,9 +51,9 @@ export const spec: CommandSpec = {
     column: {
       value: 'FIELD=TYPE',
       isMany: true,
-      help: "the type of a field's column, such as timestamptz or decimal(10,2); json or map keeps a subtree in one"
+      help: "the type of a field's column, such as timestamptz or decimal(10,2); json or map stores a subtree in one column"
     },
-    omit: { value: 'FIELD', isMany: true, help: 'leave a field out' },
+    omit: { value: 'FIELD', isMany: true, help: 'exclude a field' },
     add: { value: 'PARTS', isMany: true, help: `add columns for the record's own ${RECORD_COLUMNS.join(',')}` },
     retype: {
       value: 'FIELD',
@@ -60,13 +61,13 @@ export const spec: CommandSpec = {
       help: 'when a value does not fit, keep the column as FIELD_v1 and make a new one'
     },
     rename: { value: 'OLD=NEW', isMany: true, help: 'rename a column when its field has the new name' },
-    rekey: { help: "with --upsert: follow when the records' keys get other fields" },
-    'accept-loss': { help: 'succeed although the topic has lost records that the table needs' },
+    rekey: { help: "with --upsert: adopt a changed record key that comes without a snapshot" },
+    'accept-loss': { help: 'continue even if the topic has lost records that the table needs' },
     interval: { value: 'SECONDS', help: 'the time between commits (default: 60)' },
     'exit-at-end': { short: 'e', help: 'stop at the current end of the partitions' },
     'skip-bad': { help: 'report and skip records that do not fit (default: stop at the first)' },
     'dead-letters': { value: 'TOPIC', help: 'skip such records, and keep them in this topic' },
-    sink: { value: 'KEY=VALUE', isMany: true, help: 'one setting of the Iceberg sink' },
+    sink: { value: 'KEY=VALUE', isMany: true, help: 'set a setting of the Iceberg sink; can be repeated' },
     ...registryOption
   }
 }
@@ -76,7 +77,7 @@ function sinkSettings(args: Arguments, io: CommandIo): Record<string, string> {
   // No table is in this folder, so a preview shows a new one.
   const to =
     args.text('to') ?? (args.has('preview') && !catalog ? join(tmpdir(), `odradek-${randomUUID()}`) : undefined)
-  if (!to && !catalog) throw usageError('Name the place of the table with --to or --catalog')
+  if (!to && !catalog) throw usageError('Specify the table location with --to or --catalog')
   for (const name of ['key', 'rekey', 'follow-columns']) {
     if (args.has(name) && !args.has('upsert')) throw usageError(`--${name} needs --upsert`)
   }
@@ -125,7 +126,7 @@ function columnSettings(args: Arguments): Record<string, string> {
   ])
 }
 
-/** A record has chosen the name of a field, so the shell must take it as text. */
+/** Field names come from records, so they must be quoted for the shell. */
 const shellWord = (text: string): string => (/^\w[\w.,:=-]*$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`)
 
 const SETTING_OPTIONS: Readonly<Record<string, string>> = {
@@ -185,7 +186,7 @@ function printPreview({ columns, recordCount, notes, misfits }: Preview, args: A
   const reporter = createReporter(io)
   for (const line of [...notes, ...misfits.slice(0, MISFITS_SHOWN_MAX)]) reporter.warn(line)
   const bad = misfits.length > 0 ? `, of which ${misfits.length} would not fit` : ''
-  reporter.warn(`The preview has looked at ${counted(recordCount, 'record')}${bad}. Nothing was written.`)
+  reporter.warn(`The preview examined ${counted(recordCount, 'record')}${bad}. Nothing was written.`)
   return misfits.length > 0 && !skipsBad(args) ? 1 : 0
 }
 
@@ -231,7 +232,7 @@ export async function table(argv: readonly string[], io: CommandIo): Promise<num
         createConsumer: () => kafka.consumer(consumerOptions)
       },
       skipsMisfits: skipsBad(args),
-      // The broker decides how large a letter may be.
+      // The broker limits the size of a dead letter.
       deadLetters:
         letterTopic === undefined ? undefined : { topic: letterTopic, producer: kafka.producer(LARGE_RECORDS) },
       openRegistry: () => openRegistry(args, io),

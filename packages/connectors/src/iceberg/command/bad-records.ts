@@ -1,12 +1,11 @@
-// What the command does with a record that does not fit: stops, skips it, or copies it to a topic of dead letters
-// first.
+// Handles a record that does not fit: stops, skips it, or sends it to a dead letter topic.
 
 import { copyReason, Lru, OdradekError, type ReasonOptions } from '@odradek/base'
 import type { Producer } from '@odradek/client'
 import type { TopicRecord } from './topic-consumer.ts'
 
 const REMEMBERED_MAX = 10_000
-/** The headers are those of Connect's dead letters, so the console can send a letter back. */
+/** The headers match those of Connect's dead letters, so the console can resend them. */
 const HEADER = '__connect.errors.'
 
 export interface BadRecordOptions {
@@ -44,7 +43,7 @@ export class BadRecords {
     this.count++
   }
 
-  /** Resolves when all letters are stored. The table must not pass a record whose letter is lost. */
+  /** Resolves when all dead letters are stored. The table must not pass a record whose dead letter was lost. */
   async flush(): Promise<void> {
     await this.#options.deadLetters?.producer.flush()
     if (this.#failure !== undefined) throw this.#failure

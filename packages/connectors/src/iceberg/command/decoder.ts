@@ -1,5 +1,5 @@
-// Decodes records whose format nobody has named: by the registry where they have a schema's id, and else as JSON.
-// Nothing here has to equal Connect's converters, so the formats keep what those lose.
+// Detects the format of records: a schema id selects the registry, and anything else is parsed as JSON. Unlike
+// Connect's converters, the decoder need not match Java, so it preserves full precision.
 
 import { isUtf8 } from 'node:buffer'
 import { errorText, hasReason, Lru } from '@odradek/base'
@@ -85,7 +85,7 @@ export class Decoder {
     return hasSchemaId(bytes) ? this.#readRegistered(bytes, record.topic, 'value') : this.#readJson(bytes, 'value')
   }
 
-  /** A key may also be a text, a number of Java, or bytes. */
+  /** A key may also be a string, a Java int or long, or raw bytes. */
   async decodeKey(record: EncodedRecord): Promise<SchemaAndValue> {
     const { rawKey } = record
     if (rawKey === null) return { schema: null, value: null }
@@ -114,7 +114,7 @@ export class Decoder {
       const { cause } = error as Error
       if (!(cause instanceof Error)) throw error
       const problem = isUtf8(bytes) ? cause.message : 'its bytes are not UTF-8'
-      throw new DataError(`The ${part} has no schema's id, and is not JSON: ${problem}`, { cause })
+      throw new DataError(`The ${part} has no schema id, and is not JSON: ${problem}`, { cause })
     }
   }
 
@@ -130,7 +130,7 @@ export class Decoder {
       throw asRetriable(error)
     })
 
-    // The version tells the fields apart that have had one name or number. A schema of another subject has none here.
+    // The version distinguishes fields that reuse a name or number. A schema of another subject has no version here.
     const found = await this.#registry.lookup(subject, schema, { deleted: true }).catch((error) => {
       if (error.retriable) throw asRetriable(error)
     })

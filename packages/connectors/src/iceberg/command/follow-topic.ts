@@ -77,7 +77,7 @@ export async function followTopic(world: World, options: FollowOptions): Promise
 
   if (run.reader.losses?.hasPassedLoss)
     throw new Error(
-      `${run.table} lacks records that have expired unread. It has the later ones, and the next run goes on`
+      `${run.table} lacks records that have expired unread. It has the later ones, and the next run continues`
     )
   return { read: earlier.read + run.reader.count, skipped: earlier.skipped + run.badRecords.count }
 }
@@ -133,7 +133,7 @@ async function open(world: World, options: FollowOptions, resumedAt?: TableConte
   return { sink, table: routes[0].name, reader, badRecords, remembered }
 }
 
-/** A wrong address or login ends the command here, and is not retried. */
+/** A wrong address or login fails here, without retries. */
 async function checkTable({ sink: { environment }, table, remembered }: Run): Promise<void> {
   const metadata = (await environment.catalog.load(table))?.metadata
   if (metadata) remembered.learn(environment, table, metadata)
@@ -159,7 +159,7 @@ async function follow(world: World, run: Run, options: FollowOptions): Promise<v
   const retries = new Retries(world.clock, settings)
   let isReadable = false
   let readAtFailure = 0
-  // The steps back to the record that has failed succeed each time, so only a further record counts.
+  // Rereading up to the failed record always succeeds, so only a later record counts as progress.
   const resetAfterProgress = () => reader.count > readAtFailure && retries.reset()
 
   while (!signal.aborted) {

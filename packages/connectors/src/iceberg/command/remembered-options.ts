@@ -1,5 +1,5 @@
-// A table remembers options that later runs do not repeat. A new table without them would get a left-out field, another
-// key or wrong times, so each message that advises one names them.
+// A table stores options that later runs need not repeat. Without them, a new table would get an excluded field, a
+// different key or wrong times, so every message that recommends a new table lists them.
 
 import type { ReasonOptions } from '@odradek/base'
 import { COLUMN_SETTING, NO_RULE, withAllUnits } from '../columns/rules.ts'
@@ -14,7 +14,7 @@ type Setting = readonly [name: string, value: string]
 export class RememberedOptions {
   #describe: ((retypedFields: readonly string[]) => string[]) | undefined
 
-  /** At the start of a run. What the table learns later, it has from this run's options. */
+  /** Call at startup. Anything that the table stores later comes from this run's options. */
   learn(environment: SinkEnvironment, name: string, metadata: TableMetadata): void {
     const { settings, advise } = environment
     const columns = new TableColumns(environment, name, metadata)
@@ -36,10 +36,10 @@ export class RememberedOptions {
 
       const lines = onceOmitted.map(
         (path) =>
-          `The field ${path} was once left out, and earlier records have it. To keep it out, ${advise([COLUMN_SETTING + path, 'omit'])}`
+          `The field ${path} was previously excluded, and earlier records have it. To exclude it, ${advise([COLUMN_SETTING + path, 'omit'])}`
       )
       lines.push(`A new table gets only the records that the topic still has, so ${name} may have more.`)
-      if (lacking.length > 0) lines.push(`It lacks the settings that this one remembers, so also ${advise(...lacking)}`)
+      if (lacking.length > 0) lines.push(`A new table lacks the settings that this one has stored, so also ${advise(...lacking)}`)
       return lines
     }
   }
@@ -50,7 +50,7 @@ export class RememberedOptions {
   }
 }
 
-/** The table's key and partitions, unless the settings name them. `isRetyped` tells the fields that become text. */
+/** The table's key and partitions, unless they are configured. `isRetyped` selects the fields that become strings. */
 function findLayoutSettings(
   { settings }: SinkEnvironment,
   { name, metadata, columns }: { name: string; metadata: TableMetadata; columns: TableColumns },

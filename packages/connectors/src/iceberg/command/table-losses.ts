@@ -1,7 +1,7 @@
 // Watches the topic of a table for lost records. The checkpoints are stored beside the table's offsets.
 //
-// A table of upserts stops at a loss. A table of appended rows goes on, since it would lose more while it waits, and
-// its run fails at the end.
+// An upsert table stops at a loss. An append-only table continues, since waiting would lose more records, and the
+// command fails at the end.
 
 import { OdradekError, topicPartitionKey } from '@odradek/base'
 import type { Admin, Consumer, TopicPartitionOffset } from '@odradek/client'
@@ -22,7 +22,7 @@ import { countOrphanRows } from './orphan-rows.ts'
 import type { TopicConsumer, TopicRecord } from './topic-consumer.ts'
 import { findUnknownRow } from './unknown-rows.ts'
 
-/** A comparison of the table with its topic answers for the gaps that are met in this time. */
+/** One comparison of the table with its topic covers the gaps found within this time. */
 const COMPARED_MS = 600_000
 const REMEDIES = {
   changes:
@@ -53,7 +53,7 @@ export interface LossOptions {
   readonly isAccepted: boolean
   /** The positions that the consumer has not found in their logs since the last call. */
   takeResets(): readonly TopicPartitionOffset[]
-  /** A second one, which the caller closes. */
+  /** Creates a separate consumer, which the caller closes. */
   createConsumer(): Consumer
 }
 
@@ -65,7 +65,7 @@ interface Options extends LossOptions {
 
 export class TableLosses {
   readonly watch: LossWatch
-  /** Whether a table of appended rows has passed a loss without consent. */
+  /** Whether an append-only table has passed a loss without `--accept-loss`. */
   hasPassedLoss = false
   readonly #environment: SinkEnvironment
   readonly #table: string

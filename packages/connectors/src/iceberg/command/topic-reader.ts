@@ -1,5 +1,4 @@
-// Reads and decodes the records of a topic that a table lacks. There is no group: the table's offsets say where to
-// begin.
+// Reads and decodes the records that a table lacks. There is no consumer group: reading starts at the table's offsets.
 
 import { topicPartitionKey } from '@odradek/base'
 import { DataError, type SchemaAndValue, type SinkPartition, TimeOrder, type TopicEnds } from '@odradek/connect'
@@ -46,7 +45,7 @@ export class TopicReader {
   readonly #order: TimeOrder<TopicRecord>
   /** The topic id for which each partition was set to the table's offset. */
   readonly #placed = new Map<number, string | undefined>()
-  /** The last offsets that were counted, because records come again after a failure. */
+  /** The last offsets that were counted, since records are redelivered after a failure. */
   readonly #counted = new Map<string, number>()
   #ends: Map<string, number> | undefined
   #topicId: string | undefined
@@ -82,7 +81,7 @@ export class TopicReader {
     return this.losses?.watch.hasUndecidedLoss(this.#options.topic) === true
   }
 
-  /** The next records. While there is no table, they are as many as a sample may have. */
+  /** The next records. Before the table exists, reads a full sample for type inference. */
   async read({ isSample = false } = {}): Promise<ReadRecord[]> {
     const records: ReadRecord[] = []
     let bytes = 0
@@ -230,7 +229,7 @@ export class TopicReader {
     return { topic, topicId, partition, offset, timestamp, ...content, failure, original }
   }
 
-  /** Beside a value, a key that cannot be decoded stays bytes. */
+  /** If the record has a value, an undecodable key is kept as bytes. */
   async #decodeKey(record: TopicRecord, { isNeeded }: { isNeeded: boolean }): Promise<SchemaAndValue> {
     const { upserts, 'iceberg.tables.default-id-columns': idColumns } = this.#environment.settings
     try {
@@ -243,9 +242,7 @@ export class TopicReader {
     }
   }
 
-  /**
-   * Only a record tells the id of the topic that is really read. Returns the partitions that have got a new position.
-   */
+  /** Only a record reveals the id of the topic that is being read. Returns the partitions that were repositioned. */
   async #place(records: readonly TopicRecord[]): Promise<Set<number>> {
     const moved = new Set<number>()
     for (const { topic, topicId, partition } of records) {

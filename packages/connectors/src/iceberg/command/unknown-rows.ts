@@ -1,10 +1,10 @@
-// Finds the sign that a topic with a database's changes begins later than its table, although it has lost no record:
-// it was created again under its source, or the source has taken no snapshot.
+// Detects a change topic that starts later than its source table although it has lost no records: it was recreated
+// while the source was running, or the source took no snapshot.
 
 import { formatValue, isChangeEvent, isObject } from '@odradek/connect'
 import type { TableRecord } from '../changes.ts'
 
-/** The first update or delete of a row that none of these first records inserts. A snapshot or truncate excuses all. */
+/** The first update or delete of a row that these records do not insert, unless they contain a snapshot or truncate. */
 export function findUnknownRow(records: readonly TableRecord[]): TableRecord | undefined {
   const changes = records.flatMap((record) => (isChangeEvent(record.value) ? [{ record, op: record.value.op }] : []))
   if (changes.length === 0 || changes.some(({ op }) => op === 'r' || op === 't')) return undefined

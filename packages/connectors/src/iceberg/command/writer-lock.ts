@@ -1,5 +1,5 @@
-// Refuses a second command on a table without a catalog. The table would stay right, but the two would undo each
-// other's work.
+// Rejects a second command on a table without a catalog. The table would stay correct, but the two writers would keep
+// conflicting.
 
 import { sleep, systemErrorCode, type World } from '@odradek/world'
 import { DiskFiles, diskPath } from '../table/disk-files.ts'

@@ -1,4 +1,4 @@
-// A file of a table that takes rows, and gives what a manifest says of it.
+// A data or delete file that is being written, and its metrics for the manifest.
 
 import { type ClosedFile, ParquetFile } from '../../formats/parquet/file.ts'
 import type { Parquet } from './parquet.ts'

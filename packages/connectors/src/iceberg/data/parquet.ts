@@ -1,4 +1,4 @@
-// The libraries of Parquet, and the parts of hyparquet, the reader, that tables use.
+// Loads the Parquet libraries, and declares the parts of hyparquet that tables use.
 
 import { loadWriterLibrary, type WriterLibrary } from '../../formats/parquet/library.ts'
 import { importOptional, PARQUET_READER } from '../../optional-package.ts'

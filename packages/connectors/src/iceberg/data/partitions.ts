@@ -31,7 +31,7 @@ export function parsePartitionSpec(schema: TableSchema, text: string): Partition
   return { 'spec-id': 0, fields }
 }
 
-/** The columns by whose times the list partitions. */
+/** The source columns of the time transforms in the list. */
 export function timeSources(text: string): string[] {
   const parsed = splitTerms(text).map(parseTerm)
   return parsed.filter(({ transform }) => isTimeTransform(transform)).map(({ column }) => column)
@@ -121,7 +121,7 @@ function bucket(type: PrimitiveType, count: number): Transform | undefined {
   return (value) => (murmur3(toBound(hashed, value)) & INT_MAX) % count
 }
 
-/** The least integers overflow, as they do in Java. */
+/** The smallest integers overflow, as they do in Java. */
 function truncate(type: PrimitiveType, width: number): Transform | undefined {
   const floor = (value: Primitive): bigint => floorTo(BigInt(value as bigint), BigInt(width))
   if (type === 'string') return (value) => firstCodePoints(value as string, width)

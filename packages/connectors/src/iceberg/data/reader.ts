@@ -9,7 +9,7 @@ import type { NestedField, PrimitiveType, Row, StructType, Type, Value } from '.
 type Decode = (stored: unknown) => Value
 type Group = Record<string, unknown>
 
-/** Fewer bytes than these cost as much as their request. */
+/** Below this size, the request overhead dominates the cost of a read. */
 const REQUEST_BYTES = 64 * 1024
 
 const decompressors = {

@@ -1,4 +1,4 @@
-// Look-ups in the schema of a table.
+// Lookups in a table schema.
 
 import { ConfigError } from '@odradek/connect'
 import { decimalWidth } from '../../formats/parquet/plain.ts'
@@ -6,7 +6,7 @@ import type { NestedField, Primitive, Row, StructType, Type, Value } from './typ
 
 export interface Column {
   readonly field: NestedField
-  /** The way from a row to the value, through structs. */
+  /** The positions that lead from a row to the value, through nested structs. */
   readonly positions: readonly number[]
 }
 

@@ -34,7 +34,7 @@ export interface TableWriterOptions {
 
 /** The bytes of rows that one call of takeFiles compresses before it closes files. */
 const SHRINK_BYTES_MAX = 4 << 20
-/** No partition has this text. */
+/** This key cannot collide with that of a partition. */
 const DELETES = 'deletes'
 
 export class TableWriter {
@@ -77,7 +77,7 @@ export class TableWriter {
   *takeFiles(memoryBytesMax: number): Iterable<WrittenFile> {
     for (let file = this.#full.shift(); file; file = this.#full.shift()) yield this.#close(file)
     if (this.#fileBytes <= memoryBytesMax) return
-    // Some room is made, so that the files are not sorted for each row.
+    // Free some headroom, so that the files are not sorted for every row.
     const goal = 0.9 * memoryBytesMax
     const shrunk = Math.max(goal, this.#fileBytes - SHRINK_BYTES_MAX)
     for (const file of [...this.#open.values()].sort((a, b) => b.blockBytes - a.blockBytes)) {

@@ -1,6 +1,5 @@
-// Decides what happens when the records or the settings of a table of upserts get another key. The table follows only
-// on request, and only if each of its rows can be found by the new key. Otherwise rows would overwrite each other, or
-// stay for ever.
+// Decides what happens when the key of an upsert table changes without a new generation. The table adopts the key only
+// on request, and only if it identifies every row. Otherwise rows would overwrite each other, or never be deleted.
 
 import { ConfigError, isChangeEvent, type SinkRecord } from '@odradek/connect'
 import { findChangeTime } from '../changes.ts'
@@ -18,7 +17,7 @@ import { columnIds, recordKeyNames, type TableColumns } from '../table-columns.t
 import { type KeyChange, sameNames } from './source-watch.ts'
 
 const ID_COLUMNS = 'iceberg.tables.default-id-columns'
-/** So many keys are held in memory to see whether they differ. */
+/** The maximum number of keys that a uniqueness check holds in memory. */
 export const COMPARED_ROWS_MAX = 2_000_000
 const listed = (names: readonly string[]): string => (names.length === 0 ? 'none' : `(${names.join(', ')})`)
 
@@ -36,8 +35,7 @@ export async function findNewKey(
   const tableKey = ownNames.length > 0 ? ownNames : idColumns.length > 0 ? idColumns : (before ?? [])
   const after = recordKeyNames(record)
 
-  // A table whose key was chosen apart from that of the records keeps it. Without a history, only a key that has grown
-  // shows.
+  // A key that was chosen independently of the record key stays. Without a history, only a wider key is detectable.
   const hasGrown = idColumns.length === 0 && tableKey.length > 0 && tableKey.every((name) => after.includes(name))
   const followsRecords = before === undefined ? hasGrown : sameNames(before, tableKey)
   // A record may be from before a rename.
@@ -56,15 +54,15 @@ export async function findNewKey(
 
   if (wanted.length === 0)
     throw new ConfigError(
-      `${change}. If ${listed(tableKey)} still tells the rows apart, ${advise(rekey, [ID_COLUMNS, tableKey.join()])}`
+      `${change}. If ${listed(tableKey)} is still unique, ${advise(rekey, [ID_COLUMNS, tableKey.join()])}`
     )
   if (sameNames(wanted, tableKey)) {
-    // The consent of this run was for the loss of the key, and not for its successor.
+    // This run's option approved the loss of the key, not its replacement.
     if (isAllowed && !followsLoss) return undefined
     const keep = isAllowed ? 'start again with the same settings' : advise(rekey)
     const follow =
-      after.length === 0 ? '' : `To follow it, ${advise([ID_COLUMNS, after.join()])} in place of the present one. `
-    throw new ConfigError(`${change}. ${follow}Only if ${listed(tableKey)} still tells the rows apart, ${keep}`)
+      after.length === 0 ? '' : `To follow it, ${advise([ID_COLUMNS, after.join()])} in place of the current one. `
+    throw new ConfigError(`${change}. ${follow}Only if ${listed(tableKey)} is still unique, ${keep}`)
   }
 
   const lacking = await findLackingColumn(environment, table, schema, wanted)
@@ -104,11 +102,11 @@ export async function findNewKey(
     )
   }
 
-  if (!isAllowed) throw new ConfigError(`${change}. To go on with that key in ${table.name}, ${advise(rekey)}`)
+  if (!isAllowed) throw new ConfigError(`${change}. To continue with that key in ${table.name}, ${advise(rekey)}`)
   return wantedIds
 }
 
-/** Why the keys do not tell the rows apart, as a part of a sentence. Undefined if they all differ. */
+/** Why the keys are not known to be unique, as a clause for a message. Undefined if they are unique. */
 export async function findEqualKeys(
   rows: AsyncIterable<(Primitive | null)[]>,
   rowsMax = COMPARED_ROWS_MAX
@@ -123,8 +121,8 @@ export async function findEqualKeys(
 }
 
 /**
- * The ids of the key that the settings name, or that a table of appended rows gets with its first upsert. Undefined if
- * it is the table's own key, under a new name.
+ * The field ids of the configured key, or of the key that an append-only table gets with its first upsert. Undefined if
+ * that is the table's current key under a new name.
  */
 export async function findGivenKey(
   environment: SinkEnvironment,
@@ -159,7 +157,7 @@ export async function findGivenKey(
 
   // A command line from before a change of the key would undo it.
   if (columns.isRekeyed && !settings[REKEY_SETTING])
-    throw new ConfigError(`${own}. To go on with ${listed(wanted)} instead, ${advise([REKEY_SETTING, 'true'])}`)
+    throw new ConfigError(`${own}. To continue with ${listed(wanted)} instead, ${advise([REKEY_SETTING, 'true'])}`)
   return wantedIds
 }
 

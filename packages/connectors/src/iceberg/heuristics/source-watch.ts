@@ -1,6 +1,5 @@
-// Watches the source of a table of upserts: the key of its records, and the columns of a database's rows. A database
-// logs no rows for ALTER TABLE, so a copy cannot follow what that does to untouched rows. It says so when it sees the
-// change.
+// Tracks the record key and the source columns of an upsert table. A database logs no rows for ALTER TABLE, so without
+// the columns header the sink cannot update unchanged rows, and logs a warning instead.
 //
 // The last state of each topic is a property of the table, and is committed with its rows:
 //
@@ -38,19 +37,19 @@ interface TopicState {
   key?: readonly string[]
   /** The generation for which that key was accepted. */
   generation?: number | undefined
-  /** While the records have no keys: the fields that they had before. */
+  /** The previous key fields, while the records have no key. */
   lostKey?: readonly string[] | undefined
   /** Only for Debezium's envelopes. */
   columns?: readonly SourceColumn[]
   /** The time of the first record with these columns. */
   sinceMs?: number | undefined
-  /** Whether the key of the last record was another than that of its row, so that a tombstone would find no row. */
+  /** Whether the last record's key differed from its row's key, so that a tombstone would match no row. */
   hasOtherKeys?: boolean
 }
 
 function readTopics(name: string, { properties }: TableMetadata): Record<string, TopicState> {
   const { version, topics } = JSON.parse(properties[PROPERTY] ?? `{"version":${VERSION},"topics":{}}`)
-  if (version !== VERSION) throw new Error(`${PROPERTY} of ${name} has version ${version}: use a later Odradek`)
+  if (version !== VERSION) throw new Error(`${PROPERTY} of ${name} has version ${version}: upgrade Odradek`)
   return topics
 }
 
@@ -62,9 +61,9 @@ export function readRecordKeys(name: string, metadata: TableMetadata): (readonly
 export const sameNames = (a: readonly string[], b: readonly string[]): boolean =>
   a.length === b.length && a.every((name) => b.includes(name))
 
-const topicOf = (record: SinkRecord): string => record.originalTopic ?? record.topic
+const sourceTopic = (record: SinkRecord): string => record.originalTopic ?? record.topic
 
-/** One for each table of a task. It outlasts the commits and the changes of the schema. */
+/** One per table and task. It survives commits and schema changes. */
 export class SourceWatch {
   readonly #table: string
   readonly #warn: (message: string, reason: ReasonOptions) => void
@@ -73,7 +72,7 @@ export class SourceWatch {
   readonly #firstColumns: readonly SourceColumn[] | undefined
   readonly #changed = new Set<string>()
   /** The notices since the last change. */
-  readonly #said = new Set<string>()
+  readonly #reported = new Set<string>()
   readonly #lastDeletes = new Map<string, string>()
   /** The topics whose records have lost their keys while this task ran. */
   readonly #losingKeys = new Set<string>()
@@ -96,7 +95,7 @@ export class SourceWatch {
   }
 
   state(record: SinkRecord): Readonly<TopicState> {
-    return this.#topics.get(topicOf(record)) ?? {}
+    return this.#topics.get(sourceTopic(record)) ?? {}
   }
 
   /** Whether the record's key has other fields than the last one. A database that loses its primary key sends none. */
@@ -110,15 +109,15 @@ export class SourceWatch {
   /** A database may be without a primary key for a while, and then get another. */
   keyChange(record: SinkRecord): KeyChange {
     const { key, lostKey } = this.state(record)
-    return { record, before: lostKey ?? key, followsLoss: this.#losingKeys.has(topicOf(record)) }
+    return { record, before: lostKey ?? key, followsLoss: this.#losingKeys.has(sourceTopic(record)) }
   }
 
   acceptKey(record: SinkRecord): void {
     const key = recordKeyNames(record)
     const lostKey = key.length === 0 ? this.keyChange(record).before : undefined
     this.#set(record, { key, lostKey })
-    if (lostKey === undefined) this.#losingKeys.delete(topicOf(record))
-    else this.#losingKeys.add(topicOf(record))
+    if (lostKey === undefined) this.#losingKeys.delete(sourceTopic(record))
+    else this.#losingKeys.add(sourceTopic(record))
   }
 
   /** For a row with the columns header. A shape without a generation has the generation 0, and guarantees no key. */
@@ -147,10 +146,10 @@ export class SourceWatch {
 
   /** Warns if the columns of a database's row differ from those of the last one. */
   seeRow(record: SinkRecord, { schema, value }: RowChange, columns: TableColumns): void {
-    const isAsLast = schema !== null && schema === this.#lastSchema && topicOf(record) === this.#lastTopic
+    const isAsLast = schema !== null && schema === this.#lastSchema && sourceTopic(record) === this.#lastTopic
     if (isAsLast) return
     this.#lastSchema = schema
-    this.#lastTopic = topicOf(record)
+    this.#lastTopic = sourceTopic(record)
 
     const after = sourceColumns(schema, value)
     const { columns: stored, sinceMs = 0 } = this.state(record)
@@ -164,7 +163,7 @@ export class SourceWatch {
 
     const { rules, formerNames = new Map<string, string>() } = columns.options
     const isCopied = ([name]: SourceColumn) => !['omit', 'record'].includes(rules?.get(name)?.kind ?? '')
-    // A rename has had no effect if the table still has a column of a name that the source has given up.
+    // A rename was not applied if the table still has a column whose name the source no longer uses.
     const tableNames = columns.schema?.fields.map((column) => fieldNames(column)[0]) ?? []
     const isFollowed = (former: string) => !tableNames.includes(former) || after.some(([name]) => name === former)
     const followed = [...formerNames].filter(([, former]) => isFollowed(former))
@@ -175,11 +174,11 @@ export class SourceWatch {
     const before = stored ?? this.#firstColumns
     if (before === undefined) return
     const [from, to] = (isEarlier ? [after, before] : [before, after]).map(renamed)
-    if (!isEarlier) this.#said.clear()
+    if (!isEarlier) this.#reported.clear()
     const keyNames = columns.keyNames(record)
     for (const [notice, reason] of describeChanges(from, to, { isOrdered: stored !== undefined, keyNames })) {
-      if (!this.#said.has(notice)) this.#warn(`${this.#table}: ${notice}`, reason)
-      this.#said.add(notice)
+      if (!this.#reported.has(notice)) this.#warn(`${this.#table}: ${notice}`, reason)
+      this.#reported.add(notice)
     }
   }
 
@@ -195,8 +194,8 @@ export class SourceWatch {
   }
 
   #set(record: SinkRecord, change: TopicState): void {
-    this.#topics.set(topicOf(record), { ...this.state(record), ...change })
-    this.#changed.add(topicOf(record))
+    this.#topics.set(sourceTopic(record), { ...this.state(record), ...change })
+    this.#changed.add(sourceTopic(record))
   }
 }
 
@@ -230,15 +229,15 @@ function describeChanges(
   for (const name of gone)
     say(`the source has dropped or renamed its column ${name}. ${untouched} keep their values there`)
 
-  // PostgreSQL puts a new column last. One that has overtaken others was dropped and added again.
-  const oldPlaces = new Map(before.map(([name], at) => [name, at]))
-  let lastPlace = -1
+  // PostgreSQL appends new columns, so a column that has moved was dropped and added again.
+  const oldPositions = new Map(before.map(([name], at) => [name, at]))
+  let lastPosition = -1
 
   for (const [name, type] of after) {
-    const [oldType, place] = [oldTypes.get(name), oldPlaces.get(name) ?? Number.POSITIVE_INFINITY]
+    const [oldType, place] = [oldTypes.get(name), oldPositions.get(name) ?? Number.POSITIVE_INFINITY]
     if (oldType === undefined) {
       const source = gone.length > 0 ? `a default, or the values of ${gone.join(' or ')}` : 'a default'
-      say(`the source has the new column ${name}. ${untouched} lack its values, also if the source gave them ${source}`)
+      say(`the source has the new column ${name}. ${untouched} lack its values, even if the source gave them ${source}`)
       continue
     }
 
@@ -248,9 +247,9 @@ function describeChanges(
         `the source has changed its column ${name} from ${oldType} to ${type}. ${untouched} keep their old values`,
         isKey
       )
-    else if (isOrdered && place < lastPlace)
-      say(`the source has moved its column ${name}, or made it anew. ${untouched} keep their old values`, isKey)
-    lastPlace = Math.max(lastPlace, place)
+    else if (isOrdered && place < lastPosition)
+      say(`the source has moved its column ${name}, or recreated it. ${untouched} keep their old values`, isKey)
+    lastPosition = Math.max(lastPosition, place)
   }
   return notices
 }

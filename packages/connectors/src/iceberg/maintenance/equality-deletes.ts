@@ -1,5 +1,4 @@
-// The sink's equality deletes in memory. Finds the rows that they remove, from the key columns of the files that they
-// can hit.
+// Holds equality deletes in memory, and finds the rows that they remove by reading the key columns of candidate files.
 
 import { hasAnyId, requireColumn } from '../data/schema.ts'
 import { createKeyText } from '../data/table-writer.ts'
@@ -10,7 +9,9 @@ import { currentSchema, type Snapshot } from '../table/metadata.ts'
 import type { Table } from '../table/table.ts'
 import type { Positions, TableRows } from '../table/table-rows.ts'
 
-/** Up to this many keys are compared one by one with the bounds of each data file. Of more, only their bounds are. */
+/**
+ * Up to this many keys are compared individually with each data file's bounds. Beyond that, only bounds are compared.
+ */
 const SINGLE_KEYS_MAX = 2000
 
 /** The deletes with the same key columns. */

@@ -10,7 +10,7 @@ import type { Table } from '../table/table.ts'
 const AGE_MS_MAX = 5 * 86_400_000
 const EXPIRED_AT_ONCE_MAX = 1000
 const REMOVES_VERSIONS = 'write.metadata.delete-after-commit.enabled'
-/** Nothing is lost when maintenance gives up, and the command waits for it. */
+/** Low, because the command waits for maintenance, and giving up loses nothing. */
 export const MAINTENANCE_FAILURES_MAX = 4
 
 export const allowsRemoval = ({ properties }: TableMetadata): boolean =>
@@ -54,7 +54,7 @@ export async function expireSnapshots(table: Table, branch: string, countMax: nu
     const updates = expired.map(
       (each): Update => ({ action: 'remove-snapshots', 'snapshot-ids': [each['snapshot-id']] })
     )
-    // Without this property each commit leaves a metadata file for good.
+    // Without this property, every commit leaves a metadata file behind permanently.
     if (updates.length > 0 && !Object.hasOwn(table.metadata.properties, REMOVES_VERSIONS))
       updates.push({ action: 'set-properties', updates: { [REMOVES_VERSIONS]: 'true' } })
     return updates
@@ -85,7 +85,7 @@ export async function removeUnusedFiles(table: Table, removed: readonly Snapshot
   await removeFiles(table, [...files, ...unused.keys(), ...offered.keys()])
 }
 
-/** Goes on after a few refusals, because no later expiry knows of these files. */
+/** Continues after a few failures, because no later expiry would find these files. */
 async function removeFiles(table: Table, paths: readonly string[]): Promise<void> {
   const failures: unknown[] = []
   for (const path of paths) {

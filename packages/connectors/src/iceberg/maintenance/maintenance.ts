@@ -1,5 +1,5 @@
-// Decides when a task looks after a table. Maintenance runs beside the writes, one table at a time, and commits like any
-// other writer, so its failure costs nothing but the work. The count of commits in the table picks one of the tasks.
+// Schedules table maintenance. It runs in the background, one table at a time, and commits like any other writer, so a
+// failure loses no data. The table's commit count selects the task that runs it.
 
 import { errorText } from '@odradek/base'
 import { RetriableError } from '@odradek/connect'
@@ -15,7 +15,7 @@ import { expireSnapshots } from './expiry.ts'
 import { mergeFiles } from './merge.ts'
 import { removeUnusedSchemas } from './schemas.ts'
 
-/** Maintenance rests this many times as long as it has worked. */
+/** Maintenance pauses for this multiple of its last running time. */
 const REST_FACTOR = 3
 const ROUNDS_MAX = 10_000
 
@@ -29,7 +29,7 @@ async function isOvertaken(table: Table, error: unknown): Promise<boolean> {
 export class Maintenance {
   readonly #environment: SinkEnvironment
   readonly #abort = new AbortController()
-  /** By table. New deletes call for a merge alone. */
+  /** By table. New deletes need a merge, but no expiry. */
   readonly #due = new Map<string, { expires: boolean }>()
   /** The tables whose catalog has refused to remove schemas. */
   readonly #keepingSchemas = new Set<string>()
@@ -65,7 +65,7 @@ export class Maintenance {
       })
   }
 
-  /** Goes on until all equality deletes are applied. A step that fails does not keep the others from their work. */
+  /** Runs until all equality deletes are applied. A failed step does not prevent the others. */
   run(name: string): Promise<void> {
     return this.#runFully(name, { expires: true })
   }
@@ -128,13 +128,13 @@ export class Maintenance {
     const { forTable, 'iceberg.upkeep.snapshots': kept } = this.#environment.settings
     const { branch } = forTable(name)
     if (expires) {
-      await step('old snapshots or their files stay', { expires }, () => expireSnapshots(table, branch, kept))
+      await step('could not remove old snapshots or their files', { expires }, () => expireSnapshots(table, branch, kept))
       const staged = stagingBranch(table.metadata, branch)
       if (staged !== undefined)
         await step('could not expire staged snapshots', { expires }, () => expireSnapshots(table, staged, kept))
       await this.#removeSchemas(table, branch)
     }
-    await step('small files and equality deletes stay', { expires: false }, async () => {
+    await step('could not merge small files and equality deletes', { expires: false }, async () => {
       const hasMore = await mergeFiles(this.#environment, table, signal)
       const staging = hasMore ? undefined : openStaging(table, branch)
       if (hasMore || (staging && (await mergeFiles(this.#environment, staging, signal))))
@@ -148,7 +148,7 @@ export class Maintenance {
     if (this.#keepingSchemas.has(table.name)) return
     await removeUnusedSchemas(table, branch).catch((error) => {
       if (!(error instanceof RetriableError || error instanceof ConflictError)) this.#keepingSchemas.add(table.name)
-      this.#environment.context.log(`the unused schemas of ${table.name} stay: ${errorText(error)}`, 'WARN')
+      this.#environment.context.log(`could not remove the unused schemas of ${table.name}: ${errorText(error)}`, 'WARN')
     })
   }
 

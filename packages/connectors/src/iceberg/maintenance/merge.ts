@@ -1,7 +1,7 @@
-// Merges the sink's small files, and turns its equality deletes into position deletes, which all readers take and apply
-// fast. A file is written again when enough of it is deleted. The new files get the sequence number up to which deletes
-// were applied, so the deletes that tasks commit meanwhile still reach their rows. Files of other writers stay as they
-// are, and so do the files that their deletes may refer to.
+// Compacts the sink's small files, and converts its equality deletes to position deletes, which more readers support. A
+// file is rewritten once enough of its rows are deleted. New files get the sequence number up to which deletes were
+// applied, so concurrent deletes still reach their rows. Files of other writers are left alone, as are files that their
+// deletes may refer to.
 
 import { tupleText } from '../data/primitives.ts'
 import { findColumn } from '../data/schema.ts'
@@ -58,7 +58,7 @@ function planMerge({ settings }: SinkEnvironment, table: Table, files: readonly 
   const foreignUpTo = files.findLast((file) => isForeignDelete(table, file))?.sequence ?? -1
   const isMergeable = (file: LiveFile): boolean => table.isOwn(file.file_path) && file.sequence > foreignUpTo
   const data = files.filter(isData)
-  // Files of like size are merged, so a row is written again only a few times.
+  // Only files of similar size are merged, so each row is rewritten only a few times.
   const findSmall = (given: readonly LiveFile[]): LiveFile[] => {
     const small = given.filter((file) => isMergeable(file) && file.file_size_in_bytes < smallBytes)
     const alike = Map.groupBy(small, (file) => `${sizeTier(file.record_count, MERGED_FILES)} ${partitionText(file)}`)

@@ -11,7 +11,7 @@ const fieldIds = (type: Type): number[] => children(type).flatMap((field) => [fi
 function findUnused(metadata: TableMetadata, branch: string): number[] {
   const { schemas, snapshots, 'current-schema-id': current } = metadata
   const used = new Set([current, ...snapshots.map((snapshot) => snapshot['schema-id'])])
-  // A writer whose commit is on its way has seen the head, and may name any schema since that of the head.
+  // A commit in flight has seen the head, and may refer to the head's schema or any later one.
   const headSchemaId = branchHead(metadata, branch)?.['schema-id'] ?? 0
   const byUse = Map.groupBy(schemas, ({ 'schema-id': id }) => !used.has(id) && id < headSchemaId)
 

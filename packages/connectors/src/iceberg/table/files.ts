@@ -1,4 +1,4 @@
-// The files of tables, by their whole locations. A write that has resolved survives a power loss.
+// Access to table files by absolute location. A completed write survives a power loss.
 
 import { RetriableError } from '@odradek/connect'
 import { exactBackoffMs, sleep, type World } from '@odradek/world'
@@ -45,7 +45,7 @@ export const isOnDisk = (location: string): boolean => /^(file:|[a-z]:)?\//i.tes
 export const requestedWaitMs = ({ retryAfterMs = 0 }: RetriableError): number =>
   Math.min(retryAfterMs, REQUESTED_WAIT_MS_MAX)
 
-/** Outlasts a short fault, because after an error the task reads all its uncommitted records again. */
+/** Retries through a brief outage, because an error makes the task reread all its uncommitted records. */
 export async function retried<T>(world: World, call: () => Promise<T>): Promise<T> {
   for (let attempt = 1; ; attempt++) {
     try {

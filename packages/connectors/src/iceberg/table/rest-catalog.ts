@@ -62,7 +62,7 @@ export class RestCatalog implements Catalog {
   readonly #given: Settings
   readonly #session: RestSession
   #configuration: Configuration | undefined
-  /** What the catalog is asked for with each table. */
+  /** The access delegation that is requested with each table. */
   #delegation: 'vended-credentials' | 'remote-signing' | undefined
   #lacksOwnKeys = false
 

@@ -20,12 +20,12 @@ const TOKEN_TYPE = 'urn:ietf:params:oauth:token-type:'
 const TOKEN_TYPES = ['id_token', 'access_token', 'jwt', 'saml2', 'saml1'].map((name) => TOKEN_TYPE + name)
 
 interface Extras {
-  /** What the catalog has sent with a table. Its token replaces the session's. */
+  /** The table's configuration. Its token replaces the session's. */
   readonly config?: Settings | undefined
   readonly headers?: Settings
 }
 
-/** What the catalog or the server of tokens says about an error, after a colon. */
+/** The error detail from the catalog or token server, prefixed with a colon. */
 function findReason(body: Buffer): string {
   const { error, error_description: description } = parseJsonFields(body.toString())
   const parts = isJsonObject(error) ? [error.message] : [error, description]
@@ -62,7 +62,7 @@ export class RestSession {
     this.configure(properties)
   }
 
-  /** A login that the new properties do not change goes on. */
+  /** Keeps the current login unless the new properties change it. */
   configure(properties: Settings): void {
     const before = this.#properties
     this.#properties = properties

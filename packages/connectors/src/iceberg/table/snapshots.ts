@@ -1,5 +1,5 @@
-// Commits one snapshot. All attempts have the same snapshot id, by which a commit is recognized after a lost response.
-// Manifests of like size are merged, so that a list grows with the logarithm of the number of commits.
+// Commits one snapshot. All attempts use the same snapshot id, which identifies the commit after a lost response.
+// Manifests of similar size are merged, so a manifest list grows logarithmically with the number of commits.
 
 import { isDeepStrictEqual } from 'node:util'
 import { integer, type Settings } from '@odradek/connect'
@@ -47,7 +47,7 @@ interface Attempt {
   readonly sequence: number
   /** The manifest list, and then the manifests. */
   readonly paths: string[]
-  /** The added files that the snapshot does without. */
+  /** The added files that the snapshot does not need. */
   readonly needless: readonly TableFile[]
 }
 

@@ -1,5 +1,5 @@
-// A table at the version that was last seen, and the one loop in which it is changed: make the updates for that
-// version, offer them to the catalog, and after a conflict or a lost response load the table and look again.
+// A table at its last seen version, and the commit loop: prepare the updates for that version, send them to the
+// catalog, and reload and retry after a conflict or a lost response.
 
 import { RetriableError, type Settings } from '@odradek/connect'
 import { exactBackoffMs, type Pause, sleep, type World } from '@odradek/world'
@@ -14,7 +14,7 @@ export interface TableVersion {
   readonly metadata: TableMetadata
   readonly metadataLocation: string
   readonly files: Files
-  /** What a REST catalog has sent with the table, such as a token for its commits. */
+  /** The table's configuration from a REST catalog, such as a token for its commits. */
   readonly config?: Settings | undefined
 }
 
@@ -90,25 +90,25 @@ export class Table {
     return this.world.scheduler.slices('iceberg')
   }
 
-  /** No value of a record is a part of a path. */
+  /** Paths never contain record data. */
   newPath(kind: 'data' | 'metadata'): string {
     return `${this.#ownPrefix(kind)}${this.world.random.bytes(12).toString('hex')}.${kind === 'data' ? 'parquet' : 'avro'}`
   }
 
-  /** The UUID in the name tells the sink's files for this table from those that came from another table. */
+  /** The UUID in the name distinguishes this table's files from files that were imported from another table. */
   isOwn(path: string): boolean {
     const prefix = path.replace(/[0-9a-f]{24}\.(parquet|avro)$/, '')
     return prefix !== path && (prefix === this.#ownPrefix('data') || prefix === this.#ownPrefix('metadata'))
   }
 
-  /** For files that no snapshot has ever used. One that stays only costs space. */
+  /** Removes files that no snapshot has ever used. A failure only wastes space. */
   async discard(paths: readonly string[]): Promise<void> {
     try {
       for (const path of paths) {
         if (this.isOwn(path)) await this.files.remove(path)
       }
     } catch (error) {
-      this.world.logger.log('DEBUG', 'odradek.connect.IcebergSink', `unused files of ${this.name} stay`, error)
+      this.world.logger.log('DEBUG', 'odradek.connect.IcebergSink', `could not remove unused files of ${this.name}`, error)
     }
   }
 
@@ -126,7 +126,7 @@ export class Table {
    * limits the attempts that the catalog fails, but not those that lose a race.
    */
   async update(prepare: () => readonly Update[] | Promise<readonly Update[]>, failuresMax = ATTEMPTS): Promise<void> {
-    let problem = 'other writers always came first'
+    let problem = 'every attempt conflicted with another writer'
     let [attempt, failures] = [0, 0]
     for (; attempt < ATTEMPTS && failures < failuresMax; attempt++) {
       let refusal: unknown
