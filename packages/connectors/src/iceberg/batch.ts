@@ -76,8 +76,7 @@ export class Batch {
     }
     // A staged generation replaces all rows, so it does not matter what the visible table has missed.
     const isReplaced = change && this.generations.place(source, record, change).state.staged !== undefined
-    if (!isReplaced)
-      await this.#environment.context.copyWatch?.check(source, this.#offsets.copyState(source), reload)
+    if (!isReplaced) await this.#environment.context.copyWatch?.check(source, this.#offsets.copyState(source), reload)
 
     const stored = this.#offsets.next(source)
     this.#ranges.set(source, { stored, next: stored })
@@ -192,7 +191,9 @@ export class Batch {
   #addResumedRanges(): void {
     for (const [source, next] of this.#environment.context.resumedAt ?? []) {
       const stored = this.#offsets.next(source)
-      const hasAdvanced = this.#ranges.entries().some(([{ partition }, range]) => partition === source.partition && range.next > range.stored)
+      const hasAdvanced = this.#ranges
+        .entries()
+        .some(([{ partition }, range]) => partition === source.partition && range.next > range.stored)
       if (stored < next && !hasAdvanced) this.#ranges.set(source, { stored, next })
     }
   }

@@ -44,7 +44,7 @@ export function toChange(record: TableRecord, { upserts }: IcebergSettings): Row
 }
 
 /** A key column that the source excludes from its rows is still in the record's key. */
-function withKeyFields(row: SchemaAndValue, key: SchemaAndValue): SchemaAndValue {
+export function withKeyFields(row: SchemaAndValue, key: SchemaAndValue): SchemaAndValue {
   const { schema, value } = row
   if (!isObject(value) || !isObject(key.value)) return row
   const missing = Object.keys(key.value).filter((name) => !Object.hasOwn(value, name))

@@ -61,7 +61,7 @@ export const spec: CommandSpec = {
       help: 'when a value does not fit, keep the column as FIELD_v1 and make a new one'
     },
     rename: { value: 'OLD=NEW', isMany: true, help: 'rename a column when its field has the new name' },
-    rekey: { help: "with --upsert: adopt a changed record key that comes without a snapshot" },
+    rekey: { help: 'with --upsert: adopt a changed record key that comes without a snapshot' },
     'accept-loss': { help: 'continue even if the topic has lost records that the table needs' },
     interval: { value: 'SECONDS', help: 'the time between commits (default: 60)' },
     'exit-at-end': { short: 'e', help: 'stop at the current end of the partitions' },

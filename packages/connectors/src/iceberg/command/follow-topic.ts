@@ -52,7 +52,12 @@ export async function followTopic(world: World, options: FollowOptions): Promise
   await checkTable(run)
   try {
     await follow(world, run, options).catch(async (error) => {
-      const resumedAt = await recover(run.sink.environment, { error, table: run.table, topic: options.topic, losses: options.losses })
+      const resumedAt = await recover(run.sink.environment, {
+        error,
+        table: run.table,
+        topic: options.topic,
+        losses: options.losses
+      })
       await run.sink.maintenance.finish()
       await run.sink.close()
       earlier.read = run.reader.count

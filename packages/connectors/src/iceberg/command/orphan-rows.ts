@@ -4,7 +4,7 @@
 import { topicPartitionKey } from '@odradek/base'
 import type { Consumer, ConsumerRecord } from '@odradek/client'
 import { DataError, type SinkPartition } from '@odradek/connect'
-import { type TableRecord, toChange } from '../changes.ts'
+import { type TableRecord, toChange, withKeyFields } from '../changes.ts'
 import { tupleText } from '../data/primitives.ts'
 import { createKeyText } from '../data/table-writer.ts'
 import type { TableSchema } from '../data/types.ts'
@@ -41,7 +41,9 @@ export async function countOrphanRows(
     try {
       const change = toChange(record, environment.settings)
       if (change === undefined || change.action === 'truncate') continue
-      const row = change.action === 'write' ? columns.makeRow(record, change) : change
+      const key = { schema: record.keySchema, value: record.key }
+      const isByName = change.action === 'write' && !columns.isNumbered(record)
+      const row = isByName ? columns.makeRow(record, change) : columns.project(record, withKeyFields(change, key))
       orphans.delete(keyText(columns.converter.convertKey(row, keyIds)))
     } catch (error) {
       if (!(error instanceof DataError)) throw error

@@ -31,7 +31,10 @@ export async function recover(environment: SinkEnvironment, failure: Failure): P
 
   const table = await loadTable(environment, failure.table)
   const stored = table && new TableOffsets(table, settings)
-  const isShared = stored?.listTopics().keys().some((each) => each !== topic)
+  const isShared = stored
+    ?.listTopics()
+    .keys()
+    .some((each) => each !== topic)
   const found = isShared ? undefined : await survey(environment, losses, topic).catch(() => undefined)
   if (found === undefined) throw error
 
@@ -46,7 +49,9 @@ export async function recover(environment: SinkEnvironment, failure: Failure): P
   const isLoss = error instanceof LostRecordsError
   const skipsFailure = isLoss || offsets?.some((offset, partition) => offset > positions[partition])
   if (offsets !== undefined && skipsFailure && newest > (state?.visible ?? -1)) {
-    context.log(`${failure.table} resumes at the newest snapshot in ${topic}, because earlier records ${isLoss ? 'are lost' : 'cannot be applied'}`)
+    context.log(
+      `${failure.table} resumes at the newest snapshot in ${topic}, because earlier records ${isLoss ? 'are lost' : 'cannot be applied'}`
+    )
     return new Map(sources.map((source) => [source, offsets[source.partition]]))
   }
 

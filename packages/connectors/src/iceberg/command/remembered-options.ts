@@ -39,7 +39,8 @@ export class RememberedOptions {
           `The field ${path} was previously excluded, and earlier records have it. To exclude it, ${advise([COLUMN_SETTING + path, 'omit'])}`
       )
       lines.push(`A new table gets only the records that the topic still has, so ${name} may have more.`)
-      if (lacking.length > 0) lines.push(`A new table lacks the settings that this one has stored, so also ${advise(...lacking)}`)
+      if (lacking.length > 0)
+        lines.push(`A new table lacks the settings that this one has stored, so also ${advise(...lacking)}`)
       return lines
     }
   }

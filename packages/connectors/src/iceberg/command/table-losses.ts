@@ -16,6 +16,7 @@ import {
 } from '@odradek/connect'
 import type { TableRecord } from '../changes.ts'
 import { newTableReason } from '../columns/rules.ts'
+import { openStaging } from '../generations/staging.ts'
 import { type Source, TableOffsets } from '../offsets.ts'
 import { loadTable, type SinkEnvironment } from '../sink-environment.ts'
 import { countOrphanRows } from './orphan-rows.ts'
@@ -189,7 +190,8 @@ export class TableLosses {
     const { createConsumer, decode } = this.#options
     const partitions = this.#options.consumer.assignment()
     await using consumer = createConsumer()
-    const table = await loadTable(this.#environment, this.#table)
+    const visible = await loadTable(this.#environment, this.#table)
+    const table = visible && (openStaging(visible, this.#environment.settings.forTable(this.#table).branch) ?? visible)
     const count =
       table === undefined ? 0 : await countOrphanRows(this.#environment, table, { consumer, partitions, decode })
 

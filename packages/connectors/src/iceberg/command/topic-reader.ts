@@ -258,7 +258,10 @@ export class TopicReader {
           : new TableOffsets(table, this.#environment.settings).next({ topic, partition, topicId })
       this.#order.drop([{ topic, partition }])
       await this.losses?.place({ topic, partition, topicId })
-      await this.#seek({ topic, partition }, Math.max(next, this.losses?.findResumed({ topic, partition, topicId }) ?? 0))
+      await this.#seek(
+        { topic, partition },
+        Math.max(next, this.losses?.findResumed({ topic, partition, topicId }) ?? 0)
+      )
       this.#placed.set(partition, topicId)
       this.#topicId = topicId
       moved.add(partition)

@@ -128,7 +128,9 @@ export class Maintenance {
     const { forTable, 'iceberg.upkeep.snapshots': kept } = this.#environment.settings
     const { branch } = forTable(name)
     if (expires) {
-      await step('could not remove old snapshots or their files', { expires }, () => expireSnapshots(table, branch, kept))
+      await step('could not remove old snapshots or their files', { expires }, () =>
+        expireSnapshots(table, branch, kept)
+      )
       const staged = stagingBranch(table.metadata, branch)
       if (staged !== undefined)
         await step('could not expire staged snapshots', { expires }, () => expireSnapshots(table, staged, kept))

@@ -109,7 +109,11 @@ export class FolderCatalog implements Catalog {
       for (const location of locations.slice(0, REMOVED_AT_ONCE_MAX)) await this.files.remove(location)
     } catch (error) {
       const level = this.#hasWarned ? 'DEBUG' : 'WARN'
-      this.#world.logger.log(level, 'odradek.connect.IcebergSink', `could not remove old metadata files: ${errorText(error)}`)
+      this.#world.logger.log(
+        level,
+        'odradek.connect.IcebergSink',
+        `could not remove old metadata files: ${errorText(error)}`
+      )
       this.#hasWarned = true
     }
   }

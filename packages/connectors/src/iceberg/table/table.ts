@@ -108,7 +108,12 @@ export class Table {
         if (this.isOwn(path)) await this.files.remove(path)
       }
     } catch (error) {
-      this.world.logger.log('DEBUG', 'odradek.connect.IcebergSink', `could not remove unused files of ${this.name}`, error)
+      this.world.logger.log(
+        'DEBUG',
+        'odradek.connect.IcebergSink',
+        `could not remove unused files of ${this.name}`,
+        error
+      )
     }
   }
 
