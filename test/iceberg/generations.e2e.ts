@@ -21,11 +21,17 @@ const kafka = stack.use(new Kafka({ brokers: bootstrapServers }))
 const admin = kafka.admin()
 
 const run = (topic: string, ...options: string[]) =>
-  runToSuccess(['table', topic, '--to', cwd, '-e', ...SWAP_OPTIONS, ...options], { cwd, env: { ODRADEK_BROKERS: bootstrapServers } })
+  runToSuccess(['table', topic, '--to', cwd, '-e', ...SWAP_OPTIONS, ...options], {
+    cwd,
+    env: { ODRADEK_BROKERS: bootstrapServers }
+  })
 const read = (name: string) =>
-  findTable(createNodeWorld(), { 'iceberg.catalog.type': 'hadoop', 'iceberg.catalog.warehouse': cwd }, name).then(readTable)
+  findTable(createNodeWorld(), { 'iceberg.catalog.type': 'hadoop', 'iceberg.catalog.warehouse': cwd }, name).then(
+    readTable
+  )
 const send = (name: string, topic: DescribedTopic) => kafka.producer().sendBatch(name, topic.takeEncoded())
-const create = (name: string) => admin.createTopics([{ name, numPartitions: PARTITIONS, configs: { 'retention.ms': '-1' } }])
+const create = (name: string) =>
+  admin.createTopics([{ name, numPartitions: PARTITIONS, configs: { 'retention.ms': '-1' } }])
 
 async function createLoaded(name: string): Promise<DescribedTopic> {
   const topic = new DescribedTopic().load([0, 1, 2].map((id) => ({ id, n: id }))).complete()

@@ -7,6 +7,7 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { test } from 'node:test'
 import { promisify } from 'node:util'
+import { readGeneration } from '@odradek/connect'
 import { Kafka, startKafka } from 'odradek'
 import { createBucket, startS3 } from '../../examples/collaboration/servers/s3.ts'
 import { serverOrSkip } from '../connect/local-servers.ts'
@@ -36,7 +37,7 @@ const COMMANDS = {
   sumOfBoth: `duckdb -c "SELECT sum(coalesce(cups, cups_v1)) FROM iceberg_scan('lake/orders')"`,
   bucket: 'odradek table orders --to s3://BUCKET/lake',
   catalog: 'odradek table orders --catalog https://catalog.example.com --name shop.orders',
-  copy: 'odradek table shop.public.customers --to lake --upsert'
+  copy: 'odradek table shop.public.customers --to lake --upsert --follow-columns'
 }
 
 async function openShell(stack: AsyncDisposableStack, python: string) {
@@ -135,23 +136,26 @@ postgresTest('the copy of a PostgreSQL table does what the guide says', async (d
   const worker = run(WORKER[0], [WORKER[1], 'worker', 'source'], { cwd })
   stack.defer(async () => void (worker.child.kill('SIGKILL') && (await worker.catch(() => undefined))))
 
-  const consumer = kafka.consumer()
-  const partition = { topic: 'shop.public.customers', partition: 0 }
-  let records = 0
-  const copy = async (options = '') => (await sh(`${COMMANDS.copy} -e ${options}`)).stderr
+  const consumer = kafka.consumer({ 'auto.offset.reset': 'earliest' })
+  consumer.assign([{ topic: 'shop.public.customers', partition: 0 }])
   const rows = (columns: string) =>
     query(`duckdb -c "SELECT ${columns} FROM iceberg_scan('lake/shop_public_customers') ORDER BY ALL"`)
-  /** Waits for this many further records. */
-  const change = async (sql: string, count: number) => {
+  /** Runs the command once the topic has a record with this text, and no snapshot is in progress. */
+  const change = async (sql: string, text: string) => {
     await database.sql(sql)
-    records += count
-    await soon(async () => assert.deepEqual([...(await consumer.endOffsets([partition])).values()], [records]))
+    let [isSeen, isComplete] = [false, false]
+    await soon(async () => {
+      for (const record of await consumer.poll({ timeoutMs: 200 })) {
+        isSeen ||= String(record.rawValue).includes(text)
+        isComplete = readGeneration(record)?.isComplete === true
+      }
+      assert.ok(isSeen && isComplete)
+    })
+    assert.match((await sh(`${COMMANDS.copy} -e`)).stderr, /^\d+ records? read into \w+\.\n$/)
   }
 
-  await change('SELECT', 3)
-  await copy()
-  await change('UPDATE customers SET zip = 1 WHERE id = 1; DELETE FROM customers WHERE id = 3', 3)
-  await copy()
+  await change('SELECT', '"zip":3')
+  await change('UPDATE customers SET zip = 1 WHERE id = 1; DELETE FROM customers WHERE id = 3', '"op":"d"')
   assert.deepEqual(await rows('id, zip, length(body)'), [
     [1, 1, 9600],
     [2, 2, 1]
@@ -159,31 +163,24 @@ postgresTest('the copy of a PostgreSQL table does what the guide says', async (d
 
   await change(
     "ALTER TABLE customers RENAME body TO content; ALTER TABLE customers ADD land text DEFAULT 'de'; UPDATE customers SET zip = 5 WHERE id = 1",
-    3
+    '"zip":5'
   )
-  assert.match(await copy('--rename body=content'), /the source has the new column land/)
   assert.deepEqual(await rows('id, length(content), land'), [
     [1, 9600, 'de'],
     [2, 1, 'de']
   ])
 
-  await change("ALTER TABLE customers ALTER zip TYPE text; UPDATE customers SET zip = '01067' WHERE id = 2", 3)
-  await assert.rejects(copy(), /changed its column zip from int to string.*add --retype zip/s)
-  await copy('--retype zip')
-
+  await change("ALTER TABLE customers ALTER zip TYPE text; UPDATE customers SET zip = '01067' WHERE id = 2", '"01067"')
   await change(
-    'ALTER TABLE customers DROP CONSTRAINT customers_pkey, ADD PRIMARY KEY (tenant, id); INSERT INTO customers VALUES (2, 2)',
-    1
+    'ALTER TABLE customers DROP content, DROP CONSTRAINT customers_pkey, ADD PRIMARY KEY (tenant, id); INSERT INTO customers VALUES (2, 2)',
+    '"tenant":2'
   )
-  await assert.rejects(copy(), /add --rekey/)
-  await copy('--rekey')
-  assert.deepEqual(await rows('id, tenant, zip_v1, zip'), [
-    [1, 1, null, '5'],
-    [2, 1, null, '01067'],
-    [2, 2, null, null]
+  assert.deepEqual(await rows('*'), [
+    [1, 1, '5', 'de'],
+    [2, 1, '01067', 'de'],
+    [2, 2, null, 'de']
   ])
 
-  await change('TRUNCATE customers; INSERT INTO customers VALUES (9, 9)', 2)
-  await copy()
+  await change('TRUNCATE customers; INSERT INTO customers VALUES (9, 9)', '"tenant":9')
   assert.deepEqual(await rows('id'), [[9]])
 })
