@@ -1,6 +1,18 @@
 import type { MutantsBySimulation } from './mutant.ts'
 
 export const icebergMutants: MutantsBySimulation = {
+  'test/iceberg/generations.sim.ts': [
+    {
+      name: 'iceberg: a swap keeps the rows of the old generation',
+      breaks: 'I1',
+      file: 'packages/connectors/src/iceberg/generations/swap.ts',
+      edits: [['truncates: true', 'truncates: false']],
+      killedBy: {
+        file: 'test/iceberg/generations.sim.ts',
+        title: 'a complete generation is swapped in after a restart, even if no record arrives'
+      }
+    }
+  ],
   'test/iceberg/exactly-once.sim.ts': [
     {
       name: 'iceberg: a late task is not fenced',

@@ -272,6 +272,17 @@ test('a swap keeps a column that a user has added during staging', async () => {
   assert.deepEqual(currentSchema(lake.metadata).fields.at(-1), note)
 })
 
+test('a generation whose staging branch was removed is not swapped in, but the next one is', async () => {
+  const [lake, topic] = [new VirtualLake(), loaded({ id: 1 }).load([{ id: 2 }, { id: 3 }])]
+  await run(lake, topic.records)
+  const table = await lake.table()
+  await lake.complete(table.update(() => [{ action: 'remove-snapshot-ref', 'ref-name': 'odradek_staging_main' }]))
+
+  await assert.rejects(run(lake, topic.complete().records), /odradek resnapshot t/)
+  assert.deepEqual(await lake.ids(), [1])
+  assert.deepEqual(await run(lake, topic.load(topic.rows).complete().records), topic.rows)
+})
+
 test('rows that a task collected before another task swapped or backfilled are not committed', async () => {
   const changes = [
     (topic: DescribedTopic) => topic.load([{ id: 3 }]).complete(),

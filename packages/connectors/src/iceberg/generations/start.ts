@@ -24,7 +24,7 @@ export async function restage(
     if (!isSameState(readGenerations(staging.metadata, branch), before))
       throw new ConflictError(`another writer has changed the generation of ${table.name}`)
     const lastColumnId = before.lastColumnId ?? staging.metadata['last-column-id']
-    return formatGenerations({ ...after, lastColumnId }, branch)
+    return formatGenerations({ ...after, lastColumnId, isDamaged: undefined }, branch)
   }
   await commitSnapshot(staging, { branch, added: [], truncates: true, check })
 }

@@ -12,6 +12,8 @@ export interface TableGenerations extends GenerationState {
   readonly topic?: string | undefined
   /** The newest generation has had no row yet, so it still has the schema of its predecessor. */
   readonly needsSchema?: boolean | undefined
+  /** Another program has removed the staging branch, so the staged generation lacks rows. */
+  readonly isDamaged?: boolean | undefined
   /** The highest field id when staging began. Visible columns above it were added by another writer. */
   readonly lastColumnId?: number | undefined
 }

@@ -38,7 +38,7 @@ export async function swapGeneration(environment: SinkEnvironment, table: Table,
     throw new Error(
       `Cannot replace the rows of ${name}: another topic has written to it. Write ${topic} to a new table`
     )
-  if (await isDamaged(staging, branch)) {
+  if (state.isDamaged || (await isDamaged(staging, branch))) {
     context.log(describeDamage(name, topic), 'WARN')
     return
   }

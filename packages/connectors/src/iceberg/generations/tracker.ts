@@ -14,6 +14,7 @@ import {
 import type { RowChange } from '../changes.ts'
 import { type Source, TableOffsets } from '../offsets.ts'
 import type { SinkEnvironment } from '../sink-environment.ts'
+import { branchHead } from '../table/metadata.ts'
 import { ConflictError, type Table } from '../table/table.ts'
 import { type Placement, placeRecord } from './placement.ts'
 import { COLUMNS_PROPERTY } from './staging.ts'
@@ -28,6 +29,7 @@ export class GenerationTracker {
   readonly #table: Table
   readonly #branch: string
   readonly #stored: TableGenerations
+  readonly #hadHead: boolean
   readonly #storedColumns: string | undefined
   /** The topics that have written to the branch, with their largest committed timestamps. */
   readonly #topics: Map<string, number>
@@ -39,7 +41,9 @@ export class GenerationTracker {
     this.#stored = readGenerations(table.metadata, this.#branch)
     this.#storedColumns = table.metadata.properties[COLUMNS_PROPERTY]
     this.#topics = new TableOffsets(table, environment.settings).listTopics()
-    this.state = this.#stored
+
+    this.#hadHead = branchHead(table.metadata, this.#branch) !== undefined
+    this.state = table.isView && !this.#hadHead ? { ...this.#stored, isDamaged: true } : this.#stored
   }
 
   get hasChanged(): boolean {
@@ -74,7 +78,8 @@ export class GenerationTracker {
     const { metadata, name } = this.#table
     const hasOtherColumns =
       this.state.topic !== undefined && metadata.properties[COLUMNS_PROPERTY] !== this.#storedColumns
-    if (hasOtherColumns || !isSameState(readGenerations(metadata, this.#branch), this.#stored))
+    const hasLostBranch = this.#hadHead && branchHead(metadata, this.#branch) === undefined
+    if (hasOtherColumns || hasLostBranch || !isSameState(readGenerations(metadata, this.#branch), this.#stored))
       throw new ConflictError(`another writer has changed the generation or the columns of ${name}`)
     return this.hasChanged ? formatGenerations(this.state, this.#branch) : {}
   }
