@@ -301,7 +301,9 @@ export class IcebergSink implements Sink {
   }
 
   async #swapDue(): Promise<void> {
-    for (const [name, batch] of this.#batches) if (batch !== undefined) this.swaps.update(name, batch.generations.state)
+    for (const [name, batch] of this.#batches) {
+      if (batch !== undefined) this.swaps.update(name, batch.generations.state)
+    }
 
     for (const [name, ends] of await this.swaps.findDue()) {
       await this.#commit(name)

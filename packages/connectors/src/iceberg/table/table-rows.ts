@@ -100,7 +100,9 @@ export class TableRows {
   ): Promise<void> {
     if ((deletes.referenced_data_file ?? data.file_path) !== data.file_path) return
     for await (const rows of this.read(deletes, POSITIONS)) {
-      for (const [path, position] of rows) if (path === data.file_path) positions.add(position as number)
+      for (const [path, position] of rows) {
+        if (path === data.file_path) positions.add(position as number)
+      }
     }
   }
 
