@@ -8,10 +8,10 @@ import { createNodeWorld } from '@odradek/world/node'
 import { Changes } from '../src/postgres/changes.ts'
 import { debeziumMapping } from '../src/postgres/columns/debezium-types.ts'
 import type { Message, Tuple } from '../src/postgres/pgoutput.ts'
-import { type Format, fromOffset, type Position, toOffset } from '../src/postgres/position.ts'
+import { fromOffset, type Position, toOffset } from '../src/postgres/position.ts'
 import type { Session } from '../src/postgres/session.ts'
 import { findGap, parseHistory } from '../src/postgres/slot.ts'
-import { readSourceSettings } from '../src/postgres/source-settings.ts'
+import { type Format, readSourceSettings } from '../src/postgres/source-settings.ts'
 
 const SETTINGS = {
   'topic.prefix': 'db',

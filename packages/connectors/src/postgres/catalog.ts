@@ -56,7 +56,7 @@ export const TABLE_NAME = `c.oid::int8 AS id, n.nspname AS schema, c.relname AS 
 export const TABLES = 'pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace'
 
 export type TableKeys = Pick<CatalogTable, 'key' | 'uniqueKey' | 'hasDeferrablePrimaryKey'>
-export const TABLE_KEYS = `
+export const TABLE_KEYS: string = `
        EXISTS (SELECT FROM pg_index WHERE indrelid = c.oid AND indisprimary AND NOT indimmediate) AS "hasDeferrablePrimaryKey",
        ARRAY(SELECT attname FROM (SELECT indkey, indnkeyatts FROM pg_index JOIN pg_class i ON i.oid = indexrelid
                                   WHERE indrelid = c.oid AND indisunique AND indexprs IS NULL

@@ -2,10 +2,8 @@
 // log.
 
 import type { ConnectObject, SourceRecord } from '@odradek/connect'
+import type { Format } from './source-settings.ts'
 import { decodeRegistry, encodeRegistry, type Registry } from './tables/state.ts'
-
-/** The schemas and values of records: those of Debezium, or Odradek's own. */
-export type Format = 'debezium' | 'odradek'
 
 export interface Position {
   readonly format: Format

@@ -1,8 +1,8 @@
 // The part `source` of records, which gives the position of a change in the database.
 
 import { type ConnectObject, type Field, integer, type Schema, type SchemaType } from '@odradek/connect'
-import type { Format } from './position.ts'
 import type { Source } from './session.ts'
+import type { Format } from './source-settings.ts'
 
 /** The position of a change in the database, and the offset of its records. */
 export interface Origin {

@@ -14,11 +14,13 @@ import {
 } from '@odradek/connect'
 import { readColumnMasks } from './columns/column-masks.ts'
 import { type NamePattern, namePatterns } from './name-patterns.ts'
-import type { Format } from './position.ts'
 import { DEBEZIUM_DEFAULTS, DEBEZIUM_FORMAT_ONLY, SOURCE_VOCABULARY, sourceSettings } from './source-definitions.ts'
 import { GivenSettings } from './vocabulary.ts'
 
 const HEARTBEAT_MS = 10_000
+
+/** The schemas and values of records: those of Debezium, or Odradek's own. */
+export type Format = 'debezium' | 'odradek'
 
 type Reader = GivenSettings<typeof sourceSettings.defaults>
 type Table = { readonly schema: string; readonly name: string }

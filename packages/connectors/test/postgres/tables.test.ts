@@ -55,7 +55,7 @@ for (const [change, to, kind] of [
 test('logged columns are identified by their order, and suspected of every number that they could have', () => {
   // The change belongs to transaction 5.
   for (const [stored, logged, current, droppedBy, numbers, suspects] of [
-    ['id a b', 'id b a', 'id a b', undefined, '1,2,3', '1 2 3'],
+    ['id a b', 'id b a', 'id a b', { 2: 0 }, '1,2,3', '1 2 3'],
     ['id a b', 'id a b', 'id - b c', { 2: 6 }, '1,2,3', '1 2 3'],
     ['id a b', 'id b c', 'id - b c', { 2: 4 }, '1,3,4', '1 3 4'],
     ['id a', 'id a', 'id - a', { 2: 6 }, '1,', '1 2,3'],
@@ -73,7 +73,7 @@ test('logged columns are identified by their order, and suspected of every numbe
     }))
     const evidence = {
       known: createShape(stored),
-      present: { columns: facts, lastColumn, droppedBy: droppedBy ?? {} },
+      present: { columns: facts, lastColumn, droppedBy },
       transactionId: 5
     }
     const found = identifyColumns(createShape(logged).columns, evidence)
