@@ -325,6 +325,18 @@ test('updates and deletes find their rows when the source excludes a key column'
   assert.deepEqual([task.rejected, await task.lake.rows()], [[], [{ site: 'b', id: 1, n: 2 }]])
 })
 
+test('a new task applies the equality deletes that a killed task has left, even if no record arrives', async () => {
+  const [lake, topic] = [new VirtualLake(), loaded({ id: 1, n: 1 })]
+  const countDeletes = () => branchHead(lake.metadata, 'main')?.summary?.['total-equality-deletes']
+  await run(lake, topic.records)
+  await run(lake, topic.put({ id: 1, n: 2 }).records)
+  assert.equal(countDeletes(), '1')
+
+  const { sink } = await lake.open(CDC, { progress: { ends: assert.fail, positions: assert.fail } })
+  await lake.complete(sink.tick().then(() => sink.maintenance.finish()))
+  assert.equal(countDeletes(), '0')
+})
+
 test('a task that stops at a bad record leaves no equality deletes', async () => {
   const [lake, topic] = [new VirtualLake(), loaded({ id: 1, n: 1 })]
   await run(lake, topic.records)

@@ -84,7 +84,7 @@ export class IcebergSink implements Sink {
     this.environment = environment
     this.#retries = new Retries(environment.world.clock, environment.context.settings)
     this.#route = createRouter(environment.settings, (message) => this.#warnOnce(message))
-    this.swaps = new PendingSwaps(environment)
+    this.swaps = new PendingSwaps(environment, (table) => this.maintenance.onOpen(table))
     this.maintenance = new Maintenance(environment)
   }
 
@@ -341,6 +341,7 @@ export class IcebergSink implements Sink {
   async #beginBatch(visible: Table, { prefersStaging = true } = {}): Promise<Batch> {
     const { name } = visible
     const { settings } = this.environment
+    if (!this.#watches.has(name)) this.maintenance.onOpen(visible)
     if (settings.upserts) await addUnpartitionedSpec(visible)
     const table = (prefersStaging && openStaging(visible, settings.forTable(name).branch)) || visible
     const columns = new TableColumns(this.environment, name, table.metadata)

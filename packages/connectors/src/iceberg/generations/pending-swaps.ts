@@ -2,15 +2,18 @@
 
 import { GenerationBarrier, type TopicEnds } from '@odradek/connect'
 import { loadTable, type SinkEnvironment } from '../sink-environment.ts'
+import type { Table } from '../table/table.ts'
 import { readGenerations, type TableGenerations } from './state.ts'
 import { swapGeneration } from './swap.ts'
 
 export class PendingSwaps {
   readonly #environment: SinkEnvironment
+  readonly #onLoad: (table: Table) => void
   readonly #states = new Map<string, TableGenerations>()
   #barrier: GenerationBarrier | undefined
 
-  constructor(environment: SinkEnvironment) {
+  constructor(environment: SinkEnvironment, onLoad: (table: Table) => void) {
+    this.#onLoad = onLoad
     this.#environment = environment
   }
 
@@ -58,7 +61,9 @@ export class PendingSwaps {
     const { routes, forTable } = this.#environment.settings
     for (const { name } of routes) {
       const table = this.#states.has(name) ? undefined : await loadTable(this.#environment, name)
-      if (table !== undefined) this.update(name, readGenerations(table.metadata, forTable(name).branch))
+      if (table === undefined) continue
+      this.#onLoad(table)
+      this.update(name, readGenerations(table.metadata, forTable(name).branch))
     }
   }
 }

@@ -51,6 +51,13 @@ export class Maintenance {
     if (expires || hasDeletes) this.#setDue(table.name, { expires })
   }
 
+  /** The previous task may have been killed between a commit and its maintenance. */
+  onOpen(table: Table): void {
+    const { upserts, forTable } = this.#environment.settings
+    const summary = branchHead(table.metadata, forTable(table.name).branch)?.summary
+    if (upserts && Number(summary?.['total-equality-deletes']) > 0) this.#setDue(table.name, { expires: false })
+  }
+
   tick(): void {
     const { clock } = this.#environment.world
     const startMs = clock.monotonicMs()
