@@ -8,6 +8,7 @@ import {
   type MetadataImage,
   type MetadataPublisher
 } from '@odradek/metadata'
+import type { Logger } from '@odradek/world'
 
 /** Whether a change of the metadata names settings of this node, or of all nodes. */
 export function hasChangedConfigs(nodeId: number, { changedConfigs }: MetadataDelta): boolean {
@@ -26,4 +27,22 @@ export function dynamicSettings(config: BrokerConfig): MetadataPublisher {
       config.reconfigure({ perBroker: usable(String(nodeId)), clusterWide: usable('') })
     }
   }
+}
+
+/**
+ * As in Apache Kafka, a new cluster stores its min.insync.replicas as a cluster-wide default, which overrides later
+ * changes to the nodes' settings. That is a warning only if writes are less durable than the node's setting asks for.
+ */
+export function reportOverriddenMinIsr(config: BrokerConfig, logger: Pick<Logger, 'log'>): void {
+  const name = 'min.insync.replicas'
+  const effective = config.get(name)
+  const configured = Number(config.staticTexts.get(name) ?? effective)
+  if (configured === effective) return
+
+  logger.log(
+    configured > effective ? 'WARN' : 'INFO',
+    'kafka.server.DynamicBrokerConfig',
+    `This node's ${name}=${configured} has no effect, because the value ${effective} stored in the cluster overrides it. ` +
+      `To change the cluster-wide default, run: odradek config set broker default ${name}=${configured}`
+  )
 }

@@ -1,4 +1,4 @@
-// GET /metrics. It only serves scrapers, with few connections, short requests and short timeouts.
+// GET /metrics, /ready and /live. It only serves scrapers and probes, with few connections, short requests and short timeouts.
 import type { HostPort } from '@odradek/config'
 import type { Listener, World } from '@odradek/world'
 
@@ -12,12 +12,13 @@ const LIMITS = {
 }
 const HEADERS = { 'Content-Type': 'text/plain; version=0.0.4; charset=utf-8' }
 
-/** `collect` creates the text in chunks, for each request. */
-export function serveMetrics(
-  world: World,
-  address: HostPort,
-  collect: () => Promise<Iterable<string>>
-): Promise<Listener> {
+interface Pages {
+  /** Creates the text in chunks, for each request. */
+  collect(): Promise<Iterable<string>>
+  checkReady(): Promise<{ readonly isReady: boolean; readonly text: string }>
+}
+
+export function serveMetrics(world: World, address: HostPort, { collect, checkReady }: Pages): Promise<Listener> {
   async function* chunks(signal: AbortSignal): AsyncGenerator<string> {
     try {
       await world.scheduler.turn('metrics')
@@ -32,7 +33,13 @@ export function serveMetrics(
     }
   }
   return world.network.serveHttp({ ...address, ...LIMITS }, async ({ method, url, signal }) => {
-    if (url.split('?')[0] !== '/metrics') return { status: 404 }
-    return method === 'GET' ? { status: 200, headers: HEADERS, body: chunks(signal) } : { status: 405 }
+    const [path] = url.split('?')
+    if (!['/metrics', '/ready', '/live'].includes(path)) return { status: 404 }
+    if (method !== 'GET') return { status: 405 }
+    if (path === '/metrics') return { status: 200, headers: HEADERS, body: chunks(signal) }
+    if (path === '/live') return { status: 200 }
+
+    const { isReady, text } = await checkReady()
+    return { status: isReady ? 200 : 503, headers: { 'Content-Type': 'text/plain' }, body: `${text}\n` }
   })
 }

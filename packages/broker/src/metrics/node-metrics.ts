@@ -15,6 +15,7 @@ import type { ClusterView } from '../cluster/cluster-view.ts'
 import { nodeClientId } from '../cluster/node-client-id.ts'
 import type { FetchSessionCache } from '../fetch/fetch-session.ts'
 import type { DirectoryAssignments } from '../lifecycle/directory-assignments.ts'
+import { describeReadiness, type Readiness } from '../lifecycle/readiness.ts'
 import type { ClientQuotas } from '../quotas/client-quotas.ts'
 import type { ReplicaManager } from '../replica/replica-manager.ts'
 import type { Replication } from '../replica/replication.ts'
@@ -55,6 +56,7 @@ interface MeasuredParts extends ClusterView {
   readonly transactions: Transactions
   readonly sharing: Sharing
   readonly telemetry: ClientTelemetry | undefined
+  readonly readiness: Readiness
 }
 
 export interface MetricSources {
@@ -126,7 +128,11 @@ export class NodeMetrics {
       }
       return formatFamilies(families())
     }
-    this.#server = await serveMetrics(world, address, text)
+    const checkReady = async () => {
+      const { readiness } = broker
+      return { isReady: readiness.state === 'ready', text: describeReadiness(readiness) }
+    }
+    this.#server = await serveMetrics(world, address, { collect: text, checkReady })
   }
 
   async close(): Promise<void> {

@@ -7,14 +7,15 @@
 import { formatAddress, OdradekError, RESPONSES } from '@odradek/base'
 import type { BrokerConfig } from '@odradek/config'
 import { GroupCoordinator } from '@odradek/coordinator'
-import type {
-  ControllerApi,
-  ControllerRequest,
-  ControllerResponse,
-  ForwardedClient,
-  MetadataImage,
-  MetadataNode,
-  SupportedRange
+import {
+  type ControllerApi,
+  type ControllerRequest,
+  type ControllerResponse,
+  type ForwardedClient,
+  isActive,
+  type MetadataImage,
+  type MetadataNode,
+  type SupportedRange
 } from '@odradek/metadata'
 import { CreateTopicsRequest, ErrorCode } from '@odradek/protocol'
 import type { RemoteStorage } from '@odradek/remote'
@@ -35,6 +36,8 @@ import { groupConfigFrom } from '../groups/group-config.ts'
 import { ReplicatedLog } from '../groups/replicated-log.ts'
 import { StreamsTopics } from '../groups/streams-topics.ts'
 import { History } from '../history/history.ts'
+import { reportOverriddenMinIsr } from '../lifecycle/dynamic-settings.ts'
+import { decideReadiness, type Readiness, type ReadinessFacts } from '../lifecycle/readiness.ts'
 import { ProducerIds } from '../produce/producer-ids.ts'
 import { type BatchChecker, SchemaValidation } from '../produce/schema-validation.ts'
 import type { ClientQuotas } from '../quotas/client-quotas.ts'
@@ -115,6 +118,7 @@ export class BrokerServer implements BrokerContext {
   readonly #startup: Startup
   /** Undefined in a node without the broker role. */
   readonly #membership: Membership | undefined
+  #phase: ReadinessFacts['phase'] = 'starting'
   #shutdown: Promise<void> | undefined
 
   /** Resolves when the node serves clients. If it cannot, it undoes everything and rejects with what to do. */
@@ -255,6 +259,18 @@ export class BrokerServer implements BrokerContext {
     return this.#node.metrics?.port
   }
 
+  get readiness(): Readiness {
+    const { nodeId, image, metadata } = this
+    return decideReadiness({
+      nodeId,
+      phase: this.#phase,
+      isFenced: this.config.isBroker && !isActive(image.brokers.get(nodeId)),
+      voterCount: metadata.membership.voters.length,
+      leaderlessMs: metadata.quorumContact.leaderlessMs,
+      topics: image.topics()
+    })
+  }
+
   get connectionCount(): number {
     return this.#node.listeners.connectionCount
   }
@@ -358,6 +374,8 @@ export class BrokerServer implements BrokerContext {
 
     // The client listeners close before the parts that they use. Those for controllers stay until the metadata closes.
     startup.onStop(() => listeners.closeBrokers())
+    this.#phase = 'serving'
+    reportOverriddenMinIsr(this.config, world.logger)
     for (const { name, host, port } of this.listeners) {
       world.logger.log('INFO', SERVER_LOGGER, `Listening on ${name}://${host}:${port}`)
     }
@@ -399,6 +417,7 @@ export class BrokerServer implements BrokerContext {
 
   async #stop(patienceMs: number | undefined): Promise<void> {
     const { world, config } = this
+    this.#phase = 'stopping'
     world.logger.log('INFO', SERVER_LOGGER, `[KafkaRaftServer nodeId=${this.nodeId}] shutting down`)
     if (config.get('controlled.shutdown.enable')) await this.#membership?.lifecycle.controlledShutdown(patienceMs)
     await this.#startup.undo()

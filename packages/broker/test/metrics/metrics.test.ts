@@ -380,7 +380,9 @@ describe('/metrics', () => {
     assert.match(await answerTo('1.0'), /close\r\n\r\n# TYPE .*\d\n$/s)
   })
 
-  test('is the only path, and accepts only GET', async () => {
+  test('shares its listener only with the probes, and accepts only GET', async () => {
+    assert.deepEqual(await request(port, '/ready'), { status: 200, contentType: 'text/plain', body: 'ready\n' })
+    assert.equal((await request(port, '/live')).status, 200)
     assert.equal((await request(port, '/')).status, 404)
     assert.equal((await request(port, '/metrics', 'POST')).status, 405)
   })

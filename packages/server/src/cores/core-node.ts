@@ -149,12 +149,11 @@ export class CoreNode {
   async #serveMetrics(): Promise<void> {
     const address = this.config.metricsListener
     if (address === undefined) return
-    const { collectMetrics } = await import('./metrics.ts')
-    this.#metrics = await serveMetrics(this.#options.world, address, () => collectMetrics(this.#brokers)).catch(
-      (error) => {
-        throw bindError('odradek.metrics.listener', address, error)
-      }
-    )
+    const { collectMetrics, collectReadiness } = await import('./metrics.ts')
+    const pages = { collect: () => collectMetrics(this.#brokers), checkReady: () => collectReadiness(this.#brokers) }
+    this.#metrics = await serveMetrics(this.#options.world, address, pages).catch((error) => {
+      throw bindError('odradek.metrics.listener', address, error)
+    })
     if (this.#isStopping) await this.#metrics.close()
     else this.#log('INFO', `Metrics at http://${address.host}:${this.#metrics.port}/metrics`)
   }

@@ -1,5 +1,5 @@
-// One page of metrics for all brokers of a node. Each sample gets the label `broker_id`.
-import { get } from 'node:http'
+// The metrics and the readiness of all brokers of a node. Each sample gets the label `broker_id`.
+import { get, type IncomingMessage } from 'node:http'
 import { text } from 'node:stream/consumers'
 import type { CoreBroker } from './core-broker.ts'
 
@@ -8,7 +8,12 @@ const SCRAPE_MS = 5000
 
 export async function collectMetrics(brokers: readonly CoreBroker[]): Promise<Iterable<string>> {
   const pages = brokers.map(async ({ nodeId, metricsPort, isUp, restartCount }) => {
-    const page = metricsPort === undefined ? '' : await scrape(metricsPort).catch(() => '')
+    const page =
+      metricsPort === undefined
+        ? ''
+        : await request(metricsPort, '/metrics')
+            .then(text)
+            .catch(() => '')
     const up = `# TYPE odradek_broker_up gauge\nodradek_broker_up ${Number(isUp && page !== '')}\n`
     const restarts = `# TYPE odradek_broker_restarts_total counter\nodradek_broker_restarts_total ${restartCount}\n`
     return [nodeId, up + restarts + page] as const
@@ -16,9 +21,25 @@ export async function collectMetrics(brokers: readonly CoreBroker[]): Promise<It
   return mergePages(await Promise.all(pages))
 }
 
-function scrape(port: number): Promise<string> {
-  const options = { host: '127.0.0.1', port, path: '/metrics', agent: false, signal: AbortSignal.timeout(SCRAPE_MS) }
-  return new Promise((resolve, reject) => get(options, (response) => resolve(text(response))).on('error', reject))
+/** A node is ready when all of its brokers are. */
+export async function collectReadiness(brokers: readonly CoreBroker[]): Promise<{ isReady: boolean; text: string }> {
+  const down = { isReady: false, state: 'down' }
+  const ask = async (port: number) => {
+    const response = await request(port, '/ready')
+    return { isReady: response.statusCode === 200, state: (await text(response)).trim() }
+  }
+  const results = await Promise.all(
+    brokers.map(({ metricsPort }) => (metricsPort === undefined ? down : ask(metricsPort).catch(() => down)))
+  )
+  return {
+    isReady: results.every(({ isReady }) => isReady),
+    text: results.map(({ state }, index) => `broker ${brokers[index].nodeId}: ${state}`).join('\n')
+  }
+}
+
+function request(port: number, path: string): Promise<IncomingMessage> {
+  const options = { host: '127.0.0.1', port, path, agent: false, signal: AbortSignal.timeout(SCRAPE_MS) }
+  return new Promise((resolve, reject) => get(options, resolve).on('error', reject))
 }
 
 /** The format demands that the samples of a family stand together, under one line with its type. */
