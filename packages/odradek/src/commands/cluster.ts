@@ -1,4 +1,4 @@
-// odradek cluster: info, features, balance, replicas, events, recover.
+// odradek cluster: info, features, balance, replicas, events, recover, may-upgrade.
 
 import { balance } from './cluster-balance.ts'
 import { events } from './cluster-events.ts'
@@ -52,11 +52,37 @@ const features: Verb = {
     })
 }
 
+const mayUpgrade: Verb = {
+  spec: {
+    usage: 'cluster may-upgrade',
+    about: 'Checks whether the cluster is healthy enough for a rolling restart, and whether it can be scaled down.',
+    exitCodes: { 0: 'the upgrade is safe', 2: 'the upgrade is unsafe, and the output lists the steps to take first' },
+    options: {
+      nodes: { value: 'COUNT', help: 'only the nodes with the ids 1 to COUNT will remain' },
+      voters: { value: 'COUNT', help: 'the metadata quorum will have this many voters' },
+      wait: { value: 'SECONDS', help: 'wait this long for nodes to return and catch up' }
+    }
+  },
+  async run(args, io) {
+    const target = { nodeCount: args.number('nodes', 1), voterCount: args.number('voters', 1) }
+    const waitMs = (args.number('wait') ?? 0) * 1000
+    const { describeUpgradeObstacle, findUpgradeObstacle } = await import('@odradek/operations/tasks')
+    const { withClients } = await import('./support/run-task.ts')
+    return await withClients(args, io, async (clients) => {
+      const obstacle = await findUpgradeObstacle(clients, { ...target, waitMs, signal: io.signal })
+      const lines = obstacle === undefined ? ['The cluster may be upgraded now.'] : describeUpgradeObstacle(obstacle)
+      io.out(`${lines.join('\n')}\n`)
+      return obstacle === undefined ? 0 : 2
+    })
+  }
+}
+
 export const verbs: Readonly<Record<string, Verb>> = {
   info,
   features,
   balance,
   replicas: clusterReplicas,
   events,
-  recover
+  recover,
+  'may-upgrade': mayUpgrade
 }
