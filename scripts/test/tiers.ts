@@ -21,6 +21,7 @@ export const GATE_END_TO_END: readonly string[] = [
   'test/streams/killed.e2e.ts',
   'test/connect/postgres/processes.e2e.ts',
   'test/rest/service.e2e.ts',
+  'test/deploy/chart.e2e.ts',
   'test/deploy/files.e2e.ts',
   'test/interop/new-groups.e2e.ts',
   'test/interop/security/security-guide.e2e.ts',

@@ -3,6 +3,7 @@
 import { randomBytes } from 'node:crypto'
 import { eventually } from '@odradek/testkit'
 import type { TestHost, TestNetwork } from '@odradek/testkit/hosts'
+import { curl } from '../hosts/programs.ts'
 import { Container } from './container.ts'
 import type { Service } from './manifests.ts'
 
@@ -29,7 +30,7 @@ export class Deployment implements AsyncDisposable {
   }
 
   async #start(service: Service): Promise<void> {
-    const { name, sharedName, probeCommand, probePort } = service
+    const { name, sharedName, probeCommand, httpProbe } = service
     const host = await this.#network.addHost(service.hostname ?? randomBytes(6).toString('hex'), [])
     const container = new Container(this.#image, host, service)
     this.#containers.set(service, container)
@@ -37,11 +38,16 @@ export class Deployment implements AsyncDisposable {
     this.#network.publish({ [name]: [host.address] })
     await container.main.printed(/Kafka Server started|http:\S+:9080/)
     if (probeCommand !== undefined) await eventually(() => container.exec(...probeCommand), 60_000)
-    if (probePort !== undefined)
-      await this.outside.start('bash', '-c', `</dev/tcp/${host.address}/${probePort}`).result()
+    if (httpProbe !== undefined)
+      await eventually(() => curl(this.outside, `http://${name}:${httpProbe.port}${httpProbe.path}`), 90_000)
     if (sharedName === undefined) return
     const members = [...this.#containers].filter(([other]) => other.sharedName === sharedName)
     this.#network.publish({ [sharedName]: members.map(([, member]) => member.host.address) })
+  }
+
+  /** Rejects unless the Job succeeds. */
+  async runJob(job: Service): Promise<void> {
+    await new Container(this.#image, await this.#network.addHost(job.name), job).main.result()
   }
 
   /** Returns the exit code. */

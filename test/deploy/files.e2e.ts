@@ -52,14 +52,13 @@ test('the chart is valid for one node and for several', { skip: !isThere('helm',
   assert.match(three, /name: KAFKA_LOG_RETENTION_HOURS\n +value: "24"/)
   assertKnownSettings(three)
   assert.deepEqual(new Set(three.match(/(?<=image: "?)[^\s"]+/g)), new Set([`odradek:${VERSION}`]))
-  // The port of a node is open before it serves clients, so only a request tells that it has started.
-  assert.match(three, /startupProbe:\s+exec: \{ command: \[odradek, cluster, info,/)
+  assert.match(three, /readinessProbe: \{ httpGet: \{ path: \/ready, port: 9464 /)
   // JSON has the same numbers as a file of values.
   const config = JSON.stringify({ 'log.segment.bytes': 1_073_741_824, 'min.insync.replicas': 1 })
   const sized = run('helm', 'template', 'shop', 'helm/odradek', '--set-json', `config=${config}`)
   assert.match(sized, /KAFKA_LOG_SEGMENT_BYTES\n +value: "1073741824"/)
   assert.deepEqual(sized.match(/(?<=KAFKA_MIN_INSYNC_REPLICAS\W+value: )"\d"/g), ['"1"'])
-  assert.match(rendered('replicas=1'), /KAFKA_CONTROLLER_QUORUM_VOTERS, value: "1@[^,"]*"/)
+  assert.match(rendered('replicas=1'), /KAFKA_CONTROLLER_QUORUM_VOTERS\s+value: "1@[^,"]*"/)
 
   assert.doesNotMatch(three, /ODRADEK_HTTP|8082/)
   assert.throws(() => rendered('http.enabled=true'), /http.enabled needs sasl.secretName/)
@@ -87,8 +86,6 @@ test('the pods of the chart are restricted, and take TLS, SASL, pull secrets and
   ])
     assert.equal(secured.split(field).length - 1, 2, field)
   assert.match(secured, /value: "CLIENTS:SASL_SSL,CONTROLLER:SASL_SSL"/)
-  // Kubernetes expands only variables that are defined earlier.
-  assert.ok(secured.indexOf('name: ADMIN_PASSWORD') < secured.indexOf('$(ADMIN_PASSWORD)'))
   assert.doesNotMatch(
     rendered('podSecurityContext.runAsUser=null,podSecurityContext.fsGroup=null'),
     /runAsUser|fsGroup:/

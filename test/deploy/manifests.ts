@@ -13,8 +13,7 @@ export interface Service extends ContainerSpec {
   /** The name that it has together with others. */
   readonly sharedName?: string
   readonly probeCommand?: readonly string[]
-  readonly stopCommand?: readonly string[]
-  readonly probePort?: number
+  readonly httpProbe?: { readonly path: string; readonly port: number }
 }
 
 type Secrets = Readonly<Record<string, Readonly<Record<string, string>>>>
@@ -35,17 +34,11 @@ export function fromCompose(file: string, folder: string): Service[] {
 
 interface Volume {
   readonly secret?: { secretName: string; items?: { key: string; path: string }[] }
-  readonly downwardAPI?: { items: { path: string; fieldRef: { fieldPath: string } }[] }
+  readonly configMap?: { name: string }
 }
 
-function volumeFiles(
-  { secret, downwardAPI }: Volume,
-  secrets: Secrets,
-  annotations: Record<string, string>
-): string[][] {
-  if (secret === undefined) {
-    return downwardAPI?.items.map(({ path, fieldRef }) => [path, annotations[fieldRef.fieldPath.split("'")[1]]]) ?? []
-  }
+function volumeFiles({ secret, configMap }: Volume, { secrets, configMaps }: Record<string, Secrets>): string[][] {
+  if (secret === undefined) return configMap === undefined ? [] : Object.entries(configMaps[configMap.name])
   const values = secrets[secret.secretName]
   return secret.items?.map(({ key, path }) => [path, values[key]]) ?? Object.entries(values)
 }
@@ -54,23 +47,27 @@ function volumeFiles(
 export function fromChart(values: string, folder: string, secrets: Secrets = {}, resources: object[] = []): Service[] {
   const given = ['--set', values, '--set-json', `apply.resources=${JSON.stringify(resources)}`]
   const text = render('helm', 'template', 'shop', 'helm/odradek', '--namespace', 'data', ...given)
-  const workloads = parseAllDocuments(text)
-    .map((one) => one.toJS())
-    .filter(({ spec }) => spec.template !== undefined)
+  const objects = parseAllDocuments(text).map((one) => one.toJS())
+  const configMaps = Object.fromEntries(
+    objects.filter(({ data }) => data).map(({ metadata, data }) => [metadata.name, data])
+  )
+  const workloads = objects.filter(({ spec }) => spec?.template !== undefined)
   return workloads.flatMap(({ metadata, spec }) =>
     Array.from({ length: spec.replicas ?? 1 }, (_, ordinal): Service => {
       const hostname = `${metadata.name}-${ordinal}`
       const pod = spec.template.spec
-      const [{ command, args, env = [], ports, volumeMounts, startupProbe, readinessProbe, lifecycle }] = pod.containers
+      const [{ command, args, env = [], volumeMounts, readinessProbe }] = pod.containers
       const variables: Record<string, string> = {}
       const expand = (value: string) => value.replace(/\$\((\w+)\)/g, (whole, name) => variables[name] ?? whole)
       for (const { name, value, valueFrom } of env)
-        variables[name] = valueFrom ? secrets[valueFrom.secretKeyRef.name][valueFrom.secretKeyRef.key] : expand(value)
+        variables[name] = valueFrom
+          ? (secrets[valueFrom.secretKeyRef.name][valueFrom.secretKeyRef.key] ?? '')
+          : expand(value)
       const volumes: Record<string, string> = {}
       for (const { name, mountPath } of volumeMounts) volumes[mountPath] = join(folder, hostname, name)
       for (const volume of pod.volumes) {
         mkdirSync(join(folder, hostname, volume.name), { recursive: true })
-        for (const [path, content] of volumeFiles(volume, secrets, spec.template.metadata.annotations))
+        for (const [path, content] of volumeFiles(volume, { secrets, configMaps }))
           writeFileSync(join(folder, hostname, volume.name, path), content)
       }
       return {
@@ -80,9 +77,7 @@ export function fromChart(values: string, folder: string, secrets: Secrets = {},
         command: [...command, ...args].map(expand),
         variables,
         volumes,
-        probeCommand: startupProbe?.exec.command,
-        stopCommand: lifecycle?.preStop.exec.command,
-        probePort: ports.find(({ name }: { name: string }) => name === readinessProbe?.tcpSocket.port)?.containerPort
+        httpProbe: readinessProbe?.httpGet
       }
     })
   )

@@ -156,7 +156,7 @@ describe('what is shipped, on separate hosts', { skip, concurrency: 2 }, () => {
     const pem = readFileSync(certificates.issue('nodes', [SERVICE, '*.shop-odradek-nodes.data.svc']), 'utf8')
     const [certificate, key] = pem.split(/(?=-----BEGIN PRIVATE)/)
     const authority = certificates.file('ca.pem')
-    const [pages, ...nodes] = fromChart(
+    const [pages, ...pods] = fromChart(
       'tls.secretName=tls,sasl.secretName=admin,console.enabled=true,schemaRegistry.enabled=true,apply.secretName=users',
       folder,
       {
@@ -166,12 +166,13 @@ describe('what is shipped, on separate hosts', { skip, concurrency: 2 }, () => {
       },
       DECLARED
     )
+    const nodes = pods.slice(0, 3)
     await deployment.start(...nodes)
     await deployment.start(pages)
     const { outside } = deployment
     const access = ['-b', `${SERVICE}:9092`, '--command-config', '/tmp/client.properties']
     const describe = ['kafka-topics', '--describe', '--topic', 'secured', '--bootstrap-server', ...access.slice(1)]
-    for (const node of nodes) await deployment.container(node).main.printed(/All that is declared exists/)
+    await deployment.runJob(pods[3])
     const described = await deployment.container(nodes[0]).exec(...describe)
     assert.match(described, /PartitionCount: 3\s+ReplicationFactor: 3.*retention.ms=604800000/)
     const load = new LibrdkafkaLoad(outside, 'secured', {

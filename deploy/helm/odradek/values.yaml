@@ -1,18 +1,19 @@
+# docs/guides/kubernetes.md explains upgrades, scaling and credential rotation.
 image:
   repository: odradek
-  # Default: the appVersion of the chart.
+  # Default: the appVersion of the chart. The image must not be older than the chart.
   tag: ""
   pullPolicy: IfNotPresent
 
 # Secrets for a private registry: [{ name: registry }].
 imagePullSecrets: []
 
-# The defaults meet the Pod Security Standard "restricted". On OpenShift, which assigns the ids, set runAsUser and fsGroup to null.
+# The defaults meet the "restricted" Pod Security Standard. OpenShift assigns the ids, so set runAsUser and fsGroup to null there.
 podSecurityContext:
   runAsNonRoot: true
   runAsUser: 1000
   fsGroup: 1000
-  # Otherwise each start would open the files with secrets to the group.
+  # Otherwise, every restart would make the files that contain secrets group-readable.
   fsGroupChangePolicy: OnRootMismatch
   seccompProfile: { type: RuntimeDefault }
 securityContext:
@@ -21,69 +22,111 @@ securityContext:
   capabilities: { drop: [ALL] }
 
 tls:
-  # A secret with tls.crt, tls.key and ca.crt, as cert-manager writes it. The certificate serves as server and as client, and names
-  # NAME.NAMESPACE.svc and *.NAME-nodes.NAMESPACE.svc. Nodes read it at their start.
+  # Enables TLS. A Secret with tls.crt, tls.key and ca.crt, as cert-manager writes it. The certificate must allow server and client
+  # authentication, for NAME.NAMESPACE.svc and *.NAME-nodes.NAMESPACE.svc. Nodes read it at startup.
   secretName: ""
 
 sasl:
-  # A secret with the key `password` (letters and digits) of the super user admin, who logs in with PLAIN and creates SCRAM users and
-  # ACLs. Without an ACL a user may do nothing.
+  # Enables authentication and ACLs. A Secret with the `password` of the super user admin, who logs in with PLAIN. During a rotation,
+  # the optional key `alternatePassword` is accepted too. Other users log in with SCRAM, and need ACLs.
   secretName: ""
 
-# Nodes of the cluster: each is a broker, and the first three are controllers too. One, or three and more; a cluster of one
-# cannot grow, because its only controller would be outvoted.
+# Every pod is a broker. The first three are also controllers; with fewer than three pods, only the first one is.
 replicas: 3
 
-# Brokers in each pod, one for each core: a number, or all for as many as the limits of resources allow. Give each 256Mi
-# of memory. They listen at the ports 9092, 9102, 9112 and so on. With fewer than before, partitions move first.
+# Brokers per pod, one for each core: a number, or "all" to follow resources.limits.cpu. They listen on the ports 9092, 9102, 9112 and
+# so on. If you lower the number, each pod first moves the partitions off its surplus brokers.
 cores: 1
 
-# An id that kafka-storage random-uuid prints. Default: one made of the names of the namespace and the release.
+# An id from kafka-storage random-uuid. Default: derived from the namespace and the release name.
 clusterId: ""
 
-# Further settings, by Kafka's names. Put numbers of more than 15 digits in quotes.
+# Broker settings, by Kafka's names. Quote numbers with more than 15 digits. With sasl, super.users always includes User:admin.
 config: {}
 #  log.retention.hours: 24
 
+# A Job runs `odradek apply` after each install, upgrade and rollback. Changing these values restarts no broker.
 apply:
-  # Resources as for odradek apply. Each node creates the missing ones at its start, so a change restarts the nodes one by one.
-  # Put numbers of more than 15 digits in quotes. Kubernetes has room for 256 KiB, about a thousand topics.
+  # Quote numbers with more than 15 digits. The limit is 1 MiB.
   resources: []
   #  - apiVersion: kafka.strimzi.io/v1
   #    kind: KafkaTopic
   #    metadata: { name: orders }
   #    spec: { partitions: 6, config: { retention.ms: 604800000 } }
-  # A secret with the passwords of declared users. Its keys are files in /etc/kafka/passwords.
+  # A Secret with the passwords of the declared users. Its keys become files in /etc/kafka/passwords.
   secretName: ""
+  # The flags --complete (recommended), --allow-loss and --allow-delete.
+  complete: false
+  allowLoss: false
+  allowDelete: false
+
+# A pre-upgrade Job stops an upgrade that would restart or remove pods while that is unsafe.
+upgradeCheck:
+  enabled: true
+  # How long to wait for nodes to return and catch up.
+  waitSeconds: 60
+  # Skips the check for this one revision of the release, so that an upgrade can repair a broken cluster.
+  skipRevision: 0
 
 storage:
   size: 10Gi
-  # Default: the default class of the cluster.
+  # Default: the default StorageClass.
   className: ""
 
+# "auto" follows cores: 250m of CPU per core, and 512Mi of memory plus 512Mi per core. A broker needs at least 256Mi.
 resources:
-  requests: { cpu: 250m, memory: 256Mi }
-  limits: { memory: 1Gi }
+  requests: { cpu: auto, memory: auto }
+  limits: { memory: auto }
 
-# Metrics for Prometheus at port 9464 of each pod.
+# The apply Job and the upgrade check.
+jobs:
+  resources:
+    requests: { cpu: 100m, memory: 128Mi }
+    limits: { cpu: 1, memory: 512Mi }
+
+# These apply to all pods, including the console and the Jobs.
+nodeSelector: {}
+tolerations: []
+priorityClassName: ""
+podAnnotations: {}
+podLabels: {}
+
+# These apply to the brokers, and replace the defaults, which prefer different hosts and zones.
+affinity: {}
+topologySpreadConstraints: []
+
+# Requires an even spread over zones, and sets each pod's broker.rack to its zone. Creates a ClusterRole that can get Nodes.
+rack:
+  enabled: false
+  topologyKey: topology.kubernetes.io/zone
+
+# Default: the namespace's default account, or a new account if rack.enabled is set.
+serviceAccount:
+  create: false
+  name: ""
+  annotations: {}
+
+# Prometheus metrics on port 9464 of each pod.
 metrics:
   enabled: true
 
-# A schema registry at port 8081 of each node and of the service, with the certificate of tls and the users and ACLs of sasl. From its
-# first request on, it needs about 100 MB of each pod's memory.
+# A schema registry on port 8081 of each pod and of the Service, secured by tls and sasl. Once used, it needs about 100 MB per pod.
 schemaRegistry:
   enabled: false
 
-# Topics over HTTP at port 8082 of each node and of the service, with the certificate of tls and the users and ACLs of sasl. Without
-# sasl it needs a key for tokens, or allow.anonymous: true. From its first request on, it needs 100 to 512 MB of each pod's memory.
+# Topics over HTTP on port 8082 of each pod and of the Service, secured by tls and sasl. Without sasl, it needs a token key or
+# allow.anonymous: true. Once used, it needs 100 to 512 MB per pod.
 http:
   enabled: false
   # Settings of the service, such as access.control.allow.origin and token.key.NAME.
   config: {}
-  # A secret whose keys are variables with further settings, such as KAFKA_ODRADEK_HTTP_TOKEN_KEY_APP_PASSWORD.
+  # A Secret whose keys are environment variables with more settings, such as KAFKA_ODRADEK_HTTP_TOKEN_KEY_APP_PASSWORD.
   secretName: ""
 
-# The pages of odradek console, as a service within the cluster. Without sasl, whoever reaches it may do everything; with sasl,
-# visitors log in as SCRAM users.
+# The web console, as a Service inside Kubernetes. Without sasl, anyone who can reach it has full access. With sasl, visitors log in
+# as SCRAM users.
 console:
   enabled: false
+  resources:
+    requests: { cpu: 50m, memory: 128Mi }
+    limits: { cpu: 1, memory: 512Mi }

@@ -1,10 +1,12 @@
+{{/* The name of a Service must start with a letter, and cannot contain a dot. */}}
 {{- define "odradek.name" -}}
-{{- if eq .Release.Name "odradek" }}odradek{{ else }}{{ printf "%s-odradek" .Release.Name | trunc 50 | trimSuffix "-" }}{{ end -}}
+{{- $format := ternary "odradek-%s" "%s-odradek" (regexMatch "^[0-9]" .Release.Name) -}}
+{{- if eq .Release.Name "odradek" }}odradek{{ else }}{{ printf $format .Release.Name | replace "." "-" | trunc 50 | trimSuffix "-" }}{{ end -}}
 {{- end -}}
 
 {{- define "odradek.labels" -}}
 app.kubernetes.io/name: odradek
-app.kubernetes.io/instance: {{ .Release.Name }}
+app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- end -}}
 
 {{- define "odradek.image" -}}
@@ -16,45 +18,30 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{- .Values.clusterId | default (printf "%s/%s" .Release.Namespace .Release.Name | sha256sum | trunc 16 | b64enc | replace "=" "") -}}
 {{- end -}}
 
-{{/* The first three nodes, or the only one. */}}
-{{- define "odradek.voters" -}}
-{{- $name := include "odradek.name" . -}}
-{{- $voters := list -}}
-{{- range until (int (ternary 1 3 (lt (int .Values.replicas) 3))) -}}
-{{- $voters = append $voters (printf "%d@%s-%d.%s-nodes.%s.svc:9093" (add1 .) $name . $name $.Release.Namespace) -}}
+{{/* The DNS domain of the broker pods. */}}
+{{- define "odradek.domain" -}}
+{{ include "odradek.name" . }}-nodes.{{ .Release.Namespace }}.svc
 {{- end -}}
-{{- join "," $voters -}}
+
+{{/* The addresses of the first pods. Unlike the Service, they also work while no pod is ready. */}}
+{{- define "odradek.bootstrap" -}}
+{{- range until (int (min 3 (int .Values.replicas))) }}{{ if . }},{{ end }}{{ include "odradek.name" $ }}-{{ . }}.{{ include "odradek.domain" $ }}:9092{{ end -}}
+{{- end -}}
+
+{{/* Empty for the namespace's default account. */}}
+{{- define "odradek.serviceAccount" -}}
+{{- $account := .Values.serviceAccount -}}
+{{- if $account.name }}{{ $account.name }}{{ else if or $account.create .Values.rack.enabled }}{{ include "odradek.name" . }}{{ end -}}
+{{- end -}}
+
+{{/* What goes before and after a command that an operator should run. */}}
+{{- define "odradek.exec" -}}
+kubectl exec --namespace {{ .Release.Namespace }} service/{{ include "odradek.name" . }} -c node --
+{{- end -}}
+{{- define "odradek.access" -}}
+{{ include "odradek.name" . }}.{{ .Release.Namespace }}.svc:9092{{ if ne (include "odradek.protocol" .) "PLAINTEXT" }} --command-config /tmp/client.properties{{ end }}
 {{- end -}}
 
 {{- define "odradek.protocol" -}}
 {{ if .Values.sasl.secretName }}SASL_{{ end }}{{ if .Values.tls.secretName }}SSL{{ else }}PLAINTEXT{{ end }}
-{{- end -}}
-
-{{/* The fields that all pods have. */}}
-{{- define "odradek.pod" -}}
-automountServiceAccountToken: false
-securityContext: {{- toYaml .Values.podSecurityContext | nindent 2 }}
-{{- with .Values.imagePullSecrets }}
-imagePullSecrets: {{- toYaml . | nindent 2 }}
-{{- end }}
-volumes:
-  - { name: tmp, emptyDir: {} }
-  {{- with .Values.tls.secretName }}
-  - { name: authority, secret: { secretName: {{ . | quote }}, items: [{ key: ca.crt, path: ca.crt }] } }
-  {{- end }}
-{{- end -}}
-
-{{- define "odradek.mounts" -}}
-- { name: tmp, mountPath: /tmp }
-{{- if .Values.tls.secretName }}
-- { name: authority, mountPath: /etc/kafka/secrets, readOnly: true }
-{{- end }}
-{{- end -}}
-
-{{/* Commands that write /tmp/client.properties, without credentials. */}}
-{{- define "odradek.clientFile" -}}
-(umask 077 && echo security.protocol={{ include "odradek.protocol" . }} > /tmp/client.properties)
-{{- if .Values.tls.secretName }}
-printf '%s\n' ssl.truststore.type=PEM ssl.truststore.location=/etc/kafka/secrets/ca.crt >> /tmp/client.properties
-{{- end }}
 {{- end -}}

@@ -8,7 +8,19 @@ tls: { secretName: "" }
 sasl: { secretName: "" }
 schemaRegistry: { enabled: false }
 cores: 1
-apply: { resources: [], secretName: "" }
+apply: { resources: [], secretName: "", complete: false, allowLoss: false, allowDelete: false }
+upgradeCheck: { enabled: true, waitSeconds: 60, skipRevision: 0 }
+nodeSelector: {}
+tolerations: []
+priorityClassName: ""
+podAnnotations: {}
+podLabels: {}
+affinity: {}
+topologySpreadConstraints: []
+rack: { enabled: false, topologyKey: topology.kubernetes.io/zone }
+serviceAccount: { create: false, name: "", annotations: {} }
+jobs: { resources: { requests: { cpu: 100m, memory: 128Mi }, limits: { cpu: 1, memory: 512Mi } } }
+console: { resources: { requests: { cpu: 50m, memory: 128Mi }, limits: { cpu: 1, memory: 512Mi } } }
 http: { enabled: false, config: {}, secretName: "" }
 {{- /*
 Helm also removes a key that the user sets to null, which is how a security context is turned off. So only the values of
@@ -42,4 +54,38 @@ securityContext:
 {{- include "odradek.addMissing" (dict "values" (get $.values $key) "defaults" $default) -}}
 {{- end -}}
 {{- end -}}
+{{- end -}}
+
+{{/* Every key that the chart reads. An empty map accepts any key. */}}
+{{- define "odradek.knownValues" -}}
+{{- $resources := dict "requests" dict "limits" dict "claims" list -}}
+{{- $known := include "odradek.addedValues" .Values | fromYaml -}}
+{{- range list "podSecurityContext" "securityContext" "config" "replicas" "clusterId" }}{{ $_ := set $known . dict }}{{ end -}}
+{{- $_ := set $known "image" (dict "repository" "" "tag" "" "pullPolicy" "") -}}
+{{- $_ := set $known "storage" (dict "size" "" "className" "") -}}
+{{- $_ := set $known "metrics" (dict "enabled" true) -}}
+{{- $_ := set $known "resources" $resources -}}
+{{- $_ := set $known "jobs" (dict "resources" $resources) -}}
+{{- $_ := set $known "console" (dict "enabled" false "resources" $resources) -}}
+{{- toYaml $known -}}
+{{- end -}}
+
+{{/* A Kubernetes quantity as a plain number. */}}
+{{- define "odradek.quantity" -}}
+{{- $units := dict "" 1 "m" 0.001 "k" 1e3 "M" 1e6 "G" 1e9 "T" 1e12 "P" 1e15 "Ki" 1024 "Mi" 1048576 "Gi" 1073741824 "Ti" 1099511627776 "Pi" 1125899906842624 -}}
+{{- $unit := regexFind "[a-zA-Z]+$" (toString .) -}}
+{{- mulf (trimSuffix $unit (toString .)) (get $units $unit) -}}
+{{- end -}}
+
+{{/* A value as the string of a setting or label. Helm reads numbers as floats, for which toString gives 1.073741824e+09. */}}
+{{- define "odradek.string" -}}
+{{- if kindIs "float64" . }}{{ toJson . }}{{ else if kindIs "slice" . }}{{ join "," . }}{{ else }}{{ . }}{{ end -}}
+{{- end -}}
+
+{{- define "odradek.stringMap" -}}
+{{- $strings := dict -}}
+{{- range $key, $value := . -}}
+{{- if not (kindIs "invalid" $value) }}{{ $_ := set $strings $key (include "odradek.string" $value) }}{{ end -}}
+{{- end -}}
+{{- toJson $strings -}}
 {{- end -}}

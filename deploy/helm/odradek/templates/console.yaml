@@ -5,30 +5,24 @@ apiVersion: apps/v1
 kind: Deployment
 metadata:
   name: {{ $name }}-console
-  labels: { app.kubernetes.io/name: odradek-console, app.kubernetes.io/instance: {{ .Release.Name }} }
+  labels: { app.kubernetes.io/name: odradek-console, app.kubernetes.io/instance: {{ .Release.Name | quote }} }
 spec:
   selector:
-    matchLabels: { app.kubernetes.io/name: odradek-console, app.kubernetes.io/instance: {{ .Release.Name }} }
+    matchLabels: { app.kubernetes.io/name: odradek-console, app.kubernetes.io/instance: {{ .Release.Name | quote }} }
   template:
-    metadata:
-      labels: { app.kubernetes.io/name: odradek-console, app.kubernetes.io/instance: {{ .Release.Name }} }
+    metadata: {{- include "odradek.podMetadata" (list . "odradek-console" dict) | nindent 6 }}
     spec:
       {{- include "odradek.pod" . | nindent 6 }}
       containers:
         - name: console
-          image: {{ include "odradek.image" . }}
-          imagePullPolicy: {{ .Values.image.pullPolicy }}
-          securityContext: {{- toYaml .Values.securityContext | nindent 12 }}
-          command: ["sh", "-c"]
+          {{- include "odradek.container" . | nindent 10 }}
+          resources: {{- toYaml .Values.console.resources | nindent 12 }}
+          command: [bash, -c]
           args:
             - |
               {{- include "odradek.clientFile" . | nindent 14 }}
               {{- if .Values.sasl.secretName }}
               echo sasl.mechanism=SCRAM-SHA-512 >> /tmp/client.properties
-              {{- end }}
-              {{- if .Values.schemaRegistry.enabled }}
-              echo schema.registry.url=http{{ if .Values.tls.secretName }}s{{ end }}://{{ $name }}.{{ .Release.Namespace }}.svc:8081 >> /tmp/client.properties
-              echo basic.auth.credentials.source=SASL_INHERIT >> /tmp/client.properties
               {{- end }}
               exec odradek console -b {{ $name }}.{{ .Release.Namespace }}.svc:9092 --command-config /tmp/client.properties \
                 --host 0.0.0.0 --host-name {{ $name }}-console{{ if .Values.sasl.secretName }} --login{{ end }}
@@ -41,9 +35,9 @@ apiVersion: v1
 kind: Service
 metadata:
   name: {{ $name }}-console
-  labels: { app.kubernetes.io/name: odradek-console, app.kubernetes.io/instance: {{ .Release.Name }} }
+  labels: { app.kubernetes.io/name: odradek-console, app.kubernetes.io/instance: {{ .Release.Name | quote }} }
 spec:
-  selector: { app.kubernetes.io/name: odradek-console, app.kubernetes.io/instance: {{ .Release.Name }} }
+  selector: { app.kubernetes.io/name: odradek-console, app.kubernetes.io/instance: {{ .Release.Name | quote }} }
   ports:
     - { name: http, port: 9080 }
 {{- end }}

@@ -1,6 +1,10 @@
 {{- include "odradek.completeValues" . -}}
 {{- $name := include "odradek.name" . -}}
-# Clients begin here.
+{{- /* `helm template` does not print NOTES.txt. */ -}}
+{{- range include "odradek.warnings" . | fromJsonArray }}
+# WARNING: {{ . }}
+{{- end }}
+# The bootstrap address for clients.
 apiVersion: v1
 kind: Service
 metadata:
@@ -17,12 +21,15 @@ spec:
     - { name: http, port: 8082 }
     {{- end }}
 ---
-# Gives each node a name, also before it is ready: the controllers must find each other.
+# Gives each pod a DNS name even before it is ready, because it needs its peers in order to become ready.
 apiVersion: v1
 kind: Service
 metadata:
   name: {{ $name }}-nodes
   labels: {{- include "odradek.labels" . | nindent 4 }}
+  {{- if include "odradek.hasGrown" . }}
+  annotations: { odradek/quorum-has-grown: "true" }
+  {{- end }}
 spec:
   clusterIP: None
   publishNotReadyAddresses: true

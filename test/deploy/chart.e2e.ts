@@ -1,0 +1,97 @@
+// What the chart renders, warns about and rejects. kubernetes.e2e.ts runs the result.
+import assert from 'node:assert/strict'
+import { execFileSync, spawnSync } from 'node:child_process'
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { describe, test } from 'node:test'
+import { parse, parseAllDocuments } from 'yaml'
+
+const CHART = join(import.meta.dirname, '../../deploy/helm/odradek')
+const TOPIC = 'apply.resources[0].kind=KafkaTopic,apply.resources[0].spec.replicas=3'
+
+const render = (values: string, name = 'shop'): string =>
+  execFileSync('helm', ['template', name, CHART, '--is-upgrade', `--set=${values}`], {
+    encoding: 'utf8',
+    stdio: 'pipe'
+  })
+const renderObjects = (values: string, name?: string) =>
+  parseAllDocuments(render(values, name)).map((one) => one.toJS())
+const renderBrokerPod = (values: string) =>
+  renderObjects(values).find(({ kind }) => kind === 'StatefulSet').spec.template
+
+describe('the chart', { skip: spawnSync('helm', ['version']).status !== 0 && 'no helm' }, () => {
+  test('knows all of its default values, and checks their types', () => {
+    const read = (file: string) => parse(readFileSync(join(CHART, file), 'utf8'))
+    assert.deepEqual(Object.keys(read('values.schema.json').properties), Object.keys(read('values.yaml')))
+    assert.doesNotMatch(render('resources.limits.ephemeral-storage=1Gi,podSecurityContext.runAsGroup=1'), /WARNING/)
+    assert.throws(() => render('sasl=true'), /schema/)
+  })
+
+  test('rejects unknown values that ask for security or storage', () => {
+    const values = [
+      'sasl.enabled=true',
+      'tls.secretname=a',
+      'persistence.size=1Ti',
+      'storage.class=a',
+      'console.auth.user=a',
+      'listeners.client.protocol=SSL',
+      'config.super.users=User:ci',
+      'global.storageClass=a'
+    ]
+    assert.throws(
+      () => render(values.join()),
+      (error) => values.every((value) => String(error).includes(`${value.split('=')[0]} has no effect`))
+    )
+  })
+
+  test('warns about other unknown values', () => {
+    const text = render('replicaCount=5,image.digest=a,tls.enabled=false,sasl.enabled=true,sasl.secretName=a,auth=null')
+    assert.deepEqual(text.match(/(?<=WARNING: )\S+/g), ['image.digest', 'replicaCount', 'sasl.enabled', 'tls.enabled'])
+  })
+
+  test('keeps admin as a super user', () => {
+    assert.match(render('sasl.secretName=a,config.super\\.users=User:ci'), /SUPER_USERS\s+value: "User:admin;User:ci"/)
+  })
+
+  test('restarts no broker for a new topic or pod', () => {
+    assert.deepEqual(renderBrokerPod(`${TOPIC},apply.secretName=users,replicas=5`), renderBrokerPod(''))
+  })
+
+  test('passes flags to apply, and limits the replicas of a topic on a single pod', () => {
+    assert.match(
+      render(`${TOPIC},replicas=1,apply.complete=true`),
+      /KafkaTopic\s+spec:\s+replicas: 1\n.*--complete &&/s
+    )
+  })
+
+  test('skips the upgrade check for one revision only', () => {
+    assert.doesNotMatch(render('upgradeCheck.skipRevision=1'), /may-upgrade/)
+    assert.match(render('upgradeCheck.skipRevision=2'), /may-upgrade/)
+  })
+
+  test('derives resources from cores, and keeps requests within limits', () => {
+    for (const [values, expected] of [
+      ['cores=3', '750m 2048Mi 2048Mi'],
+      ['cores=all,resources.limits.cpu=4000m', '1000m 2560Mi 2560Mi'],
+      ['resources.limits.memory=0.5Gi,resources.limits.cpu=100m', '100m 0.5Gi 0.5Gi'],
+      ['resources.requests.memory=8G', '250m 8G 8G'],
+      ['resources.limits=null', '250m 1024Mi undefined']
+    ]) {
+      const { requests, limits } = renderBrokerPod(values).spec.containers[0].resources
+      assert.equal(`${requests.cpu} ${requests.memory} ${limits?.memory}`, expected)
+    }
+  })
+
+  test('gives every pod its placement, account and resources, even in a release with a numeric name', () => {
+    const values = `${TOPIC},console.enabled=true,nodeSelector.pool=1,tolerations[0].key=kafka,serviceAccount.name=own`
+    const workloads = renderObjects(values, '2026').filter(({ spec }) => spec?.template)
+    assert.equal(workloads.length, 4)
+    for (const { metadata, spec } of workloads) {
+      const { nodeSelector, tolerations, serviceAccountName, containers } = spec.template.spec
+      assert.match(metadata.name, /^odradek-2026/)
+      assert.equal(metadata.labels['app.kubernetes.io/instance'], '2026')
+      assert.deepEqual([nodeSelector, tolerations, serviceAccountName], [{ pool: '1' }, [{ key: 'kafka' }], 'own'])
+      assert.ok(containers[0].resources.limits.memory)
+    }
+  })
+})

@@ -1,0 +1,34 @@
+// The chart, driven by Helm and Kubernetes' own controllers. This file reruns itself for each scenario, in private
+// namespaces.
+import { spawnSync } from 'node:child_process'
+import { test } from 'node:test'
+import { HostProcess, missingForHosts } from '@odradek/testkit/hosts'
+import { hasLineClients } from '../interop/support/line-clients.ts'
+import { pythonWithClients } from '../interop/support/toolchains.ts'
+import { growthAndRepair } from './kubernetes/growth-and-repair.ts'
+import { runScenario } from './kubernetes/release.ts'
+import { securedUpgrade } from './kubernetes/secured-upgrade.ts'
+
+const SCENARIOS = new Map([
+  ["a secured cluster from 0.5's chart is upgraded, rotated and scaled without losing a write", securedUpgrade],
+  ['a single pod grows to three zones, is repaired by an upgrade, and survives a cold start', growthAndRepair]
+])
+const chosen = SCENARIOS.get(process.env.KUBERNETES_SCENARIO ?? '')
+if (chosen !== undefined) await runScenario(chosen)
+
+const TOOLS = ['helm', 'etcd', 'kube-apiserver', 'kube-controller-manager', 'openssl']
+const missingTool = TOOLS.find((name) => spawnSync('sh', ['-c', `command -v ${name}`]).status !== 0)
+const skip = missingForHosts() || (missingTool !== undefined && `no ${missingTool}`)
+
+for (const title of SCENARIOS.keys()) {
+  test(title, { skip, timeout: 900_000 }, async (t) => {
+    if (!hasLineClients(t)) return
+    // Nothing can be downloaded inside the namespace.
+    pythonWithClients()
+    const isolated = ['unshare', '--net', '--uts', '--mount', 'env', `KUBERNETES_SCENARIO=${title}`]
+    const scenario = new HostProcess([...isolated, process.execPath, import.meta.filename])
+    for (const stream of [scenario.child.stdout, scenario.child.stderr]) stream.pipe(process.stderr, { end: false })
+    t.after(() => scenario.child.kill())
+    await scenario.result()
+  })
+}
