@@ -151,7 +151,7 @@ export class Application {
     if (type.startsWith('json')) return `'{"n": ${n}, "list": [1.50, null, "ž"]}'`
     if (type === 'uuid') return `md5('${n}')`
     if (type === 'bytea') return `decode(md5('${n}'), 'hex')`
-    // Strings are valid JSON, so that a migration can cast them.
-    return /^(text|character)/.test(type) ? `'"${n} žluť"'` : undefined
+    // Strings are short and valid JSON, so that a migration can narrow or cast them.
+    return /^(text|character)/.test(type) ? `'"${n}ž"'` : undefined
   }
 }

@@ -187,7 +187,7 @@ async function replayMigration(sql: string, before: readonly Table[]): Promise<T
   // A migration must also reach the sinks of a table that gets no further writes.
   const tables = await followTables()
   await application.fill(tables)
-  for (const table of tables) if (dice.oneIn(isAffected(table) ? 2 : tables.length)) await application.change(table)
+  for (const table of tables) if (dice.oneIn(isAffected(table) ? 2 : 3 * tables.length)) await application.change(table)
   if (kill === 'after') {
     await sleep(dice.below(700))
     await worker.kill()
