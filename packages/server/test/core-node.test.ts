@@ -100,7 +100,10 @@ test('the first broker serves last and stops last, and then the port of the metr
 })
 
 test('a port in use, a collision or a foreign folder stops a node before any broker starts', async (t) => {
-  await assert.rejects(planNode(t, { settings: { 'odradek.cores.port.step': '1' } }), /already used by listener CONTROLLER/)
+  await assert.rejects(
+    planNode(t, { settings: { 'odradek.cores.port.step': '1' } }),
+    /already used by listener CONTROLLER/
+  )
   const { data, plan, node, children } = await planNode(t, { leaving: [3], settings: METRICS })
   mkdirSync(`${data}-core-3/photos`, { recursive: true })
   await assert.rejects(plan(), { code: 'DATA_DIR_FOREIGN' })

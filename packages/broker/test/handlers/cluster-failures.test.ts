@@ -408,8 +408,9 @@ test('the reports for a console show damage and trouble only of topics that the 
     scrubber: { repairs: { damaged: status.slice(3, 5) } }
   })
   const gate = { shows: (_operation: number, _type: number, name: string) => name !== 'hidden' }
+  const sources: Omit<typeof broker, 'authentication'> = broker
   const read = (name: string) =>
-    JSON.parse(String(describeClusterMetrics(broker, [`odradek.figures.${name}`], partial(gate))[0].value))
+    JSON.parse(String(describeClusterMetrics(sources, [`odradek.figures.${name}`], partial(gate))[0].value))
   assert.deepEqual(read('tiered'), status.slice(0, 2))
   assert.deepEqual(read('tiered:events'), [status[3]])
   assert.deepEqual(read('damage').damaged, [status[3]])
