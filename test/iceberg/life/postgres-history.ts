@@ -449,7 +449,7 @@ export class PostgresHistory implements History {
   async #send(records: readonly Captured[]): Promise<void> {
     if (records.length === 0) return
     this.#lastDelivery = { offset: this.topic.records.length, logLength: this.#log.length }
-    this.#log.push(...records.flatMap(({ row }) => row ?? []))
+    this.#log.push(...records.flatMap(({ row }) => (row ? [row] : [])))
     await this.topic.send(records.map(({ raw }) => raw))
   }
 
