@@ -302,3 +302,23 @@ postgresTest('a reduced batch leaves the same rows as one whose trigger sees eve
     '100|1'
   ])
 })
+
+postgresTest(
+  'with errors.tolerance=all, a swap skips only the rows that violate constraints',
+  async (database, context) => {
+    const topic = await setUp(database, context)
+    await topic.snapshot(generation(1), rows('1|1 2|2 3|3 4|4'))
+    await topic.start()
+    await topic.shows('1|1 2|2 3|3 4|4')
+    await database.sql(`ALTER TABLE items ADD CHECK (n < 100), ADD UNIQUE (n) DEFERRABLE INITIALLY DEFERRED;
+    CREATE TABLE children (id int REFERENCES items); INSERT INTO children VALUES (4)`)
+
+    await topic.snapshot(generation(2), rows('1|10 2|200 5|1 6|600 7|2'))
+    await topic.failsWith(/cannot apply the new snapshot/)
+    await topic.start({ 'errors.tolerance': 'all' })
+    await topic.shows('1|10 2|2 4|4 5|1')
+
+    await topic.snapshot(generation(3, [ID, [2, 'n', 'INT64']]), rows('1|11 4|44 8|800'))
+    await topic.shows('1|11 4|44')
+  }
+)

@@ -16,11 +16,12 @@ import {
 } from '@odradek/connect'
 import type { World } from '@odradek/world'
 import { checkInstalled, PG } from '../../optional-package.ts'
-import { type Access, Database, loadDriver, quoteName, SqlError } from '../database.ts'
+import { type Access, Database, loadDriver, quoteName } from '../database.ts'
 import { GenerationRouter, splitAtAdoption } from './generations/router.ts'
 import type { Target } from './generations/store.ts'
 import { Swapper } from './generations/swapper.ts'
 import type { Change, TransitionContext } from './generations/transitions.ts'
+import { isRowFault } from './row-faults.ts'
 import { WatchedCopies } from './sink-copies.ts'
 import { SINK_CLASSES } from './sink-dialect.ts'
 import { reduceRows } from './sink-reduction.ts'
@@ -31,11 +32,6 @@ import { execute, groupIntoRuns } from './sink-statements.ts'
 import { type FittedRow, inTransaction, SinkTables } from './sink-tables.ts'
 import { UnfilledRows } from './sink-unfilled.ts'
 
-/**
- * SQLSTATEs: one key in two spellings, bad values, constraints, check options, size limits, RAISE in a trigger, and a
- * reserved column name.
- */
-const ROW_FAULTS = /^(?:21|22|23|44|54|P0001|42701)/
 /** A stopping task may finish its transaction in this time, so that its offsets match the table. */
 const STOP_MS = 3000
 const ROUTES_MAX = 10_000
@@ -48,10 +44,6 @@ interface Delivery {
   readonly copies: WatchedCopies | undefined
   readonly router: GenerationRouter | undefined
 }
-
-/** The input functions of some types, such as tsvector, report a bad value as a syntax error. */
-const isRowFault = (error: unknown): error is Error =>
-  error instanceof DataError || (error instanceof SqlError && (ROW_FAULTS.test(error.state) || error.state === '42601'))
 
 export function postgresSink(world: World, version: string): SinkConnector {
   return {
@@ -115,7 +107,12 @@ class TableSink implements Sink {
       })
     const { progress, settings } = context
     if (progress !== undefined && this.#settings.mode === 'upsert')
-      this.#swapper = new Swapper({ connector: settings.name ?? '', progress, clock: access.world.clock })
+      this.#swapper = new Swapper({
+        connector: settings.name ?? '',
+        toleratesErrors: settings['errors.tolerance']?.trim().toLowerCase() === 'all',
+        progress,
+        clock: access.world.clock
+      })
     context.signal.addEventListener('abort', this.#onStop)
     for (const name of this.#settings.unknown)
       this.#warn(`the setting ${name} is unknown or not supported, and has no effect`)

@@ -10,11 +10,14 @@ import { type Alteration, addColumn, dropAndRename, isSameKey, replaceKey } from
 import { blocked, findForeignKeys, requireNoDependents } from './dependents.ts'
 import { copyFrozen, type Refill } from './frozen-copy.ts'
 import type { Layout } from './layout.ts'
+import { sift } from './sift.ts'
 
 const UNIQUE_VIOLATION = '23505'
 
 interface Swap extends Alteration {
   readonly staging: string
+  /** If present, rows that the target rejects are skipped instead of failing the swap. */
+  readonly onSkipped?: ((key: string, error: Error) => void) | undefined
 }
 
 interface Plan extends Swap, Refill {
@@ -91,7 +94,7 @@ function planSwap(swap: Swap, layout: Layout, { staged, columns }: { staged: Col
 
 /** False if rows collide midway in another unique index, as when two rows exchange their values. */
 async function merge(database: Database, plan: Plan): Promise<boolean> {
-  const { table, staging, key, sources, retired } = plan
+  const { table, staging, key, sources, retired, onSkipped } = plan
   const matches = `(${qualify('target', key)}) = (${qualify('staged', key)})`
   const others = [...sources].filter(([name]) => !key.includes(name))
   const changes = [
@@ -103,16 +106,36 @@ async function merge(database: Database, plan: Plan): Promise<boolean> {
     ...others.map(([name, source]) => `ROW(target.${quoteName(name)})::text <> ROW(staged.${quoteName(source)})::text`),
     ...retired.map((name) => `target.${quoteName(name)} IS NOT NULL`)
   ]
-  const update = `, updated AS (UPDATE ${table} target SET ${changes.join()} FROM ${staging} staged
-    WHERE ${matches} AND (${differences.join(' OR ')}))`
+  const update = `UPDATE ${table} target SET ${changes.join()} FROM ${staging} staged
+    WHERE ${matches} AND (${differences.join(' OR ')})`
+  const isGone = `NOT EXISTS (SELECT FROM ${staging} staged WHERE ${matches})`
+  const isNew = `NOT EXISTS (SELECT FROM ${table} target WHERE ${matches})`
 
-  await database.query('SET LOCAL extra_float_digits = 3; SAVEPOINT merging')
+  await database.query('SET LOCAL extra_float_digits = 3')
+  if (onSkipped !== undefined) {
+    const gone = 'pg_temp.odradek_gone'
+    await database.query(
+      `CREATE TEMP TABLE ${gone} ON COMMIT DROP AS SELECT ${quoteNames(key)} FROM ${table} target WHERE ${isGone}`
+    )
+    const remove = (range: string): string =>
+      `DELETE FROM ${table} target USING ${gone} staged WHERE ${matches} AND ${range}`
+    const upsert = (range: string): string =>
+      `${changes.length > 0 ? `${update} AND ${range};` : ''} ${insertAll(plan)} WHERE ${isNew} AND ${range}`
+    const works = [
+      { table: gone, key, statement: remove },
+      { table: staging, key, statement: upsert }
+    ]
+    await sift(database, works, { onSkipped })
+    return true
+  }
+
+  await database.query('SAVEPOINT merging')
   try {
     // One statement, so that a foreign key within the table is checked against the final rows.
     await database.query(`WITH deleted AS (
-        DELETE FROM ${table} target WHERE NOT EXISTS (SELECT FROM ${staging} staged WHERE ${matches}) RETURNING 1
-      ) ${changes.length > 0 ? update : ''}
-      ${insertAll(plan)} WHERE (SELECT count(*) FROM deleted) >= 0 AND NOT EXISTS (SELECT FROM ${table} target WHERE ${matches})`)
+        DELETE FROM ${table} target WHERE ${isGone} RETURNING 1
+      ) ${changes.length > 0 ? `, updated AS (${update})` : ''}
+      ${insertAll(plan)} WHERE (SELECT count(*) FROM deleted) >= 0 AND ${isNew}`)
     return true
   } catch (error) {
     if (!(error instanceof SqlError) || error.state !== UNIQUE_VIOLATION) throw error
@@ -122,7 +145,7 @@ async function merge(database: Database, plan: Plan): Promise<boolean> {
 }
 
 async function rebuild(database: Database, plan: Plan): Promise<void> {
-  const { table, retyped, hasNewKey } = plan
+  const { table, retyped, hasNewKey, onSkipped } = plan
   await database.query(`LOCK ${table}`)
   const foreignKeys = await findForeignKeys(database, table)
   for (const key of foreignKeys) await database.query(`ALTER TABLE ${key.table} DROP CONSTRAINT ${key.name}`)
@@ -135,6 +158,10 @@ async function rebuild(database: Database, plan: Plan): Promise<void> {
     await database.query(`ALTER TABLE ${table} ${alter} DROP DEFAULT, ${alter} TYPE ${declared} USING NULL`)
   }
   if (hasNewKey) await replaceKey(database, plan)
+  if (onSkipped !== undefined) {
+    const statement = (range: string): string => `${insertAll(refill)} WHERE ${range}`
+    await sift(database, [{ table: plan.staging, key: plan.key, statement }], { onSkipped, isDryRun: true })
+  }
 
   const [[canFreeze]] = await database.query(
     "SELECT relkind = 'r' AND NOT row_security_active(oid) FROM pg_class WHERE oid = to_regclass($1)",

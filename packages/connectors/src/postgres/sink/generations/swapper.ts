@@ -3,6 +3,7 @@
 
 import { GenerationBarrier, RetriableError, type TopicProgress } from '@odradek/connect'
 import { SqlError } from '../../database.ts'
+import { isRowFault } from '../row-faults.ts'
 import { findStagedTargets, type Target } from './store.ts'
 import { checkStaging, swap, type TransitionContext } from './transitions.ts'
 
@@ -11,6 +12,7 @@ const FOREIGN_KEY_VIOLATION = '23503'
 
 interface Options {
   readonly connector: string
+  readonly toleratesErrors: boolean
   readonly progress: TopicProgress
   readonly clock: { monotonicMs(): number }
 }
@@ -36,7 +38,7 @@ export class Swapper {
   }
 
   async swapDue(connect: () => Promise<TransitionContext>): Promise<void> {
-    const { clock, connector } = this.#options
+    const { clock, connector, toleratesErrors } = this.#options
     if (!this.#hasComplete && clock.monotonicMs() < this.#searchAtMs) return
     this.#searchAtMs = clock.monotonicMs() + SEARCH_INTERVAL_MS
 
@@ -54,15 +56,23 @@ export class Swapper {
       if (!ends || (ends.topicId && target.state.topicId && ends.topicId !== target.state.topicId)) continue
       if (!(await checkStaging(context, target))) continue
 
-      await swap(context, target, ends).catch((error) => {
+      const onSkipped = (key: string, { message }: Error): void =>
+        context.warn(`the new snapshot of ${target.table} skips the row with the key ${key}: ${message}`)
+      try {
+        await swap(context, target, ends).catch(async (error) => {
+          // The swap of the table at the other end of a foreign key may resolve the violation.
+          if (error instanceof SqlError && error.state === FOREIGN_KEY_VIOLATION && ++violations < targets.length)
+            return
+          if (!toleratesErrors || !isRowFault(error)) throw error
+          await swap({ ...context, onSkipped }, target, ends)
+        })
+      } catch (error) {
         if (!(error instanceof SqlError)) throw error
-        // The swap of the table at the other end of a foreign key may resolve the violation.
-        if (error.state === FOREIGN_KEY_VIOLATION && ++violations < targets.length) return
         throw new Error(
           `cannot apply the new snapshot to the table ${target.table}: ${error.message}. The table is unchanged, and the snapshot is in ${target.staging}. Resolve the conflict, and restart the task`,
           { cause: error }
         )
-      })
+      }
     }
   }
 }

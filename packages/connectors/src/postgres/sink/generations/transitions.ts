@@ -37,6 +37,8 @@ export interface TransitionContext {
   readonly database: Database
   readonly settings: SinkSettings
   warn(message: string): void
+  /** If present, a swap skips the rows that the target rejects. */
+  onSkipped?(key: string, error: Error): void
   /** Runs a transaction that replaces the table's rows, so that the loss checks do not report it. */
   replacing(target: Target, transaction: () => Promise<Target>): Promise<Target>
 }
@@ -145,12 +147,16 @@ export function swap(context: TransitionContext, target: Target, ends: TopicEnds
   )
 }
 
-async function replaceRows({ database, settings }: TransitionContext, target: Target, next: Layout): Promise<Layout> {
+async function replaceRows(
+  { database, settings, onSkipped }: TransitionContext,
+  target: Target,
+  next: Layout
+): Promise<Layout> {
   const { table, staging, state } = target
   const exists = (await describeTable(database, table)) !== undefined
   const current = exists && state.layout ? renumber({ current: state.layout, next }) : next
   const { canEvolve: canAdd, followsColumns } = settings
-  return await swapIn(database, { table, staging, current, next, canAdd, followsColumns })
+  return await swapIn(database, { table, staging, current, next, canAdd, followsColumns, onSkipped })
 }
 
 function alterTarget(
