@@ -6,7 +6,7 @@ import { postgresTest, TestDatabase } from './server.ts'
 
 const SETTINGS = {
   'skipped.operations': 'none',
-  'unlogged.changes': 'snapshot',
+  'unlogged.changes': 'evolve',
   'tombstones.on.delete': 'false',
   'max.batch.size': '5'
 }
@@ -223,5 +223,43 @@ postgresTest('the advice for a table with only a unique index gives its records 
   await pipeline.restart()
   await pipeline.settle()
   await database.sql('DELETE FROM t WHERE b = 2')
+  await pipeline.assertEqual()
+})
+
+const KEYLESS = `${ROWS}; ALTER TABLE t DROP CONSTRAINT t_pkey, REPLICA IDENTITY FULL`
+
+postgresTest('streaming continues while a keyless snapshot waits for overlapping transactions', async (database) => {
+  await using pipeline = await Pipeline.start(database, 'SELECT')
+  await using first = new TestDatabase(database.server, database.name)
+  await using second = new TestDatabase(database.server, database.name)
+  const begin = 'BEGIN; SELECT pg_current_xact_id()'
+  await first.sql(begin)
+  await database.sql(KEYLESS)
+  await pipeline.restart()
+  for (let i = 0; i < 10; i++) await pipeline.ping()
+  const waiting = "SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'walsender' AND wait_event_type = 'Lock'"
+  assert.deepEqual(await database.sql(waiting), ['1'])
+
+  for (let i = 0; i < 10; i++) {
+    const [older, newer] = i % 2 === 0 ? [first, second] : [second, first]
+    await newer.sql(begin)
+    await older.sql('INSERT INTO t VALUES (0); COMMIT')
+    await pipeline.ping()
+  }
+  assert.equal(pipeline.completed.size, 1)
+  await pipeline.assertEqual()
+})
+
+postgresTest('a keyless snapshot finishes although every attempt blocks a statement', async (database) => {
+  await using pipeline = await Pipeline.start(database, KEYLESS)
+  await pipeline.restart({ 'resnapshot.tables': 'public.t=1' })
+  for (let attempts = 0; pipeline.completed.size < 2; ) {
+    const record = await pipeline.next()
+    if (record.isOffsetOnly || eventOf(record).op !== 't') continue
+    assert.ok(++attempts <= 6, 'the snapshot keeps starting over')
+    await database.sql(
+      'DO $$ BEGIN SET LOCAL lock_timeout = 900; LOCK t; EXCEPTION WHEN lock_not_available THEN NULL; END $$'
+    )
+  }
   await pipeline.assertEqual()
 })

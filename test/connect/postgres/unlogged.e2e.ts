@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { eventOf, Reader, summary } from './reader.ts'
 import { postgresTest, type TestDatabase } from './server.ts'
 
-const COPIES = { 'skipped.operations': 'none', 'unlogged.changes': 'snapshot', 'tombstones.on.delete': 'false' }
+const COPIES = { 'skipped.operations': 'none', 'unlogged.changes': 'evolve', 'tombstones.on.delete': 'false' }
 
 /** The only row of a generation is sent as loading, and again as complete. */
 const twice = (record: string): string[] => [record, record]
@@ -232,4 +232,48 @@ postgresTest('a key that is as old as its table gets no further update', async (
   await after('INSERT INTO t VALUES (1)')
   await database.sql('DELETE FROM t')
   assert.deepEqual((await after('INSERT INTO t VALUES (1)')).records, ['d 1 1 -', 'c 1 - 1'])
+})
+
+const RESENDS = { ...COPIES, 'unlogged.changes': 'snapshot' }
+
+postgresTest('snapshot mode resends all rows after a default, a rename or a drop', async (database) => {
+  const after = await follow(database, RESENDS)
+  await after('CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1), (2)')
+  for (const [change, ...expected] of [
+    ['ADD a int DEFAULT 7', 'r 1 - 1|7', 'r 2 - 2|7'],
+    ['RENAME a TO b', 'r 1 - 1|7', 'r 2 - 2|7'],
+    ['DROP b', 'r 1 - 1', 'r 2 - 2'],
+    ['ADD unused int', 'r 1 - 1|'],
+    ['ADD a int', 'r 1 - 1||', 'r 2 - 2||']
+  ])
+    assert.deepEqual((await after(`ALTER TABLE t ${change}`)).records, expected, change)
+})
+
+postgresTest('snapshot mode truncates only where rows would otherwise remain', async (database) => {
+  const after = await follow(database, RESENDS)
+  await after(`CREATE TABLE t (id numeric(5) PRIMARY KEY, n int); INSERT INTO t VALUES (1, 1), (2, 2);
+    CREATE TABLE empty (id int PRIMARY KEY, n int); CREATE TABLE pairs (a int UNIQUE);
+    ALTER TABLE pairs REPLICA IDENTITY FULL; INSERT INTO pairs VALUES (1), (2)`)
+  const expected = {
+    'empty ALTER n TYPE text': '',
+    'pairs ADD b int DEFAULT 1': 'rr',
+    't ALTER id TYPE numeric(6)': 'rr',
+    't DROP CONSTRAINT t_pkey, ADD PRIMARY KEY (n)': 'rr',
+    't DROP CONSTRAINT t_pkey; INSERT INTO t VALUES (3, 3)': 'c',
+    't ADD b int DEFAULT 1': 'trrr',
+    'empty ALTER n TYPE int USING 0; INSERT INTO empty VALUES (1); DELETE FROM empty': 'cdt'
+  }
+  const actual: Record<string, string> = {}
+  for (const change of Object.keys(expected))
+    actual[change] = (await after(`ALTER TABLE ${change}`)).records.map(([op]) => op).join('')
+  assert.deepEqual(actual, expected)
+})
+
+postgresTest('a masked string stays hidden when it is retyped', async (database) => {
+  const after = await follow(database, { ...COPIES, 'column.mask.with.3.chars': 'public.t.(pin|n)' })
+  await after("CREATE TABLE t (id int PRIMARY KEY, pin text, n int); INSERT INTO t VALUES (1, '4711', 5)")
+  const { records, warnings } = await after(`ALTER TABLE t ALTER pin TYPE int USING pin::int, ALTER n TYPE bigint;
+    ALTER TABLE t RENAME pin TO code; INSERT INTO t VALUES (2, 4712, 6)`)
+  assert.deepEqual(records, ['c 2 - 2||6', 'r 1 - 1||5', 'r 2 - 2||6'])
+  assert.match(warnings, /public.t.code is no longer a string/)
 })

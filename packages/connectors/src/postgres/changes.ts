@@ -19,7 +19,7 @@ import { readFacts } from './tables/facts.ts'
 import { applyDescription, applyTableName } from './tables/logged.ts'
 import { Drift, type TableShape } from './tables/shape.ts'
 import { qualifiedName } from './tables/state.ts'
-import { findState, withOwed } from './tables/transitions.ts'
+import { findState, withOwed, withStagedDeletes } from './tables/transitions.ts'
 
 const VISIBILITY_CHECKS_MAX = 100
 const VISIBILITY_CHECK_MS = 50
@@ -138,6 +138,8 @@ export class Changes {
         for (const change of message.kind === 'row'
           ? await this.#rowChanges(table, message)
           : this.#truncation(table)) {
+          if (change.op === 'd' || change.op === 't')
+            this.position = withStagedDeletes(this.position, table.envelopes.relation)
           if (!this.#session.settings.skipped.has(change.op)) records.push(...table.envelopes.toRecords(change, origin))
         }
         records.push(...(await this.#repeatRows(tableId, doubts, message.lsn)))
@@ -286,7 +288,10 @@ export class Changes {
     const description = { relation, keyColumns, present: facts, transaction: this.#transaction, isReplayed }
     const { position, numbers, aliases } = applyDescription(this.#session, this.position, description)
     this.position = position
-    const envelopes = await Envelopes.create(this.#session, { ...relation, key }, known, aliases)
+    const envelopes = await Envelopes.create(this.#session, { ...relation, key }, known, {
+      aliases,
+      maskedTypes: position.registry?.maskedTypes
+    })
     const hasSignals = this.#session.settings.isSignalTable(relation)
     const isInOldRow = (i: number): boolean =>
       relation.key.length === 0 || relation.key.includes(relation.columns[i].name)

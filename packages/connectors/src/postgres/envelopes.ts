@@ -19,7 +19,7 @@ import { recordKey } from './columns/record-key.ts'
 import type { Relation, Tuple } from './pgoutput.ts'
 import { field, type Origin, SOURCE_SCHEMAS, sourceValue, TRANSACTION } from './record-source.ts'
 import type { Session, Source } from './session.ts'
-import type { TableState } from './tables/state.ts'
+import type { Registry, TableState } from './tables/state.ts'
 import { claimTopic } from './topics.ts'
 
 export interface Change {
@@ -32,6 +32,10 @@ export interface Change {
 
 /** For each column, the other qualified names whose exclusions and masks apply to it. */
 type Aliases = readonly (readonly string[])[]
+
+interface Restrictions extends Pick<Registry, 'maskedTypes'> {
+  readonly aliases: Aliases
+}
 
 export class Envelopes {
   readonly relation: Relation
@@ -50,15 +54,18 @@ export class Envelopes {
     session: Session,
     relation: Relation,
     table: CatalogTable | undefined,
-    aliases: Aliases
+    { aliases, maskedTypes }: Restrictions
   ): Promise<Envelopes> {
-    return new Envelopes(session, relation, { table, aliases, types: await describeTypes(session, relation.columns) })
+    const formerIds = new Set(Object.values(maskedTypes ?? {}).flatMap((ids) => ids ?? []))
+    const former = Array.from(formerIds, (typeId) => ({ name: '', typeId, modifier: -1 }))
+    const types = await describeTypes(session, [...relation.columns, ...former])
+    return new Envelopes(session, relation, { table, aliases, maskedTypes, types })
   }
 
   constructor(
     source: Source,
     relation: Relation,
-    catalog: { table: CatalogTable | undefined; types: readonly CatalogType[]; aliases: Aliases }
+    catalog: { table: CatalogTable | undefined; types: readonly CatalogType[] } & Restrictions
   ) {
     const { schema, name, columns } = relation
     const { settings } = source

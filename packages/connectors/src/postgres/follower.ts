@@ -58,6 +58,9 @@ export class Follower {
       for (let isDone = false; !isDone; ) {
         if (snapshot === undefined) await this.#pollIfDue()
         const messages = await stream.take({ waits: !this.#hasWork() })
+        // These messages may be later than a snapshot that was exported meanwhile. The next stream repeats them.
+        if (await shouldStop?.(changes.position)) break
+
         // A busy stream may always end its messages within a transaction.
         const lastBoundary = messages.findLast(({ kind }) => kind === 'commit')
         for (const message of messages) {

@@ -122,8 +122,8 @@ export const sourceSettings = defineSettings(
       doc: 'The time between catalog polls, which find new tables and schema changes.'
     },
     'unlogged.changes': {
-      ...setting.oneOf(['warn', 'snapshot'], 'warn'),
-      doc: 'Whether the source warns or updates the topic when rows change without being logged, as with ALTER TABLE.'
+      ...setting.oneOf(['warn', 'snapshot', 'evolve'], 'warn'),
+      doc: 'Whether the source warns or updates the topic when rows change without being logged, as with ALTER TABLE. With evolve, sinks apply defaults, drops and renames from record headers, without a snapshot.'
     },
     'resnapshot.tables': {
       ...setting.matching(setting.stringOrEmpty(), /^(?:[^&=]+=[^&=]+(?:&|$))*$/, 'SCHEMA.TABLE=TOKEN, separated by &'),

@@ -65,7 +65,9 @@ export function readSourceSettings(settings: Settings, begun?: Format, mayHaveRu
     snapshotsAtEachStart: snapshotMode === 'always',
     canStartAnew: snapshotMode === 'when_needed' || snapshotMode === 'always' || read.get('slot.drop.on.stop'),
     skipped: new Set(list(skipped)),
-    resnapshots: read.get('unlogged.changes') === 'snapshot',
+    resnapshots: read.get('unlogged.changes') !== 'warn',
+    /** Whether the topic must stay correct for consumers that ignore the headers. */
+    resendsRows: read.get('unlogged.changes') === 'snapshot',
     resnapshotTokens: new Map(new URLSearchParams(read.get('resnapshot.tables'))),
     routedTopic: readRouters(settings),
     skipsUnchanged: read.get('skip.messages.without.change'),

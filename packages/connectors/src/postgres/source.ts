@@ -15,6 +15,7 @@ import { SignalTopic } from './signal-topic.ts'
 import { dropSlot, findStart } from './slot.ts'
 import { Snapshot } from './snapshots/blocking.ts'
 import { BlockingGate } from './snapshots/blocking-gate.ts'
+import { SnapshotExport } from './snapshots/export.ts'
 import { LockGuard } from './snapshots/lock-guard.ts'
 import { SOURCE_DEFINITIONS } from './source-definitions.ts'
 import { checkSourceSettings, readSourceSettings } from './source-settings.ts'
@@ -94,9 +95,10 @@ async function* readWithRetries(base: Omit<Source, 'storedLsn'>, hasOffset: bool
     if (system === reached?.system && timeline === reached.timeline) storedLsn = lsn
   })
   const source = { ...base, storedLsn: () => storedLsn }
+  const restarts = { count: 0 }
   for (let retries = 0; !signal.aborted; retries++) {
     try {
-      for await (const { records, position, isBarrier } of readSession(source, reached)) {
+      for await (const { records, position, isBarrier } of readSession(source, reached, restarts)) {
         if (records.length > 0 || position.lsn !== reached?.lsn) retries = 0
         // A new start may be on another server, whose slot must not learn a position of the old one.
         if (position.system !== reached?.system || position.lsn < storedLsn) storedLsn = 0n
@@ -120,10 +122,15 @@ async function* readWithRetries(base: Omit<Source, 'storedLsn'>, hasOffset: bool
   }
 }
 
-async function* readSession(source: Source, reached: Position | undefined): AsyncGenerator<Batch> {
+async function* readSession(
+  source: Source,
+  reached: Position | undefined,
+  restarts: { count: number }
+): AsyncGenerator<Batch> {
   const database = await connect(source)
   const { settings } = source
-  const guard = new LockGuard(source, database)
+  const guard = new LockGuard(source, database, restarts)
+  let gate: BlockingGate | undefined
   let signals: SignalTopic | undefined
   try {
     const [[version]] = await database.query('SHOW server_version_num')
@@ -157,22 +164,23 @@ async function* readSession(source: Source, reached: Position | undefined): Asyn
     const isInitial =
       settings.hasSnapshots &&
       (position.scope === undefined || (settings.snapshotsAtEachStart && position.tables === ''))
-    let snapshot = isInitial ? await Snapshot.begin(session, position) : undefined
-    const gate = new BlockingGate(session)
+    const initial = isInitial ? await SnapshotExport.start(session) : undefined
+    let snapshot = initial && (await Snapshot.begin(session, position, await initial.open()))
+    gate = new BlockingGate(session)
     for (; !session.signal.aborted; hasPast = true) {
-      if (snapshot === undefined && (await gate.isDue(position))) snapshot = await gate.begin(position)
+      snapshot ??= await gate.begin(position)
       if (snapshot !== undefined) {
         if (hasPast) position = yield* new Follower(session, position, { snapshot }).run()
         position = yield* snapshot.copy(position)
         snapshot = undefined
       }
-      position = yield* new Follower(session, position, { signals, shouldStop: (at) => gate.isDue(at) }).run()
+      position = yield* new Follower(session, position, { signals, shouldStop: gate.isDue.bind(gate) }).run()
     }
   } catch (error) {
     if (!guard.hasYielded || !(error instanceof RetriableError)) throw error
     source.context.log('the snapshot released its locks for a waiting statement, and will resume')
   } finally {
     await guard.close()
-    await Promise.all([database.close(), signals?.close()])
+    await Promise.all([database.close(), signals?.close(), gate?.close()])
   }
 }

@@ -6,6 +6,7 @@ import type { CatalogTable, CatalogType } from '../catalog.ts'
 import type { Column, Relation } from '../pgoutput.ts'
 import type { Source } from '../session.ts'
 import type { SourceSettings } from '../source-settings.ts'
+import type { Registry } from '../tables/state.ts'
 import { emptyValue, parseDefault } from './column-defaults.ts'
 import type { FittedMask } from './column-masks.ts'
 import { debeziumArrayMapping, debeziumMapping } from './debezium-types.ts'
@@ -22,7 +23,10 @@ export interface ColumnField {
   readonly mask: FittedMask | undefined
 }
 
-interface Catalog {
+/** Replaces a mask that no longer fits its column's type. */
+const NULL_MASK: FittedMask = { parameters: { masked: 'true' }, apply: () => null }
+
+interface Catalog extends Pick<Registry, 'maskedTypes'> {
   readonly table: CatalogTable | undefined
   readonly types: readonly CatalogType[]
 }
@@ -32,13 +36,13 @@ export function columnField(
   { settings, warn }: Pick<Source, 'settings' | 'warn'>,
   relation: Relation,
   column: Column,
-  { table, types }: Catalog,
+  { table, types, maskedTypes }: Catalog,
   aliases: readonly string[]
 ): ColumnField | undefined {
   const fullName = `${relation.schema}.${relation.name}.${column.name}`
   const base = baseType(column, types)
-  const mapping =
-    settings.format === 'debezium' ? debeziumColumn(column, types, settings) : ownColumn(column, types, settings)
+  const toMapping = settings.format === 'debezium' ? debeziumColumn : ownColumn
+  const mapping = toMapping(column, types, settings)
   if (mapping === undefined) {
     if (settings.hasColumn(fullName))
       warn(
@@ -60,15 +64,27 @@ export function columnField(
     patterns.some(({ matches }) => [fullName, ...aliases].some(matches))
   )
   const hasLength = base !== undefined && ['varchar', 'bpchar'].includes(base.name) && base.modifier >= 0
-  const mask = wanted?.fit(schema, hasLength ? base.modifier - 4 : Number.POSITIVE_INFINITY)
-  if (wanted !== undefined && mask === undefined)
+  const fitted = wanted?.fit(schema, hasLength ? base.modifier - 4 : Number.POSITIVE_INFINITY)
+  const wasMasked = (typeId: number): boolean => {
+    const former = toMapping({ typeId, modifier: -1 }, types, settings)
+    return former !== undefined && wanted?.fit(former.schema, 0)?.parameters.masked !== undefined
+  }
+  const isHidden = fitted === undefined && [fullName, ...aliases].some((name) => maskedTypes?.[name]?.some(wasMasked))
+  if (isHidden)
+    warn(
+      `the masked column ${fullName} is no longer a string, so it is published as null. To publish its values, remove its mask`
+    )
+  else if (wanted !== undefined && fitted === undefined)
     warn(`${wanted.patterns[0].setting} has no effect on the column ${fullName}, which is not a string`)
+
+  const mask = isHidden ? NULL_MASK : fitted
+  const rowSchema = isHidden ? { ...schema, optional: true, default: undefined } : schema
   const parameters = { ...schema.parameters, ...mask?.parameters }
   return {
     name: settings.fieldName(column.name),
     mapping,
     keySchema: settings.format === 'debezium' ? schema : { ...schema, optional: false },
-    schema: Object.keys(parameters).length === 0 ? schema : { ...schema, parameters },
+    schema: Object.keys(parameters).length === 0 ? rowSchema : { ...rowSchema, parameters },
     absent: schema.optional ? null : (byDefault ?? emptyValue(mapping)),
     mask
   }

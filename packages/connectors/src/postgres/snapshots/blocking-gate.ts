@@ -1,56 +1,69 @@
-// Decides when the stream pauses for a blocking snapshot. Its temporary slot waits for all open transactions in the
-// cluster, so an attempt has a timeout, and the stream continues until those transactions have ended.
+// Decides when the stream pauses for a blocking snapshot: only once its export no longer waits for any transaction.
 
 import { ContentionError } from '../database.ts'
 import type { Position } from '../position.ts'
 import type { Session } from '../session.ts'
 import { Snapshot } from './blocking.ts'
+import { SnapshotExport } from './export.ts'
 
-const TIMEOUT_MS = 500
-/** The timeout doubles, so that overlapping transactions cannot postpone a snapshot forever. */
-const TIMEOUT_MS_MAX = 600_000
-const CHECK_MS = 500
+const LOCK_TIMEOUT_MS = 500
+const RETRY_MS = 2000
 
 export class BlockingGate {
   readonly #session: Session
-  #timeoutMs = TIMEOUT_MS
-  /** After a timeout: the transactions that were open. */
-  #awaited: string | null = null
-  #checkedMs = Number.NEGATIVE_INFINITY
+  #export: SnapshotExport | undefined
+  #hasLogged = false
+  #dueMs: number
 
   constructor(session: Session) {
     this.#session = session
+    this.#dueMs = session.world.clock.monotonicMs() + session.guard.backoffMs
   }
 
+  /** If false, the messages that the stream has received so far precede the snapshot. */
   async isDue({ partial, requests }: Position): Promise<boolean> {
-    if (partial === undefined && requests.every(({ isChunked }) => isChunked)) return false
-    if (this.#awaited === null) return true
+    const { world, context } = this.#session
+    if (partial === undefined && requests.every(({ isChunked }) => isChunked)) {
+      await this.close()
+      return false
+    }
+    if (world.clock.monotonicMs() < this.#dueMs) return false
 
-    const { database, world } = this.#session
-    if (world.clock.monotonicMs() - this.#checkedMs < CHECK_MS) return false
-    this.#checkedMs = world.clock.monotonicMs()
-    const open = await database.query('SELECT 1 FROM pg_locks WHERE transactionid::text = ANY ($1)', [this.#awaited])
-    if (open.length === 0) this.#awaited = null
-    return open.length === 0
+    this.#export ??= await SnapshotExport.start(this.#session)
+    if (!(await this.#export.isWaiting())) return true
+    if (!this.#hasLogged)
+      context.log('a blocking snapshot is waiting for open transactions to end. Streaming continues')
+    this.#hasLogged = true
+    return false
   }
 
-  /** Undefined if open transactions prevent the snapshot for now. */
+  /** Undefined if no snapshot is due, or if it must be retried. */
   async begin(position: Position): Promise<Snapshot | undefined> {
-    const { database, context, guard } = this.#session
+    if (!(await this.isDue(position)) || this.#export === undefined) return undefined
+
+    const { database, guard, world } = this.#session
+    const exported = this.#export
+    this.#export = undefined
+    this.#hasLogged = false
     try {
-      const snapshot = await Snapshot.begin(this.#session, position, this.#timeoutMs)
-      this.#timeoutMs = TIMEOUT_MS
+      const lsn = await exported.open()
+      if (lsn < position.lsn || (lsn === position.lsn && position.changes > 0))
+        throw new ContentionError('the stream has passed the snapshot')
+
+      await database.query(`SET lock_timeout = ${LOCK_TIMEOUT_MS}`)
+      const snapshot = await Snapshot.begin(this.#session, position, lsn)
+      await database.query('RESET lock_timeout')
       return snapshot
     } catch (error) {
       if (!(error instanceof ContentionError)) throw error
       await Promise.all([guard.disarm(), database.query('ROLLBACK')])
-      const [[open]] = await database.query(
-        "SELECT array_agg(transactionid::text) FROM pg_locks WHERE locktype = 'transactionid'"
-      )
-      this.#awaited = open
-      this.#timeoutMs = Math.min(2 * this.#timeoutMs, TIMEOUT_MS_MAX)
-      context.log('a blocking snapshot is waiting for open transactions to end. Streaming continues')
+      this.#dueMs = world.clock.monotonicMs() + RETRY_MS
       return undefined
     }
+  }
+
+  async close(): Promise<void> {
+    await this.#export?.close()
+    this.#export = undefined
   }
 }

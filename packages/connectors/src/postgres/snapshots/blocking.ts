@@ -13,17 +13,17 @@ import {
   endingAt,
   type PartialCopy,
   type Position,
-  parseLsn,
   REQUESTED,
   type SnapshotRequest,
   toOffset
 } from '../position.ts'
 import type { Origin } from '../record-source.ts'
-import { type Session, withReplication } from '../session.ts'
+import type { Session } from '../session.ts'
 import { applyPoll, type CatalogPoll, readCatalog } from '../tables/poll.ts'
 import { qualifiedName } from '../tables/state.ts'
 import {
   completeGeneration,
+  completesWithTruncate,
   findReload,
   findState,
   startGeneration,
@@ -56,21 +56,9 @@ export class Snapshot {
   /** The requests for tables that were dropped, or are no longer captured. */
   readonly #stale: readonly SnapshotRequest[]
 
-  /**
-   * Opens a transaction on the session's connection. A temporary slot is the only way to learn the exact position of a
-   * snapshot.
-   */
-  static async begin(session: Session, position: Position, lockTimeoutMs = 0): Promise<Snapshot> {
-    const { database, settings } = session
-    const lsn = await withReplication(session, async (exporter) => {
-      const [[id]] = await exporter.query('SELECT pg_backend_pid()')
-      await exporter.query(`SET lock_timeout = ${lockTimeoutMs}`)
-      const [[, place, name]] = await exporter.query(
-        `CREATE_REPLICATION_SLOT odradek_${id} TEMPORARY LOGICAL pgoutput EXPORT_SNAPSHOT`
-      )
-      await database.query(`BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; SET TRANSACTION SNAPSHOT '${name}'`)
-      return parseLsn(String(place))
-    })
+  /** The session's connection must have opened the exported snapshot at `lsn`. */
+  static async begin(session: Session, position: Position, lsn: bigint): Promise<Snapshot> {
+    const { settings } = session
     await session.guard.arm()
     const poll = await readCatalog(session, position, lsn)
     const captured = poll.captured.toSorted(
@@ -155,6 +143,7 @@ export class Snapshot {
       if (records.length > 0) yield { records: endingAt(records, position), position }
 
       const table = { ...planned, request }
+      guard.losesProgress = table.key.length === 0
       const envelopes = await createEnvelopes(this.#session, position, table)
       if (!isSignalled) position = yield* this.#open(table, envelopes, position)
       context.log(`the snapshot of ${qualifiedName(table)} ${position.partial === undefined ? 'begins' : 'continues'}`)
@@ -174,6 +163,7 @@ export class Snapshot {
     position = { ...position, scope: settings.hasSnapshots ? this.#poll.scope : position.scope }
     // The locks end before the last batch, which a paused worker may hold for a long time.
     await guard.disarm()
+    guard.onFinished()
     await database.query('COMMIT')
     yield { records: endingAt(records, position), position }
     return position
@@ -204,7 +194,9 @@ export class Snapshot {
 
   /** Returns the record that completes the generation, after Kafka has acknowledged all earlier ones. */
   *#complete(table: SortedTable, envelopes: Envelopes, tail: Batch): Generator<Batch, Batch> {
-    if (findState(tail.position, table)?.generation?.isComplete !== false) return tail
+    const { settings } = this.#session
+    const state = findState(tail.position, table)
+    if (state?.generation?.isComplete !== false) return tail
 
     yield { records: tail.records.slice(0, -1), position: tail.position, isBarrier: true }
     const position = completeGeneration(tail.position, table)
@@ -213,7 +205,7 @@ export class Snapshot {
     if (last !== undefined) return { records: [{ ...last, headers: envelopes.headers }], position }
     if (position.partial !== undefined) return { records: [], position: withCarrier(position, table.id, 'completion') }
 
-    const replacesRows = (table.request?.reload ?? 'first') !== 'first' && !this.#session.settings.skipped.has('t')
+    const replacesRows = completesWithTruncate(settings, state, table.request) && !settings.skipped.has('t')
     return { records: replacesRows ? envelopes.toRecords({ op: 't' }, this.#origin(position)) : [], position }
   }
 
@@ -270,6 +262,8 @@ export class Snapshot {
     let records: SourceRecord[] = []
     for (let count = Math.min(16, settings.batchSize); ; ) {
       const rows = await database.query(`FETCH ${count} FROM copied`)
+      // The initial snapshot can resume once its rows are sorted.
+      if (table.request === undefined) this.#session.guard.losesProgress = false
       let bytes = 1
       let whole = 0
       for (const row of rows) {

@@ -15,7 +15,7 @@ import type { Origin } from '../record-source.ts'
 import type { Session } from '../session.ts'
 import { Drift, decideChange } from '../tables/shape.ts'
 import { listTables, qualifiedName, type Registry } from '../tables/state.ts'
-import { completeGeneration, findState, toShape, withCarrier } from '../tables/transitions.ts'
+import { completeGeneration, completesWithTruncate, findState, toShape, withCarrier } from '../tables/transitions.ts'
 import { type Chunk, patchChunk, readChunk } from './chunk.ts'
 import { readWatermark } from './watermark.ts'
 
@@ -217,8 +217,8 @@ export class IncrementalSnapshots {
       position = completeGeneration(position, table)
       envelopes.setState(findState(position, table))
       records = records.slice(-1).map((record) => ({ ...record, headers: envelopes.headers }))
-      const isNewAndEmpty = request.reload === 'first' && isFirst && !hasMissedChanges
-      if (records.length === 0 && !isNewAndEmpty) position = withCarrier(position, table.id, 'completion')
+      const needsCarrier = !isFirst || hasMissedChanges || completesWithTruncate(settings, state, request)
+      if (records.length === 0 && needsCarrier) position = withCarrier(position, table.id, 'completion')
     }
 
     // `odradek resnapshot` waits for the stored offset of the first chunk.

@@ -1,6 +1,9 @@
 // Ends a snapshot's transaction when another statement waits for one of its locks. Otherwise the application's queries
 // would queue behind that statement. The guard runs on timers and its own connection, so it also works during a long
 // sort and while the task is paused. A role needs no privilege to terminate its own connections.
+//
+// The snapshot of a table without a key starts over after yielding. So that it finishes, repeated restarts earn it a
+// growing grace period. A backoff between the attempts lets a series of migrations pass first.
 
 import { errorText } from '@odradek/base'
 import type { Database } from '../database.ts'
@@ -8,11 +11,19 @@ import { connect, type Source } from '../session.ts'
 
 const CHECK_MS = 100
 const RETRY_MS = 1000
+const IMMEDIATE_RESTARTS = 3
+const GRACE_MS = 1000
+const BACKOFF_MS = 500
+const BACKOFF_MS_MAX = 60_000
 const WAITERS = `SELECT 1 FROM pg_locks WHERE CASE WHEN NOT granted THEN $1::int = ANY (pg_blocking_pids(pid)) END LIMIT 1`
 
 export class LockGuard {
   /** Whether the guard has terminated the session's connection. */
   hasYielded: boolean = false
+  /** Whether yielding now would discard the work on the current table. */
+  losesProgress: boolean = false
+  /** Shared by the sessions of a task. */
+  readonly #restarts: { count: number }
   readonly #source: Source
   readonly #guarded: Database
   #processId: string | undefined
@@ -20,10 +31,22 @@ export class LockGuard {
   #timer: { cancel(): void } | undefined
   #checking: Promise<void> | undefined
   #isArmed = false
+  #blockedMs = 0
 
-  constructor(source: Source, guarded: Database) {
+  constructor(source: Source, guarded: Database, restarts: { count: number } = { count: 0 }) {
+    this.#restarts = restarts
     this.#source = source
     this.#guarded = guarded
+  }
+
+  /** The delay before the next blocking snapshot. */
+  get backoffMs(): number {
+    return Math.min(BACKOFF_MS * (2 ** this.#restarts.count - 1), BACKOFF_MS_MAX)
+  }
+
+  onFinished(): void {
+    this.losesProgress = false
+    this.#restarts.count = 0
   }
 
   async arm(): Promise<void> {
@@ -55,8 +78,12 @@ export class LockGuard {
     try {
       this.#monitor ??= await connect(this.#source)
       const waiters = await this.#monitor.query(WAITERS, values)
-      if (waiters.length === 0 || !this.#isArmed) return this.#schedule(CHECK_MS)
+      const excess = this.#restarts.count - IMMEDIATE_RESTARTS
+      const graceMs = this.losesProgress && excess >= 0 ? GRACE_MS * 2 ** excess : 0
+      this.#blockedMs = waiters.length === 0 ? 0 : this.#blockedMs + CHECK_MS
+      if (this.#blockedMs <= graceMs || !this.#isArmed) return this.#schedule(CHECK_MS)
 
+      if (this.losesProgress) this.#restarts.count++
       this.hasYielded = true
       await this.#monitor.query('SELECT pg_terminate_backend($1)', values)
     } catch (error) {

@@ -27,7 +27,10 @@ export async function openTable(session: Session, published: PublishedTable): Pr
 
 export async function createEnvelopes(session: Session, position: Position, table: OpenTable): Promise<Envelopes> {
   const aliases = table.columns.map(({ number }) => restrictedNames(position, table.id, number))
-  const envelopes = await Envelopes.create(session, table, table, aliases)
+  const envelopes = await Envelopes.create(session, table, table, {
+    aliases,
+    maskedTypes: position.registry?.maskedTypes
+  })
   envelopes.setState(findState(position, table))
   return envelopes
 }

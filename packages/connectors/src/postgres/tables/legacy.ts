@@ -27,7 +27,7 @@ export function readLegacyTable(
   const entry = entries.find((text) => text.startsWith(`${name}:${table.id}:`))
   if (entry === undefined) return { owed: Drift.ROWS, lastColumn: table.lastColumn, hasOtherNames: true }
 
-  const [, , rows, file, alterations, , , names, last, newest, , owed, , topicId] = entry.split(':')
+  const [, , rows, file, alterations, keyAlterations, , names, last, newest, , owed, , topicId] = entry.split(':')
   const [lastColumn, newestId] = [Number(last), Number(newest)]
   const columns = table.columns.filter(
     (column) => column.isLogged && (column.isUnique || settings.hasColumn(`${qualifiedName(table)}.${column.name}`))
@@ -37,13 +37,15 @@ export function readLegacyTable(
     .map(({ number, name, labels }) => [number, name, labels.filter(([id]) => id <= newestId)])
   const partitions = table.partitions.filter(({ id }) => id <= newestId).map(({ id, file }) => [id, file])
   const hasOtherNames = names !== digest(currentNames)
-  const hasOtherRows =
-    rows !== digest([table.mark, partitions]) ||
-    (Number(file) !== table.file && alterations !== digest(columns.map(({ number, alteredBy }) => [number, alteredBy])))
+  const digestAlterations = (some: typeof columns): string =>
+    digest(some.map(({ number, alteredBy }) => [number, alteredBy]))
+  const isRewritten = Number(file) !== table.file && alterations !== digestAlterations(columns)
+  const hasOtherKeys = isRewritten && keyAlterations !== digestAlterations(columns.filter(({ isUnique }) => isUnique))
+  const hasOtherRows = hasOtherKeys || rows !== digest([table.mark, partitions])
   const hasOtherTopic = Boolean(topicId && table.topicId) && topicId !== digest(table.topicId)
 
   if (hasOtherRows || Number(owed) === Drift.ROWS) return { owed: Drift.ROWS, lastColumn, hasOtherNames }
-  const lacksValues = hasOtherNames || hasOtherTopic || Number(owed) === Drift.VALUES
+  const lacksValues = isRewritten || hasOtherNames || hasOtherTopic || Number(owed) === Drift.VALUES
   return { owed: lacksValues ? Drift.VALUES : Drift.NONE, lastColumn, hasOtherNames }
 }
 

@@ -40,7 +40,7 @@ export function applyDescription(source: Source, start: Position, description: D
   const numbers = identities.map(({ number }) => number)
 
   let position = withRestrictions(settings, start, present === undefined ? [] : [present])
-  const columns = relation.columns.map(({ name }, i) => ({ name, number: numbers[i] }))
+  const columns = relation.columns.map(({ name, typeId }, i) => ({ name, typeId, number: numbers[i] }))
   position = withRestrictions(settings, position, [{ ...relation, columns }])
   const aliases = identities.map(({ suspects }) =>
     suspects.flatMap((number) => restrictedNames(position, relation.id, number))
@@ -61,13 +61,13 @@ export function applyDescription(source: Source, start: Position, description: D
     return { position, numbers, aliases }
 
   let next = state
-  if (shape !== undefined && !isOlder) next = advanceShape(state, shape)
+  if (shape !== undefined && !isOlder) next = advanceShape(state, shape, settings)
   else if (state.shape.id !== relation.id) next = owe(state, Drift.ROWS, 'was replaced by another table')
   else next = owe(state, Drift.VALUES, 'has changes whose columns cannot be identified')
 
   // These records do not fit the visible table. Their generation never completes: the next poll starts another.
   const isMisfit = isOlder || decision === undefined || decision.kind === 'generation'
-  if (isMisfit && state.describesColumns) next = startGeneration(next, world.clock.now())
+  if (isMisfit && next.describesColumns) next = startGeneration(next, world.clock.now())
   return { position: withState(position, name, next), numbers, aliases }
 }
 

@@ -13,7 +13,7 @@ import { findTopic } from '../topics.ts'
 import { readFacts, type TableFacts } from './facts.ts'
 import { checkLegacyRestrictions, readLegacyTable } from './legacy.ts'
 import { isRestricted, restrictedNames, withRestrictions } from './restrictions.ts'
-import { Drift } from './shape.ts'
+import { Drift, rowIdentity } from './shape.ts'
 import { listTables, qualifiedName, type TableState } from './state.ts'
 import {
   advanceShape,
@@ -191,7 +191,7 @@ function updateState(settings: SourceSettings, position: Position, table: TableF
   const topic = settings.tableTopic(table)
   const topicId = table.topicId ?? earlier.topicId
   let state: TableState = {
-    ...advanceShape(earlier, toShape(settings, position, table)),
+    ...advanceShape(earlier, toShape(settings, position, table), settings),
     topic,
     topicId,
     isGone: undefined
@@ -234,7 +234,8 @@ function schedule(
   const isDue = state.owed !== Drift.NONE || isRequested
   if (!isDue && pending?.reload !== 'automatic') return withState(start, name, state)
 
-  const drift = pending?.truncates || state.shape.key.length === 0 ? Drift.ROWS : state.owed || Drift.VALUES
+  const identity = settings.resendsRows ? rowIdentity(state.shape) : state.shape.key
+  const drift = pending?.truncates || identity.length === 0 ? Drift.ROWS : state.owed || Drift.VALUES
   const obstacle = isManual ? undefined : findObstacle(settings, drift, isShared)
   const event = `the table ${name} ${state.cause ?? 'has changes that its topic lacks'}`
   const others = start.requests.filter((one) => one.tableId !== table.id || (one !== pending && !one.carries))
@@ -282,6 +283,7 @@ function findObstacle(settings: SourceSettings, drift: Drift, isShared: boolean)
 
   const lacksTruncates = drift === Drift.ROWS && settings.skipped.has('t')
   if (settings.resnapshots && !lacksTruncates) return undefined
+  if (settings.resnapshots) return 'For a new snapshot, restart the source with skipped.operations=none'
   return `For a new snapshot, restart the source with unlogged.changes=snapshot${lacksTruncates ? ' and skipped.operations=none' : ''}`
 }
 

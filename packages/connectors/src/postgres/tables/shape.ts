@@ -29,6 +29,8 @@ export interface TableShape extends Pick<TableFacts, 'id' | 'mark' | 'file' | 'l
   readonly columns: readonly ColumnShape[]
   /** The column numbers of the record key. */
   readonly key: readonly number[]
+  /** The column numbers of all unique indexes. */
+  readonly unique?: readonly number[]
 }
 
 export type ShapeDecision =
@@ -76,6 +78,21 @@ export function decideChange({ from, to }: { from: TableShape; to: TableShape })
   // Without a key, no row can be repeated to carry the new shape.
   if (cause !== undefined) return { kind: to.key.length === 0 ? 'generation' : 'in-place', drift, cause }
   return added.length === 0 ? { kind: 'nothing' } : { kind: 'in-place', drift: Drift.NONE, cause: 'has a new column' }
+}
+
+/** Without a record key, consumers can still upsert by a unique index. */
+export const rowIdentity = ({ key, unique = [] }: TableShape): readonly number[] => (key.length > 0 ? key : unique)
+
+/** What a consumer that ignores the headers misses. A new key or type alone changes no stored row. */
+export function findRowDrift({ from, to }: { from: TableShape; to: TableShape }): Drift {
+  const key = rowIdentity(to)
+  const columns = from.columns.map((column) => {
+    const { typeId, modifier } = findColumn(to, column.number) ?? column
+    return { ...column, typeId, modifier }
+  })
+  const decision = decideChange({ from: { ...from, columns, key }, to: { ...to, key } })
+  if (decision.kind === 'nothing' || decision.drift === Drift.NONE) return Drift.NONE
+  return String(rowIdentity(from)) === String(key) ? decision.drift : Drift.ROWS
 }
 
 function hasLostPartitionRows(from: TableShape, to: TableShape): boolean {

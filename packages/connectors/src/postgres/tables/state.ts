@@ -17,6 +17,8 @@ export interface TableState {
   readonly version: number
   /** Absent while records have no generation header. */
   readonly generation?: { readonly id: number; readonly isComplete: boolean } | undefined
+  /** Whether rows were removed since the last complete generation. Sinks show that only after the next one. */
+  readonly hasStagedDeletes?: boolean | undefined
   /** Whether records have the columns header. */
   readonly describesColumns: boolean
   /** A difference between table and topic for which no snapshot is scheduled yet. */
@@ -36,6 +38,8 @@ export interface Registry {
   readonly tables: Readonly<Record<string, TableState | undefined>>
   /** By TABLE_ID.COLUMN_NUMBER: the qualified names under which the column was excluded or masked. */
   readonly restricted: Readonly<Record<string, readonly string[] | undefined>>
+  /** By qualified column name: the ids of the types that it had while a mask matched it. */
+  readonly maskedTypes?: Readonly<Record<string, readonly number[] | undefined>>
 }
 
 export const EMPTY_REGISTRY: Registry = { tables: {}, restricted: {} }

@@ -6,7 +6,7 @@ import type { Position, SnapshotRequest } from '../position.ts'
 import type { SourceSettings } from '../source-settings.ts'
 import type { TableFacts } from './facts.ts'
 import { restrictedNames } from './restrictions.ts'
-import { Drift, decideChange, findColumn, type TableShape } from './shape.ts'
+import { Drift, decideChange, findColumn, findRowDrift, type TableShape } from './shape.ts'
 import { EMPTY_REGISTRY, listTables, qualifiedName, type TableState } from './state.ts'
 
 const FORMER_NAMES_MAX = 100
@@ -43,7 +43,8 @@ export function toShape(settings: SourceSettings, position: Position, table: Tab
   })
   const relation = { ...table, columns: logged, isKeyPrimary: false }
   const key = recordKey(relation, relation, settings).map((i) => logged[i].number)
-  return { id, mark, file, lastColumn, partitions: table.partitions, columns, key }
+  const unique = logged.filter(({ isUnique }) => isUnique).map(({ number }) => number)
+  return { id, mark, file, lastColumn, partitions: table.partitions, columns, key, unique }
 }
 
 export const withoutInitials = (shape: TableShape): TableShape => ({
@@ -60,7 +61,24 @@ export function startGeneration(state: TableState, nowMs: number): TableState {
 export function completeGeneration(position: Position, table: { schema: string; name: string }): Position {
   const state = findState(position, table)
   if (state?.generation === undefined) return position
-  return withState(position, qualifiedName(table), { ...state, generation: { ...state.generation, isComplete: true } })
+  return withState(position, qualifiedName(table), {
+    ...state,
+    hasStagedDeletes: undefined,
+    generation: { ...state.generation, isComplete: true }
+  })
+}
+
+export function withStagedDeletes(position: Position, table: { schema: string; name: string }): Position {
+  const state = findState(position, table)
+  if (state?.generation?.isComplete !== false || state.hasStagedDeletes) return position
+  return withState(position, qualifiedName(table), { ...state, hasStagedDeletes: true })
+}
+
+/** Whether a truncate completes the generation of an empty table. Otherwise its next change does. */
+export function completesWithTruncate(settings: SourceSettings, state: TableState, request?: SnapshotRequest): boolean {
+  if (state.hasStagedDeletes) return true
+  if (request?.reload === 'automatic') return !settings.resendsRows || request.truncates === true
+  return request?.reload === 'manual'
 }
 
 /** The next catalog poll schedules the snapshot, or reports why it cannot. */
@@ -78,7 +96,7 @@ export function withOwed(start: Position, drift: Drift, tableId?: number): Posit
 }
 
 /** Moves the state to a later shape. A change that sinks cannot apply in place becomes an owed snapshot. */
-export function advanceShape(state: TableState, to: TableShape): TableState {
+export function advanceShape(state: TableState, to: TableShape, { resendsRows }: SourceSettings): TableState {
   const from = state.shape
   const decision = decideChange({ from, to })
   const columns = to.columns.map((column) => {
@@ -92,10 +110,19 @@ export function advanceShape(state: TableState, to: TableShape): TableState {
   const isInUse = (name: string): boolean => columns.some((column) => column.name === name)
   const formerNames = [...state.formerNames, ...lostNames].filter((name) => !isInUse(name)).slice(-FORMER_NAMES_MAX)
   const next = { ...state, shape, formerNames, version: state.version + 1 }
-  if (state.describesColumns)
+  if (state.describesColumns && !resendsRows)
     return decision.kind === 'in-place' ? next : owe(next, decision.drift || Drift.ROWS, decision.cause)
-  if (decision.drift !== Drift.NONE) return owe(next, decision.drift, decision.cause)
-  return state.formerNames.some(isInUse) ? owe(next, Drift.VALUES, 'has a new column with a former name') : next
+
+  const drift = resendsRows ? findRowDrift({ from, to }) : decision.drift
+  if (drift !== Drift.NONE) return owe(next, drift, decision.cause)
+  if (state.owed !== Drift.NONE && String(from.key) !== String(to.key)) return owe(next, Drift.ROWS, decision.cause)
+  if (state.formerNames.some(isInUse)) return owe(next, Drift.VALUES, 'has a new column with a former name')
+  if (decision.kind === 'in-place' || (decision.drift === Drift.NONE && !state.describesColumns)) return next
+
+  // Only the key or a type differs. Rows without a key cannot be resent without a truncate, so the headers end instead.
+  const hasKeys = from.key.length > 0 && to.key.length > 0
+  if (hasKeys || state.generation?.isComplete === false) return owe(next, Drift.VALUES, decision.cause)
+  return { ...next, describesColumns: false, generation: undefined }
 }
 
 /** Schedules one repeated row, which brings the current headers of a quiet table to the sinks. */

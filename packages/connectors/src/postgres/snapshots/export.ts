@@ -1,0 +1,81 @@
+// Exports a database snapshot in the background. A temporary slot is the only way to learn a snapshot's exact position,
+// and its creation waits for all open transactions in the cluster.
+
+import { type Database, SqlError } from '../database.ts'
+import { parseLsn } from '../position.ts'
+import { connect, type Session } from '../session.ts'
+
+const CHECK_MS = 50
+
+export class SnapshotExport {
+  readonly #session: Session
+  readonly #exporter: Database
+  readonly #processId: string
+  readonly #slot: ReturnType<Database['query']>
+  #isSettled = false
+  #wake: () => void = () => undefined
+
+  static async start(session: Session): Promise<SnapshotExport> {
+    const exporter = await connect(session, { replication: 'database' })
+    try {
+      const [[id]] = await exporter.query('SELECT pg_backend_pid()')
+      await exporter.query('SET lock_timeout = 0')
+      // Frees the slot if the task stops during the wait. Not every version and platform has this setting.
+      await exporter.query('SET client_connection_check_interval = 1000').catch((error) => {
+        if (!(error instanceof SqlError)) throw error
+      })
+      return new SnapshotExport(session, exporter, String(id))
+    } catch (error) {
+      await exporter.close()
+      throw error
+    }
+  }
+
+  private constructor(session: Session, exporter: Database, processId: string) {
+    this.#session = session
+    this.#exporter = exporter
+    this.#processId = processId
+    this.#slot = exporter.query(
+      `CREATE_REPLICATION_SLOT odradek_${processId} TEMPORARY LOGICAL pgoutput EXPORT_SNAPSHOT`
+    )
+    const onSettled = (): void => {
+      this.#isSettled = true
+      this.#wake()
+    }
+    this.#slot.then(onSettled, onSettled)
+  }
+
+  /** False once the export has ended. If true, its position will be after everything that was logged before this call. */
+  async isWaiting(): Promise<boolean> {
+    const { database, world } = this.#session
+    while (!this.#isSettled) {
+      const blockers = await database.query('SELECT unnest(pg_blocking_pids($1))', [this.#processId])
+      if (blockers.length > 0) return true
+      if (this.#isSettled) break
+
+      const { promise, resolve } = Promise.withResolvers<void>()
+      const timer = world.timers.schedule(CHECK_MS, resolve)
+      this.#wake = resolve
+      await promise
+      timer.cancel()
+    }
+    return false
+  }
+
+  /** Opens a transaction with the snapshot on the session's connection, and returns its position. */
+  async open(): Promise<bigint> {
+    try {
+      const [[, place, name]] = await this.#slot
+      await this.#session.database.query(
+        `BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; SET TRANSACTION SNAPSHOT '${name}'`
+      )
+      return parseLsn(String(place))
+    } finally {
+      await this.close()
+    }
+  }
+
+  close(): Promise<void> {
+    return this.#exporter.close()
+  }
+}
