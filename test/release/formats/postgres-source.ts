@@ -17,6 +17,11 @@ const SCHEMA = `CREATE TABLE orders (id int, item text); CREATE PUBLICATION shop
 const BEFORE_UPGRADE = "INSERT INTO orders VALUES (3, 'cocoa'); UPDATE orders SET item = 'mate' WHERE id = 1"
 const NEXT_SEGMENT = 'SELECT pg_switch_wal(); INSERT INTO uncaptured VALUES (1)'
 const RECORDED_CHANGES = ['r 1 tea', 'r 2 milk', 'c 3 cocoa', 'u 1 mate']
+/** Without these settings, a misread offset would cause only a warning. */
+const RESNAPSHOTS = { 'unlogged.changes': 'snapshot', 'skipped.operations': 'none' }
+/** The tables of release 0.5 are adopted with one repeated row, which carries their headers. */
+const FINGERPRINT_RELEASE = 'e343369e'
+const REPEATED_ROW = 'r 1 mate'
 const CDC_CLASSES = { own: 'PostgresSource', debezium: 'io.debezium.connector.postgresql.PostgresConnector' }
 const CDC_NAMES = Object.keys(CDC_CLASSES)
 
@@ -51,8 +56,9 @@ export const postgresSource = archived({
     database.sql("INSERT INTO orders VALUES (4, 'coffee'); DELETE FROM orders WHERE id = 2")
 
     await using node = await startNode({ dataDir: 'data' })
-    await withSources(node, configureSources(database.port), async () => {
+    await withSources(node, configureSources(database.port, RESNAPSHOTS), async () => {
       const changes = [...RECORDED_CHANGES, 'c 4 coffee', 'd 2']
+      if (t.name.includes(FINGERPRINT_RELEASE)) changes.push(REPEATED_ROW)
       await assertTopics(node, changes)
       database.sql("INSERT INTO orders VALUES (5, 'juice')")
       await assertTopics(node, [...changes, 'c 5 juice'])
@@ -60,7 +66,7 @@ export const postgresSource = archived({
   }
 })
 
-function configureSources(port: number): Record<string, object> {
+function configureSources(port: number, cdcSettings = {}): Record<string, object> {
   const cdc = {
     'plugin.name': 'pgoutput',
     'database.hostname': '127.0.0.1',
@@ -83,7 +89,7 @@ function configureSources(port: number): Record<string, object> {
   }
   const configs: Record<string, object> = { polled }
   for (const [name, className] of Object.entries(CDC_CLASSES))
-    configs[name] = { ...cdc, 'connector.class': className, 'topic.prefix': name, 'slot.name': name }
+    configs[name] = { ...cdc, ...cdcSettings, 'connector.class': className, 'topic.prefix': name, 'slot.name': name }
   return configs
 }
 
@@ -96,6 +102,8 @@ const formatChange = ({ op, before, after }: Change): string => `${op} ${after ?
 async function assertTopics(node: TestNode, changes: readonly string[]): Promise<void> {
   for (const name of CDC_NAMES) await assertTopic(node, `${name}.public.orders`, changes, formatChange)
 
-  const newRows = changes.filter((change) => /^[rc]/.test(change)).map((change) => change.slice(2))
+  const newRows = changes
+    .filter((change) => change !== REPEATED_ROW && /^[rc]/.test(change))
+    .map((change) => change.slice(2))
   await assertTopic(node, 'polled.orders', newRows, formatRow)
 }
