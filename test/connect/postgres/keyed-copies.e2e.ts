@@ -345,7 +345,7 @@ postgresTest('a truncate takes its place among the records of several partitions
     { topic: TOPIC, key: null, value: truncate, timestamp },
     ...ids(10).map((id) => ({ ...toRecord(id, 3), timestamp }))
   )
-  assert.match((await copies.command()).errors, /is a truncate, which has no order/)
+  assert.match((await copies.command()).errors, /is a truncate, which cannot be ordered/)
   await copies.start(more)
   for (const name of SINKS) await copies.failsWith(name, /truncate.*order|order.*truncate/)
 })
