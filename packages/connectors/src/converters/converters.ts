@@ -31,6 +31,7 @@ type Writer = (value: ConnectValue, headers: RawHeader[] | undefined) => Buffer
 type Reader = (payload: Buffer) => SchemaAndValue
 
 const CACHED_MAX = 1000
+const INCOMPATIBLE_SCHEMA = 409
 const SCHEMA_NOT_FOUND = 40403
 const NO_SCHEMA: Schema = { type: 'STRUCT' }
 
@@ -165,7 +166,9 @@ class RegistryConverter implements RecordConverter {
       const id =
         latest?.id ??
         (schemaSource === 'register'
-          ? await registry.register(subject, own, { normalize })
+          ? await registry.register(subject, own, { normalize }).catch((error) => {
+              throw error.errorCode === INCOMPATIBLE_SCHEMA ? incompatibleSchemaError(subject, error) : error
+            })
           : (await registry.lookup(subject, own, { normalize })).id)
       const write = format.writer(schema, await resolve(latest ?? own))
       const frame = framer(this.#settings.framing, id)
@@ -197,6 +200,14 @@ class RegistryConverter implements RecordConverter {
         : undefined
     return remember(this.#readers, `${id} ${topic}`, format.reader(await resolve(registered), found?.version))
   }
+}
+
+function incompatibleSchemaError(subject: string, cause: Error): ServiceError {
+  return new ServiceError(
+    `The new schema is incompatible with an earlier version of the subject ${subject}. If its consumers can read both, ` +
+      `send PUT /config/${encodeURIComponent(subject)} with {"compatibility":"NONE"} to the registry, and restart the task`,
+    { cause }
+  )
 }
 
 function remember<T>(cache: Map<string, T>, key: string, value: T): T {

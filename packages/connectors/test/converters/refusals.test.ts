@@ -280,3 +280,14 @@ test('two schemas with one Protobuf text keep their own defaults', async (t) => 
     assert.deepEqual(bytes, Buffer.of(0, 0, 0, 0, 1, 0, 8, value))
   }
 })
+
+test('an incompatible schema is reported with the request that allows it', async (t) => {
+  const { state, open } = await serveRegistry(t)
+  const write = async () => open('avro.Avro').fromConnect(INT, 1, 't')
+
+  state.refusal = { path: /\/versions$/, errorCode: 409 }
+  await assert.rejects(write(), /PUT \/config\/t-value with \{"compatibility":"NONE"\}/)
+
+  state.refusal = { path: /\/versions$/, errorCode: 403 }
+  await assert.rejects(write(), /with 403 no/)
+})
