@@ -476,3 +476,46 @@ postgresTest("Debezium's class names a null that a converter would turn into its
     )
   }
 })
+
+postgresTest('a pattern that still hides a renamed column is not reported as unmatched', async (database) => {
+  await database.sql(`${ITEMS}; ALTER TABLE items ADD pin text`)
+  const settings = { ...database.source, 'column.exclude.list': 'public.items.name,public.items.pin' }
+  await using before = new Reader(settings)
+  await before.expect('r 1 - 1')
+  const offset = await before.stop()
+
+  await database.sql(
+    "ALTER TABLE items RENAME name TO title; ALTER TABLE items DROP pin; INSERT INTO items VALUES (2, 'b')"
+  )
+  await using after = new Reader(settings, offset)
+  await after.expect('c 2 - 2')
+  assert.deepEqual(after.warnings.join().match(/(?<=the pattern )public\S+/g), ['public.items.pin'])
+})
+
+postgresTest('a row with a new key keeps its large value if the column is widened afterwards', async (database) => {
+  const large = randomBytes(4000).toString('hex')
+  await database.sql(
+    `CREATE TABLE t (id varchar(5) PRIMARY KEY, body varchar(8000)); INSERT INTO t VALUES ('a', '${large}')`
+  )
+  await using reader = new Reader(database.source)
+  await reader.take(1)
+
+  for (const change of ['body TYPE varchar(9000)', 'body TYPE text', 'id TYPE text']) {
+    await database.sql(`UPDATE t SET id = id || 'a'; ALTER TABLE t ALTER ${change}`)
+    const [, , created] = await reader.take(3)
+    assert.equal(eventOf(created).after?.body, large, change)
+  }
+  assert.doesNotMatch(reader.warnings.join(), /large value/)
+})
+
+postgresTest('a row is repeated if only a delete follows a migration', async (database) => {
+  await database.sql(`${ITEMS}, (2, 'b')`)
+  const settings = { 'unlogged.changes': 'evolve', 'skipped.operations': 'none', 'tombstones.on.delete': 'false' }
+  await using reader = new Reader({ ...database.source, ...settings })
+  await reader.expect('r 1 - 1|a', 'r 2 - 2|b')
+
+  await database.sql('ALTER TABLE items ADD n int DEFAULT 7; DELETE FROM items WHERE id = 2')
+  await reader.expect('d 2 2|| -')
+  assert.ok(reader.offset?.requests, 'the request survives a crash after the delete')
+  await reader.expect('r 1 - 1|a|7')
+})

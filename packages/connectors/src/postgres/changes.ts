@@ -17,9 +17,9 @@ import { followSignal } from './signals.ts'
 import type { Snapshot } from './snapshots/blocking.ts'
 import { readFacts } from './tables/facts.ts'
 import { applyDescription, applyTableName } from './tables/logged.ts'
-import { Drift, type TableShape } from './tables/shape.ts'
+import { Drift, hasEquivalentType, type TableShape } from './tables/shape.ts'
 import { qualifiedName } from './tables/state.ts'
-import { findState, withOwed, withStagedDeletes } from './tables/transitions.ts'
+import { findState, withCarrier, withOwed, withStagedDeletes } from './tables/transitions.ts'
 
 const VISIBILITY_CHECKS_MAX = 100
 const VISIBILITY_CHECK_MS = 50
@@ -52,9 +52,9 @@ interface Table {
 
 /** The current name of each logged column, unless the column was dropped, retyped or not identified. */
 function presentNames({ envelopes, present, numbers }: Table): (string | undefined)[] {
-  return envelopes.relation.columns.map(({ typeId, modifier }, i) => {
+  return envelopes.relation.columns.map((column, i) => {
     const found = present?.columns.find(({ number }) => number === numbers[i])
-    return found?.typeId === typeId && found.modifier === modifier ? found.name : undefined
+    return found !== undefined && hasEquivalentType(column, found) ? found.name : undefined
   })
 }
 
@@ -72,6 +72,8 @@ export class Changes {
   readonly #tables = new Map<number, Table>()
   /** By the id of each table that has deferrable keys and changes in this transaction. */
   readonly #deferred = new Map<number, DeferredKeys>()
+  /** The ids of the tables that have a new shape from the log, and no change since. */
+  readonly #reshaped = new Set<number>()
   #transaction: Begin | undefined
   #visible: Begin | undefined
   #bounds: TransactionRecords | undefined
@@ -143,11 +145,21 @@ export class Changes {
           if (!this.#session.settings.skipped.has(change.op)) records.push(...table.envelopes.toRecords(change, origin))
         }
         records.push(...(await this.#repeatRows(tableId, doubts, message.lsn)))
+        if (message.kind === 'row') this.#announceShape(message)
       }
     }
     if (isDelivered) return []
     this.position = { ...this.position, changes: this.#count }
     return endingAt(records, this.position)
+  }
+
+  /** Sinks apply a shape only with a new row. If the first change publishes none, a repeated row carries the shape. */
+  #announceShape({ tableId, op }: RowChange): void {
+    if (!this.#reshaped.delete(tableId)) return
+
+    const { skipped, skipsUnchanged } = this.#session.settings
+    if (op === 'd' || skipped.has(op) || (op === 'u' && skipsUnchanged))
+      this.position = withCarrier(this.position, tableId, 'shape')
   }
 
   async #followSignal({ op, after }: RowChange): Promise<void> {
@@ -287,6 +299,9 @@ export class Changes {
     const keyColumns = recordKey({ ...relation, key }, known, this.#session.settings)
     const description = { relation, keyColumns, present: facts, transaction: this.#transaction, isReplayed }
     const { position, numbers, aliases } = applyDescription(this.#session, this.position, description)
+    const state = findState(position, relation)
+    if (state?.describesColumns && state.version !== findState(this.position, relation)?.version)
+      this.#reshaped.add(relation.id)
     this.position = position
     const envelopes = await Envelopes.create(this.#session, { ...relation, key }, known, {
       aliases,
@@ -306,7 +321,7 @@ export class Changes {
     const isKeyInDoubt = identity.length === 0 && hasYoungKey(envelopes, stored)
     const keyKnownLsn = isKeyInDoubt ? BigInt(present?.describedLsn ?? 0) : 0n
     const table = { present, known, numbers, identity, envelopes, sharedKeys, keyKnownLsn, isRewritten, hasSignals }
-    this.#tables.set(relation.id, { ...table, shape: findState(position, relation)?.shape })
+    this.#tables.set(relation.id, { ...table, shape: state?.shape })
   }
 
   #isFullyCopied(relation: Relation): boolean {

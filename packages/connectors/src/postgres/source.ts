@@ -139,7 +139,7 @@ async function* readSession(
     let { position, hasPast } = await findStart(session, reached)
     const captured = await capturedTables(session)
     for (const table of captured) claimTopic(session, table)
-    if (reached === undefined) await reportUnmatched(session, captured)
+    if (reached === undefined) await reportUnmatched(session, captured, position)
     if (settings.signalTable !== '' && !captured.some(settings.isSignalTable))
       session.warn(
         `signal.data.collection: the table ${settings.signalTable} is not in the publication, so no signal arrives`

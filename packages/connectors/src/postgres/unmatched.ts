@@ -2,13 +2,25 @@
 
 import { type PublishedTable, TABLE_NAME, TABLES, type TableName } from './catalog.ts'
 import type { NamePattern } from './name-patterns.ts'
+import type { Position } from './position.ts'
 import type { Session } from './session.ts'
+import { restrictedNames } from './tables/restrictions.ts'
 
-export async function reportUnmatched(session: Session, captured: readonly PublishedTable[]): Promise<void> {
+interface ListedTable extends TableName {
+  readonly columns: readonly (readonly [number: number, name: string])[]
+  readonly isStreamed: boolean
+  readonly isPartition: boolean
+}
+
+export async function reportUnmatched(
+  session: Session,
+  captured: readonly PublishedTable[],
+  position: Position
+): Promise<void> {
   const { database, settings, warn } = session
   const { patterns, publication } = settings
-  const tables = await database.objects<TableName & { columns: string[]; isStreamed: boolean; isPartition: boolean }>(
-    `SELECT ${TABLE_NAME}, ARRAY(SELECT attname FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped) AS columns,
+  const tables = await database.objects<ListedTable>(
+    `SELECT ${TABLE_NAME}, ARRAY(SELECT json_build_array(attnum, attname) FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped) AS columns,
        (n.nspname, c.relname) IN (SELECT schemaname, tablename FROM pg_publication_tables WHERE pubname = $1) AS "isStreamed", c.relispartition AS "isPartition"
      FROM ${TABLES} WHERE c.relkind IN ('r', 'p') AND n.nspname NOT IN ('pg_catalog', 'information_schema')`,
     [publication]
@@ -22,10 +34,15 @@ export async function reportUnmatched(session: Session, captured: readonly Publi
   const fullName = ({ schema, name }: TableName): string => `${schema}.${name}`
   report(patterns.schemas, 'schema with tables', () => tables.map(({ schema }) => schema))
   report([...patterns.tables, ...settings.identities], 'SCHEMA.TABLE', () => tables.map(fullName))
+  // A pattern for a former name still applies, and removing it would publish the column.
+  const formerNames = tables.flatMap(({ id, columns }) =>
+    columns.flatMap(([number]) => restrictedNames(position, id, number))
+  )
+  const restrictions = [...patterns.columns, ...settings.masks.flatMap((mask) => mask.patterns)]
   report(
-    [...patterns.columns, ...settings.customKeys, ...settings.masks.flatMap((mask) => mask.patterns)],
+    [...restrictions.filter(({ matches }) => !formerNames.some(matches)), ...settings.customKeys],
     'SCHEMA.TABLE.COLUMN',
-    () => tables.flatMap((table) => table.columns.map((column) => `${fullName(table)}.${column}`))
+    () => tables.flatMap((table) => table.columns.map(([, column]) => `${fullName(table)}.${column}`))
   )
   if (captured.length === 0) warn(`no table of the publication ${publication} is captured`)
   for (const table of tables) {

@@ -223,7 +223,14 @@ export class FakePrimary extends FakeServer {
     if (has('relreplident AS code')) return tables
     if (has('has_any_column_privilege')) return [['t']]
     if (has('"isStreamed"'))
-      return tables.map((table) => ({ ...table, columns: ['id', 'note'], isStreamed: this.#isPublished(table) }))
+      return tables.map((table) => ({
+        ...table,
+        columns: [
+          [1, 'id'],
+          [2, 'note']
+        ],
+        isStreamed: this.#isPublished(table)
+      }))
     if (has('pg_drop_replication_slot')) this.slot = undefined
     if (has('CREATE PUBLICATION') && publication !== undefined) return refusal('42710')
     if (has('CREATE PUBLICATION')) this.publication = has('FOR ALL TABLES') ? 'all' : 'some'

@@ -44,6 +44,10 @@ export const digest = (parts: unknown, length = 5): string =>
 export const findColumn = (shape: TableShape | undefined, number: number): ColumnShape | undefined =>
   shape?.columns.find((column) => column.number === number)
 
+export const hasEquivalentType = (a: Column, b: Column): boolean =>
+  (a.typeId === b.typeId && a.modifier === b.modifier) ||
+  (TEXT_TYPES.includes(a.typeId) && TEXT_TYPES.includes(b.typeId))
+
 export function decideChange({ from, to }: { from: TableShape; to: TableShape }): ShapeDecision {
   const generation = (drift: Drift, cause: string): ShapeDecision => ({ kind: 'generation', drift, cause })
   if (to.id !== from.id) return generation(Drift.ROWS, 'was replaced by another table')
@@ -112,9 +116,7 @@ function findValueChange(columns: readonly ColumnShape[], from: TableShape, to: 
     }
 
     if (old === undefined || (old.isExcluded && !column.isExcluded)) return `now publishes the column ${column.name}`
-    const isText = TEXT_TYPES.includes(old.typeId) && TEXT_TYPES.includes(column.typeId)
-    if (!isText && (old.typeId !== column.typeId || old.modifier !== column.modifier))
-      return `has a different type in the column ${column.name}`
+    if (!hasEquivalentType(old, column)) return `has a different type in the column ${column.name}`
     const oldIds = new Set([0, ...old.labels.map(([id]) => id)])
     if (JSON.stringify(column.labels.filter(([id]) => oldIds.has(id))) !== JSON.stringify(old.labels))
       return `has a changed enum or composite type in the column ${column.name}`
