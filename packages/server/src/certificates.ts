@@ -2,6 +2,7 @@
 //
 // ca.pem lists the trusted CAs, oldest first. ca.key lists their private keys, and its first key signs. Certificates in
 // ca.pem that have no key were added by the user, and are preserved. Only the owner can read private keys.
+// ca.key may be kept offline until something must be signed.
 import { createPrivateKey, createPublicKey, generateKeyPairSync, randomBytes, X509Certificate } from 'node:crypto'
 import { existsSync, readdirSync, readFileSync, realpathSync, renameSync, writeFileSync } from 'node:fs'
 import { isIP } from 'node:net'
@@ -17,21 +18,25 @@ const VALIDITY_MS = 825 * DAY_MS
 const RENEWAL_MS = 30 * DAY_MS
 const AUTHORITY_NAME = 'Odradek development authority'
 
+interface FolderOptions {
+  /** Other nodes use the same CA, so a missing key is an error and never replaces the CA. */
+  readonly isShared?: boolean
+  /** Requires ca.key only when a certificate must be issued. */
+  readonly allowOfflineKey?: boolean
+}
+
 export class CertificateFolder {
   readonly path: string
-  /** Changes to an existing CA that were made while opening the directory. The caller must show them to the user. */
+  /** Changes to an existing CA that the user did not ask for. The caller must show them after its last operation. */
   readonly warnings: string[] = []
-  #authorities: Credentials<MadeCertificate>
+  readonly #isShared: boolean
 
-  /** Loads the CA, or creates one. If other nodes share the CA, a missing key is an error. */
-  constructor(path: string, { isShared = false }: { isShared?: boolean } = {}) {
+  /** Loads the CA, or creates one. */
+  constructor(path: string, { isShared = false, allowOfflineKey = false }: FolderOptions = {}) {
     this.path = path
+    this.#isShared = isShared
     makePrivateFolder(path)
-
-    const hasAuthority = existsSync(this.file('ca.pem')) && (isShared || existsSync(this.file('ca.key')))
-    if (!hasAuthority) this.#createAuthority()
-    this.#authorities = this.#readAuthorities()
-    if (expiryMs(this.#authorities.active) <= Date.now()) this.#extendAuthority()
+    if (!(allowOfflineKey && this.#isKeyOffline())) this.#prepareAuthorities()
   }
 
   file(name: string): string {
@@ -44,8 +49,10 @@ export class CertificateFolder {
    */
   issue(name: string, hosts: readonly string[] = []): string {
     const path = this.file(`${name}.pem`)
-    const issuer = this.#authorities.active
     const [existing] = this.#readBlocks(`${name}.pem`, 'CERTIFICATE')
+    if (existing !== undefined && this.#isKeyOffline() && this.#isTrusted(existing, hosts)) return path
+
+    const issuer = this.#prepareAuthorities().active
     if (existing !== undefined && isReusable(existing, issuer, hosts)) return path
 
     const { certificate, key } = createCertificate({ commonName: name, hosts, issuer, notAfterMs: expiryMs(issuer) })
@@ -56,8 +63,9 @@ export class CertificateFolder {
   rotateAuthority(step: RotationStep): void {
     // With distinct names, a TLS library cannot mistake one trusted CA for the other.
     const commonName = `${AUTHORITY_NAME} ${randomBytes(4).toString('hex')}`
-    const next = rotate(this.#authorities, step, () => createCertificate({ commonName }))
-    const retired = this.#authorities.accepted.filter((authority) => !next.accepted.includes(authority))
+    const current = this.#readAuthorities()
+    const next = rotate(current, step, () => createCertificate({ commonName }))
+    const retired = current.accepted.filter((authority) => !next.accepted.includes(authority))
     for (const authority of retired) this.#checkUnused(authority)
 
     // A key without a certificate is ignored, so a crash between these writes leaves a valid state.
@@ -67,7 +75,6 @@ export class CertificateFolder {
     for (const { certificate } of retired) trusted.delete(certificate)
     this.replaceFile('ca.pem', [...trusted].join(''), 0o644)
     if (retired.length > 0) this.#writeKeys(next.accepted)
-    this.#authorities = next
   }
 
   /** Atomic, because a running node may read the file at any time. */
@@ -75,6 +82,23 @@ export class CertificateFolder {
     const path = existsSync(this.file(name)) ? realpathSync(this.file(name)) : this.file(name)
     writeFileSync(`${path}.tmp`, content, { mode, flush: true })
     renameSync(`${path}.tmp`, path)
+  }
+
+  #isKeyOffline(): boolean {
+    return existsSync(this.file('ca.pem')) && !existsSync(this.file('ca.key'))
+  }
+
+  #isTrusted(pem: string, hosts: readonly string[]): boolean {
+    const authorities = this.#readBlocks('ca.pem', 'CERTIFICATE').filter((authority) => isValid(authority, []))
+    return isValid(pem, hosts) && authorities.some((certificate) => isSignedBy(pem, { certificate }))
+  }
+
+  /** Creates or extends the active CA if it cannot sign. */
+  #prepareAuthorities(): Credentials<MadeCertificate> {
+    if (!existsSync(this.file('ca.pem')) || (this.#isKeyOffline() && !this.#isShared)) this.#createAuthority()
+    const { active } = this.#readAuthorities()
+    if (expiryMs(active) <= Date.now()) this.#extendAuthority(active)
+    return this.#readAuthorities()
   }
 
   #writeKeys(authorities: readonly MadeCertificate[]): void {
@@ -98,7 +122,8 @@ export class CertificateFolder {
 
     throw new OdradekError(
       'SSL_STORE_INVALID',
-      `${this.file('ca.key')} is missing or does not match ca.pem. Copy both files from another node. ` +
+      `${this.file('ca.key')} is missing or does not match ca.pem, so no certificate can be issued. ` +
+        'Copy both files from another node. ' +
         'To create a new certificate authority, which no other node or client trusts, delete ca.pem',
       { reason: 'AUTHORITY_KEY_MISSING', details: { path: this.file('ca.key') } }
     )
@@ -117,8 +142,7 @@ export class CertificateFolder {
   }
 
   /** Keeps the name and the key, so nodes that extend the CA independently still trust each other. */
-  #extendAuthority(): void {
-    const { active } = this.#authorities
+  #extendAuthority(active: MadeCertificate): void {
     const { validFrom, validTo } = new X509Certificate(active.certificate)
     const { certificate } = createCertificate({
       commonName: readCommonName(active),
@@ -127,7 +151,6 @@ export class CertificateFolder {
     })
     const trusted = this.#readBlocks('ca.pem', 'CERTIFICATE').join('')
     this.replaceFile('ca.pem', trusted.replace(active.certificate, certificate), 0o644)
-    this.#authorities = this.#readAuthorities()
     this.warnings.push(
       `WARNING: The certificate authority expired on ${validTo}, and has been extended with the same key. ` +
         `Restart any other nodes. Then copy ${this.file('ca.pem')} to the clients, and restart them.`
@@ -152,16 +175,21 @@ export class CertificateFolder {
 
 const expiryMs = ({ certificate }: MadeCertificate): number => Date.parse(new X509Certificate(certificate).validTo)
 
-const isSignedBy = (pem: string, issuer: MadeCertificate): boolean =>
+const isSignedBy = (pem: string, issuer: Pick<MadeCertificate, 'certificate'>): boolean =>
   new X509Certificate(pem).verify(createPublicKey(issuer.certificate))
 
 function isReusable(pem: string, issuer: MadeCertificate, hosts: readonly string[]): boolean {
+  const notAfterMs = Date.parse(new X509Certificate(pem).validTo)
+  const needsRenewal = notAfterMs <= Date.now() + RENEWAL_MS || notAfterMs > expiryMs(issuer)
+  return !needsRenewal && isValid(pem, hosts) && isSignedBy(pem, issuer)
+}
+
+function isValid(pem: string, hosts: readonly string[]): boolean {
   const certificate = new X509Certificate(pem)
-  const notAfterMs = Date.parse(certificate.validTo)
-  const isCurrent = Date.parse(certificate.validFrom) <= Date.now() && notAfterMs > Date.now() + RENEWAL_MS
+  const isCurrent = Date.parse(certificate.validFrom) <= Date.now() && Date.now() < Date.parse(certificate.validTo)
   const covers = (host: string): boolean =>
     (isIP(host) === 0 ? certificate.checkHost(host) : certificate.checkIP(host)) !== undefined
-  return isCurrent && notAfterMs <= expiryMs(issuer) && isSignedBy(pem, issuer) && hosts.every(covers)
+  return isCurrent && hosts.every(covers)
 }
 
 function createCertificate(options: Partial<CertificateOptions> & { commonName: string }): MadeCertificate {

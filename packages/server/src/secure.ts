@@ -32,7 +32,7 @@ const PASSWORD_BYTES = 18
 const hosts = ['localhost', '127.0.0.1', '::1']
 
 export function secureNode({ data, port, host, isShared = false }: SecureOptions): SecureNode {
-  const folder = new CertificateFolder(`${data}-secure`, { isShared })
+  const folder = new CertificateFolder(`${data}-secure`, { isShared, allowOfflineKey: true })
   const clientFile = folder.file('admin.properties')
   const nodeFile = folder.file('server.properties')
   const passwords = readPasswords(folder)

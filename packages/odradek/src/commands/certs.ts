@@ -51,7 +51,7 @@ async function rotate(args: readonly string[], io: CommandIo): Promise<number> {
     throw usageError('Set --dir to the directory that contains ca.pem, such as data-secure')
   }
 
-  const folder = new CertificateFolder(resolve(io.cwd, dir), { isShared: true })
+  const folder = new CertificateFolder(resolve(io.cwd, dir), { isShared: true, allowOfflineKey: true })
   for (const warning of folder.warnings) io.err(`${warning}\n`)
   const files = rotateCredentials(folder, step, only)
 

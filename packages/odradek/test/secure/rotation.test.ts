@@ -101,10 +101,28 @@ test('nodes that restart after their authority has expired print a warning, and 
   assert.deepEqual(first.start().warnings, [])
 })
 
-test('without the key of its authority, a cluster member fails and a single node warns', async (t) => {
+test('a node starts without ca.key for as long as its certificate is valid', async (t) => {
+  const node = createNode(t)
+  const before = ['ca.pem', 'broker.pem'].map(node.read)
+  const startMember = () => node.plan('--join', 'localhost:9092')
+  rmSync(join(node.dir, 'ca.key'))
+  t.mock.timers.enable({ apis: ['Date'], now: Date.now() + 822 * DAY_MS })
+  await startMember()
+  assert.deepEqual(node.start().warnings, [])
+  assert.deepEqual(['ca.pem', 'broker.pem'].map(node.read), before)
+
+  const folder = new CertificateFolder(node.dir, { isShared: true, allowOfflineKey: true })
+  assert.throws(() => folder.issue('broker', ['other.example']), { reason: 'AUTHORITY_KEY_MISSING' })
+  assert.throws(() => folder.rotateAuthority('add'), { reason: 'AUTHORITY_KEY_MISSING' })
+  t.mock.timers.tick(4 * DAY_MS)
+  await assert.rejects(startMember(), { reason: 'AUTHORITY_KEY_MISSING' })
+})
+
+test('without ca.key and a trusted certificate, a cluster member fails and a single node warns', async (t) => {
   const node = createNode(t)
   const authority = node.read('ca.pem')
   rmSync(join(node.dir, 'ca.key'))
+  cpSync(join(createNode(t).dir, 'broker.pem'), join(node.dir, 'broker.pem'))
   await assert.rejects(node.plan('--join', 'localhost:9092'), { reason: 'AUTHORITY_KEY_MISSING' })
   assert.equal(node.read('ca.pem'), authority)
   assert.match((await node.plan()).warnings.join(), /new certificate authority/)
