@@ -97,7 +97,21 @@ test('sources that cannot affect a declared resource are accepted', () => {
   ]) {
     assert.equal(parse(files).users[0].password, 'real')
   }
-  for (const value of ['$ecret', 'a{{b', 'ENC[x]', 'a<b>']) assert.equal(parse(secret(value)).users[0].password, value)
+})
+
+test('a password that only resembles a placeholder is accepted', () => {
+  for (const value of ['$ecret', 'a{{b', 'ENC[x]', 'a<b>', '$3CR3T_26', `\${9x!k}`, '$(4u)', '<x7Kq92mZ>', '{{7#k}}'])
+    assert.equal(parse(secret(value)).users[0].password, value)
+})
+
+test('an annotation marks the password of a Secret as literal, unless it is encrypted', () => {
+  const metadata = { name: 'ann', annotations: { 'kustomize.toolkit.fluxcd.io/substitute': 'disabled' } }
+  const literal = (value: string) => parse({ s: document('Secret', { metadata, stringData: { password: value } }) })
+  for (const value of ['$TOP_SECRET', '<password>', '<s3-password2>', `\${P:-a}`, '{{.Values.p}}', '{{password}}']) {
+    assert.throws(() => parse(secret(value)), /substitute: disabled/)
+    assert.equal(literal(value).users[0].password, value)
+  }
+  assert.throws(() => literal(ENC), /sops --decrypt/)
 })
 
 test('a base outside the input is reported as skipped', () => {

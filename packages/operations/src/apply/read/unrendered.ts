@@ -14,8 +14,10 @@ export type Input =
   | { readonly type: 'document'; readonly document: Field; readonly all: readonly Field[] }
   /** A document that will be applied. */
   | { readonly type: 'resource'; readonly document: Field }
-  /** A password from a Secret, or from a file or variable, in which any plain text is valid. */
-  | { readonly type: 'secret' | 'password'; readonly place: Place; readonly value: string }
+  /** A password from a Secret. */
+  | { readonly type: 'secret'; readonly secret: Field; readonly place: Place; readonly value: string }
+  /** A password from any source, including a file or variable, in which any plain text is valid. */
+  | { readonly type: 'password'; readonly place: Place; readonly value: string }
   /** A Secret that a user needs, and that neither the files nor the environment provide. */
   | { readonly type: 'missing secret'; readonly name: string; readonly all: readonly Field[] }
 
@@ -56,11 +58,15 @@ const IN_CONNECTOR_CONFIG = [
 ]
 /** A random password can contain any character, so these patterns are narrow. */
 const IN_SECRETS = [
-  ...ANYWHERE,
-  { ...HELM, pattern: /^\$?\{\{.*\}\}$|\{\{ .* \}\}/s },
-  { ...VARIABLE, pattern: /^\$(\{[^}]+\}|\(\w+\)|[A-Z\d]+_[A-Z\d_]+|PASSWORD)$|\$\{[A-Z][A-Z\d_]{2,}\}/ },
-  format('a placeholder', /^(<[a-z][\w -]*>|#\{[\w.]+\}#?|vault:\S+#\w+)$/i, 'YOUR_RENDERER FILE')
+  { ...HELM, pattern: /^\$?\{\{[-\s.$("A-Za-z_].*\}\}$|\{\{ .* \}\}/s },
+  {
+    ...VARIABLE,
+    pattern:
+      /^\$(\{[A-Za-z_][\w.-]*([:=?][^}]*)?\}|\([A-Za-z_]\w*\)|[A-Z][A-Z\d]*_[A-Z\d_]+|PASSWORD)$|\$\{[A-Z][A-Z\d_]{2,}\}/
+  },
+  format('a placeholder', /^(<[a-z]+\d*([ _-][\w -]*)?>|#\{[\w.]+\}#?|vault:\S+#\w+)$/i, 'YOUR_RENDERER FILE')
 ]
+const SUBSTITUTE = 'kustomize.toolkit.fluxcd.io/substitute'
 const SECRET_SOURCES = ['SealedSecret', 'ExternalSecret', 'VaultStaticSecret', 'OnePasswordItem']
 
 /** Returns a problem that includes the command to render the input, or undefined if the input can be used as it is. */
@@ -73,7 +79,7 @@ export function findUnrendered(input: Input): Problem | undefined {
     case 'resource':
       return checkResource(input.document)
     case 'secret':
-      return checkValue(input.value.trim(), input.place, IN_SECRETS)
+      return checkSecret(input)
     case 'password': {
       const found = ANYWHERE.find(({ pattern }) => pattern.test(input.value))
       const advice = `pass the plain text, which ${found?.command('FILE')} prints`
@@ -97,6 +103,18 @@ function quote(path: string): string {
 function checkValue(value: string, place: Place, formats: readonly Format[]): Problem | undefined {
   const found = formats.find(({ pattern }) => pattern.test(value))
   return found && toProblem(place, found)
+}
+
+const isLiteral = (document: Field): boolean =>
+  document.get('metadata').get('annotations').get(SUBSTITUTE).text() === 'disabled'
+
+function checkSecret({ secret, place, value }: Extract<Input, { type: 'secret' }>): Problem | undefined {
+  const certain = checkValue(value.trim(), place, ANYWHERE)
+  if (certain !== undefined || isLiteral(secret)) return certain
+
+  const likely = checkValue(value.trim(), place, IN_SECRETS)
+  const advice = `If it is the real password, annotate the Secret with ${SUBSTITUTE}: disabled`
+  return likely && { place, text: `${likely.text}. ${advice}` }
 }
 
 function checkText({ file, text, documents }: Extract<Input, { type: 'text' }>): Problem | undefined {
@@ -148,10 +166,9 @@ function checkResource(document: Field): Problem | undefined {
 
   const metadata = document.get('metadata')
   const isConnector = document.get('kind').text() === 'KafkaConnector'
-  const isLiteral = metadata.get('annotations').get('kustomize.toolkit.fluxcd.io/substitute').text() === 'disabled'
   const selectFormats = (name: string): readonly Format[] => {
     // The password in `authentication` is a reference, and is checked when it is resolved.
-    if (isLiteral || ['schema', 'authentication', 'template'].includes(name)) return CIPHERTEXTS
+    if (isLiteral(document) || ['schema', 'authentication', 'template'].includes(name)) return CIPHERTEXTS
     return isConnector && name === 'config' ? IN_CONNECTOR_CONFIG : IN_FIELDS
   }
 

@@ -198,7 +198,7 @@ function readKey(secret: Field, key: string, problems: Problem[]): string | unde
   const isEncoded = field !== plain && Buffer.from(decoded).toString('base64') === base64
   const value = isEncoded ? decoded : text
 
-  const unrendered = findUnrendered({ type: 'secret', place: field.place, value })
+  const unrendered = findUnrendered({ type: 'secret', secret, place: field.place, value })
   if (unrendered !== undefined) return void problems.push(unrendered)
   return field === plain || isEncoded ? value : field.refuse('must be base64-encoded text; stringData takes plain text')
 }
