@@ -24,6 +24,11 @@ import { storeLoader, tlsSettings } from './listener-tls.ts'
 import { OAUTHBEARER } from './token-keys.ts'
 
 const LOGGER = 'org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule'
+const ROTATION_ADVICE =
+  "Another node rejected this node's password. If you replaced it in one step, restore the old password and restart " +
+  'the nodes that have the new one. Then rotate it in three rolling restarts: add the new password as the alternate, ' +
+  "swap the two, and remove the old one. The alternate is alternatePassword in the Helm chart's Secret, or the JAAS " +
+  'option alternate_password_USER. With --secure, use odradek certs rotate.'
 const NONCE_BYTES = 24
 const modules: Readonly<Record<string, JaasEntry['module']>> = {
   PLAIN: 'plain',
@@ -107,6 +112,7 @@ function currentSasl(
     return { ...login(), authenticate: (conversation) => login().authenticate(conversation) }
   }
   let { dynamic } = config
+  let hasWarned = false
   const failsAtFirstUse = listenerName === config.interBrokerListenerName && lacksInterBrokerToken(config)
   let mechanism = failsAtFirstUse ? undefined : saslFor(world, config, listenerName, name)
   return {
@@ -116,7 +122,12 @@ function currentSasl(
       dynamic = config.dynamic
       return await mechanism.begin()
     },
-    onRefused: () => mechanism?.onRefused?.()
+    onRefused() {
+      mechanism?.onRefused?.()
+      if (name !== 'PLAIN' || hasWarned) return
+      hasWarned = true
+      world.logger.log('WARN', 'org.apache.kafka.clients.NetworkClient', ROTATION_ADVICE)
+    }
   }
 }
 

@@ -192,6 +192,15 @@ describe('with passwords,', () => {
     assert.equal(await node.connect().login(sasl), 'bob')
   })
 
+  test('a node whose password is rejected logs the rotation steps once', (t) => {
+    const node = createNode({ 'inter.broker.listener.name': 'ONE', 'sasl.mechanism.inter.broker.protocol': 'PLAIN' })
+    const { mock } = t.mock.method(node.world.logger, 'log')
+    const sasl = interBrokerSecurity(node.world, node.config)?.sasl as SaslMechanism
+    for (const _ of [1, 2]) sasl.onRefused?.()
+    assert.equal(mock.callCount(), 1)
+    assert.match(mock.calls[0].arguments.join(), /WARN.*restore the old password.*alternatePassword/)
+  })
+
   test('a broker without a token of its own starts and cannot connect to others; a change takes no token away', async () => {
     const name = `${ONE}oauthbearer.sasl.jaas.config`
     const withLogin = (options: string) =>
