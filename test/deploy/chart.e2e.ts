@@ -33,6 +33,7 @@ describe('the chart', { skip: spawnSync('helm', ['version']).status !== 0 && 'no
       'tls.secretname=a',
       'persistence.size=1Ti',
       'storage.class=a',
+      'storge.size=1Ti',
       'console.auth.user=a',
       'listeners.client.protocol=SSL',
       'config.super.users=User:ci',
@@ -42,6 +43,21 @@ describe('the chart', { skip: spawnSync('helm', ['version']).status !== 0 && 'no
       () => render(values.join()),
       (error) => values.every((value) => String(error).includes(`${value.split('=')[0]} has no effect`))
     )
+  })
+
+  test('finds such values inside lists and blocks of properties', () => {
+    for (const value of [
+      'kafka.listeners[0].tls=true',
+      'pools[0].storage.size=1Ti',
+      'extraConfig=authorizer.class.name=a'
+    ])
+      assert.throws(() => render(value), /has no effect/)
+    assert.match(render('listeners[0].tls=false,listeners[0].name=authors'), /WARNING: listeners/)
+  })
+
+  test('rejects the image of a release that lacks the probes', () => {
+    assert.throws(() => render('image.tag=0.4.0'), /older than this chart/)
+    for (const tag of ['latest', '0.1.37', '0.4.0@sha256:ab']) assert.ok(render(`image.tag=${tag}`).includes(tag))
   })
 
   test('warns about other unknown values', () => {
@@ -71,11 +87,12 @@ describe('the chart', { skip: spawnSync('helm', ['version']).status !== 0 && 'no
 
   test('derives resources from cores, and keeps requests within limits', () => {
     for (const [values, expected] of [
-      ['cores=3', '750m 2048Mi 2048Mi'],
-      ['cores=all,resources.limits.cpu=4000m', '1000m 2560Mi 2560Mi'],
-      ['resources.limits.memory=0.5Gi,resources.limits.cpu=100m', '100m 0.5Gi 0.5Gi'],
+      ['', '250m 256Mi 1024Mi'],
+      ['cores=3', '750m 768Mi 2048Mi'],
+      ['cores=all,resources.limits.cpu=4000m', '1000m 1024Mi 2560Mi'],
+      ['cores=3,resources.limits.memory=0.5Gi,resources.limits.cpu=100m', '100m 0.5Gi 0.5Gi'],
       ['resources.requests.memory=8G', '250m 8G 8G'],
-      ['resources.limits=null', '250m 1024Mi undefined']
+      ['resources.limits=null', '250m 256Mi undefined']
     ]) {
       const { requests, limits } = renderBrokerPod(values).spec.containers[0].resources
       assert.equal(`${requests.cpu} ${requests.memory} ${limits?.memory}`, expected)

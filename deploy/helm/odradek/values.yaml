@@ -73,7 +73,8 @@ storage:
   # Default: the default StorageClass.
   className: ""
 
-# "auto" follows cores: 250m of CPU per core, and 512Mi of memory plus 512Mi per core. A broker needs at least 256Mi.
+# "auto" follows cores: requests of 250m and 256Mi per core, and a limit of 512Mi plus 512Mi per core. A broker needs at least 256Mi.
+# In production, request as much memory as the limit, so that a full host evicts other pods first.
 resources:
   requests: { cpu: auto, memory: auto }
   limits: { memory: auto }

@@ -26,7 +26,7 @@
 {{- end -}}
 
 {{- $security := "sasl|ssl|tls|auth|acl|secur|secret|passw|credential|cert|crypt|kerberos|scram|jaas|keystore|truststore|users|login|networkpolic" -}}
-{{- $storage := "storage|persist|volume|pvc|disk|retention" -}}
+{{- $storage := "storage|persist|volume|pvc|disk|retention|^[^.]+\\.size$" -}}
 {{- $warnings := list -}}
 {{- $errors := list -}}
 {{- range $path, $value := $found -}}
@@ -34,7 +34,10 @@
   {{- if regexMatch "^(http\\.)?config\\." $path -}}
     {{- $text = printf "%s has no effect. A setting is one key, so escape its dots in --set (config.log\\\\.retention\\\\.hours). The chart sets node ids, roles and listeners itself." $path -}}
   {{- end -}}
-  {{- $isCritical := or (regexMatch (print $security "|" $storage) (lower $path)) (regexMatch "SASL|SSL|TLS" (toJson $value)) -}}
+  {{- /* A list or a block of properties has keys of its own, as in listeners: [{ tls: true }]. */ -}}
+  {{- $content := regexReplaceAll `"[^"]*":(false|null|""|\[\]|\{\})` (toJson $value) "" -}}
+  {{- $keys := append (regexFindAll `[\w.-]+(":|=)` $content -1) $path | join "\n" | lower -}}
+  {{- $isCritical := or (regexMatch (print "(?m)" $security "|" $storage) $keys) (regexMatch "SASL|SSL|TLS" (toJson $value)) -}}
   {{- $isSatisfied := get (dict "sasl.enabled" $.Values.sasl.secretName "tls.enabled" $.Values.tls.secretName "persistence.enabled" true) $path -}}
   {{- if and $isCritical $value (not $isSatisfied) }}{{ $errors = append $errors $text }}{{ else }}{{ $warnings = append $warnings $text }}{{ end -}}
 {{- end -}}
@@ -61,6 +64,11 @@
 
 {{/* Fails for a change that cannot work, however healthy the cluster is. */}}
 {{- define "odradek.checkChange" -}}
+{{- /* Images up to 0.5 lack /live and /ready. Only a release's own tag identifies one. */ -}}
+{{- $tag := toString .Values.image.tag -}}
+{{- if and (regexMatch "^v?0\\.[1-5](\\.0)?$" $tag) (semverCompare (print "<" .Chart.AppVersion) $tag) -}}
+  {{- fail (printf "image.tag=%s is older than this chart, and its pods would never become ready. Set image.tag=%s, or use the chart of that release. If the tag is your own number for a current image, append the digest: %[1]s@sha256:DIGEST." $tag .Chart.AppVersion) -}}
+{{- end -}}
 {{- if and .Values.http.enabled (not (or .Values.sasl.secretName .Values.http.config .Values.http.secretName)) -}}
   {{- fail "http.enabled needs sasl.secretName, or token.key.NAME or allow.anonymous in http.config" -}}
 {{- end -}}

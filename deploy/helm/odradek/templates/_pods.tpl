@@ -103,6 +103,8 @@ volumeMounts: {{- include "odradek.mounts" . | nindent 2 }}
     {{- $_ := set $limits $name (ternary $request $auto (gt (include "odradek.quantity" $request | float64) $amount)) -}}
   {{- end -}}
   {{- if eq (toString $request) "auto" -}}
+    {{- /* A higher request could leave the pods of an existing release unschedulable. */ -}}
+    {{- if eq $name "memory" }}{{ $auto = printf "%dMi" (mul 256 $cores) }}{{ $amount = include "odradek.quantity" $auto | float64 }}{{ end -}}
     {{- $limit := get $limits $name | default $auto -}}
     {{- $_ := set $requests $name (ternary $limit $auto (lt (include "odradek.quantity" $limit | float64) $amount)) -}}
   {{- end -}}
