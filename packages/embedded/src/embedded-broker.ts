@@ -160,7 +160,9 @@ export class BrokerInProcess implements EmbeddedBroker {
       this.faults.clear()
       const server = this.#server
       this.#server = undefined
-      if (server !== undefined) await Promise.all([this.#console?.close?.(), server.shutdown({ patienceMs })])
+      if (server === undefined) return
+      await this.#console?.close?.()
+      await server.shutdown({ patienceMs })
     })
   }
 

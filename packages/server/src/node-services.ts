@@ -7,6 +7,7 @@ export interface NodeServices {
   readonly console: NodeConsole | undefined
   readonly registry: NodeConsole | undefined
   readonly http: NodeConsole | undefined
+  /** Lets the services finish their requests. The brokers must keep running until it resolves. */
   close(): Promise<unknown>
 }
 
@@ -33,7 +34,8 @@ export async function serveNodeServices(
 
   let http: NodeConsole | undefined
   let shown: NodeConsole | undefined
-  const close = () => Promise.all([shown, http, registry].map((service) => service?.close?.()))
+  // The other two services are clients of the registry, so it stops last.
+  const close = () => Promise.all([shown?.close?.(), http?.close?.()]).finally(() => registry?.close?.())
   try {
     const { listener } = plan.http
     if (listener !== undefined)
@@ -43,5 +45,17 @@ export async function serveNodeServices(
   } catch (error) {
     await close()
     throw error
+  }
+}
+
+/** The services need the brokers to finish their requests. The brokers stop even if closing a service fails. */
+export async function stopAfterServices(
+  services: NodeServices | undefined,
+  stopBrokers: () => Promise<unknown>
+): Promise<void> {
+  try {
+    await services?.close()
+  } finally {
+    await stopBrokers()
   }
 }

@@ -36,7 +36,7 @@ import { watchSaturation } from './cores/saturation.ts'
 import { type Declared, readDeclared } from './declared/read-declared.ts'
 import type { StartTopics } from './declared/topic-creator.ts'
 import { copyInheritedUntil, readJoined } from './join/joined-files.ts'
-import { type NodeServices, serveNodeServices } from './node-services.ts'
+import { type NodeServices, serveNodeServices, stopAfterServices } from './node-services.ts'
 import { type Audit, writeAudit } from './registry/audit.ts'
 import { createBatchChecker } from './registry/batch-checker.ts'
 import { announceServer } from './running-servers.ts'
@@ -118,7 +118,7 @@ export async function runServer(options: RunServerOptions): Promise<number> {
   const declared = options.console === false ? undefined : await readDeclared(config, options)
   const declaredTopics = declared?.forBrokers ?? options.declaredTopics
   if (config.httpListener !== undefined && options.supervision === undefined)
-    await (await import('./rest/node-rest.ts')).checkNodeRest(config, config.httpListener)
+    await (await import('./rest/node-rest.ts')).checkNodeRest(config, config.httpListener, logger)
 
   const cores = await planCores(world, config, { ...options, declaredTopics })
   await options.prepare?.(world, config)
@@ -158,7 +158,10 @@ export async function runServer(options: RunServerOptions): Promise<number> {
     await stopped
   } finally {
     endWatch?.()
-    await Promise.all([declared?.close(), services?.close(), server.shutdown({ patienceMs: options.patienceMs })])
+    await Promise.all([
+      declared?.close(),
+      stopAfterServices(services, () => server.shutdown({ patienceMs: options.patienceMs }))
+    ])
   }
   return 0
 }
@@ -238,7 +241,7 @@ async function runCores(
     await ended
     return 0
   } finally {
-    await Promise.all([declared?.close(), services?.close(), node.stop()])
+    await Promise.all([declared?.close(), stopAfterServices(services, () => node.stop())])
   }
 }
 

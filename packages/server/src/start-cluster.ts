@@ -21,7 +21,7 @@ import { checkClusterData } from './cluster-data.ts'
 import { type ConsoleAddress, type ConsolePlan, clientAddressOf } from './console/node-console.ts'
 import { type Declared, readDeclared } from './declared/read-declared.ts'
 import { freePort } from './free-port.ts'
-import { type NodeServices, serveNodeServices } from './node-services.ts'
+import { type NodeServices, serveNodeServices, stopAfterServices } from './node-services.ts'
 import { announceServer } from './running-servers.ts'
 import type { Child } from './services/supervisor.ts'
 import type { Started } from './start-options.ts'
@@ -104,7 +104,8 @@ export async function startCluster(options: ClusterOptions): Promise<number> {
     atNextSignal(() => {
       for (const node of nodes) node.kill()
     })
-    await Promise.all([declared?.close(), services?.close(), ...nodes.map((node) => node.stop())])
+    const stopBrokers = () => Promise.all(nodes.map((node) => node.stop()))
+    await Promise.all([declared?.close(), stopAfterServices(services, stopBrokers)])
   }
 
   return nodes.some(({ hasFailed }) => hasFailed) ? 1 : 0
@@ -177,6 +178,7 @@ class NodeProcess {
   }
 
   kill(): void {
+    this.#isStopping = true
     void this.#child?.kill()
   }
 

@@ -11,7 +11,7 @@ import { connect as connectTls } from 'node:tls'
 import { assertFields } from '@odradek/testkit/assert-fields'
 import { CertificateFolder } from '../src/certificates.ts'
 import { createConsoleHandler, createConsoleServer } from '../src/console/server.ts'
-import { serveNodeServices } from '../src/node-services.ts'
+import { serveNodeServices, stopAfterServices } from '../src/node-services.ts'
 import { serveNodeRegistry } from '../src/registry/node-registry.ts'
 import { secureNode } from '../src/secure.ts'
 import { readKeyStore } from '../src/services/key-store.ts'
@@ -19,7 +19,17 @@ import { listenForConsole } from '../src/services/listener.ts'
 import { serveParent } from '../src/services/serve-parent.ts'
 import { ServedByChild } from '../src/services/served-by-child.ts'
 import { Child } from '../src/services/supervisor.ts'
-import { assertPending, fakeParent, fakeProcesses, fakeTime, occupyPort, shareMocks, temporaryFolder } from './fakes.ts'
+import {
+  assertPending,
+  fakeParent,
+  fakeProcesses,
+  fakeTime,
+  occupyPort,
+  shareMocks,
+  temporaryFolder,
+  turn,
+  until
+} from './fakes.ts'
 
 const host = '127.0.0.1'
 const anywhere = { host, port: 0 }
@@ -61,11 +71,10 @@ test('an idle service ends unless a connection is on its way to it, and a lost o
   await children[1].report({ idleAfter: 1 })
   service.take(new Socket())
   await children[1].report({ idleAfter: 1 }).then(() => children[1].exit(0))
-  children[2].endsAtKill = false
   await assertPending(service.close())
   await children[2].exit()
   assert.equal(children[1].connected, false)
-  assert.equal(children[2].isKilled, true)
+  assert.equal(children[2].isKilled, false)
   assert.equal(losses.callCount(), 1)
 })
 
@@ -79,7 +88,65 @@ test('a service counts the connections that it has lost on their way, and ends w
   assert.deepEqual(sent, [{ idleAfter: 2 }, 'exit 0'])
 })
 
-test('the processes of the services get all brokers and their protection, and end with the node', async (t) => {
+test('a service that ignores the request to stop is killed after five seconds', async (t) => {
+  const [children, pass] = [fakeProcesses(t), fakeTime(t)]
+  t.mock.method(console, 'error', () => {})
+  const service = new ServedByChild({ name: 'n', program: 'p' }, {})
+  service.take(new Socket())
+  const closed = service.close()
+  await pass(4999)
+  assert.equal(children[0].isKilled, false)
+  await pass(1)
+  assert.equal(children[0].isKilled, true)
+  await closed
+})
+
+test('a service ignores signals to its process group, and exits only after its server has closed', async (t) => {
+  const { events, sent } = fakeParent(t)
+  const closed = Promise.withResolvers<void>()
+  serveParent(() => ({ take() {}, close: () => closed.promise }))
+  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) assert.ok(events.emit(signal), signal)
+  for (const message of [{}, 'stop']) events.emit('message', message)
+  await turn()
+  assert.equal(sent.length, 0)
+  closed.resolve()
+  await turn()
+  assert.deepEqual(sent, ['exit 0'])
+})
+
+for (const isStuck of [false, true]) {
+  test(`a closing server ${isStuck ? 'abandons a stuck request' : 'answers a request in flight'}, and waits for no event stream`, async (t) => {
+    const pass = fakeTime(t)
+    const result = Promise.withResolvers<string>()
+    async function* endless(): AsyncGenerator<string> {
+      yield await new Promise<string>(() => {})
+    }
+    let requests = 0
+    const answer = async ({ url }: { url: string }) => {
+      requests++
+      const isStream = url === '/events'
+      const headers = { 'content-type': isStream ? 'text/event-stream' : 'text/plain' }
+      return { status: 200, headers, body: isStream ? endless() : await result.promise }
+    }
+    const { port, close } = await listenForConsole(anywhere, async () => createConsoleServer({ answer }))
+    const [response] = ['/', '/events'].map((path) => {
+      const socket = connect(port, host)
+      socket.write(`GET ${path} HTTP/1.1\r\nHost: a\r\n\r\n`)
+      return text(socket)
+    })
+    await until(() => requests === 2)
+
+    const closed = close()
+    await assert.rejects(visit(port), { code: 'ECONNREFUSED' })
+    await assertPending(closed)
+    if (isStuck) await pass(3000)
+    else result.resolve('done')
+    await closed
+    assert.match(await response, isStuck ? /^$/ : /200 OK.*Connection: close.*done$/s)
+  })
+}
+
+test('the processes of the services get all brokers and their protection, and stop before the brokers', async (t) => {
   const children = fakeProcesses(t)
   const authorizer = { superUsers: ['User:a'], allowsWithoutAcl: false }
   const plans = ['a:1', 'b:1'].map((brokers) => {
@@ -105,7 +172,20 @@ test('the processes of the services get all brokers and their protection, and en
   const services = await serveNodeServices(plans, {}, (event) => audited.push(event))
   for (const service of [services.console, services.registry]) await visit(service?.port)
   await children[1].report({ event: 'e' })
-  await services.close()
+  const stopBrokers = t.mock.fn(async () => {})
+  const stopped = stopAfterServices(services, stopBrokers)
+  await assertPending(stopped)
+  assert.deepEqual(
+    children.map(({ sent }) => sent.at(-1)),
+    ['stop', 'connection'],
+    'the registry outlives its clients'
+  )
+  await children[0].exit(0)
+  await until(() => children[1].sent.includes('stop'))
+  assert.equal(stopBrokers.mock.callCount(), 0)
+  await children[1].exit(0)
+  await stopped
+  assert.equal(stopBrokers.mock.callCount(), 1)
   const all = { brokers: 'a:1,b:1' }
   assertFields(children[0].sent[0], {
     ...all,
@@ -123,8 +203,8 @@ test('the processes of the services get all brokers and their protection, and en
     isLocal: true,
     mayFork: true
   })
-  assert.equal(children[0].isKilled, true)
-  assert.equal(children[1].isKilled, true)
+  assert.equal(children[0].isKilled, false)
+  assert.equal(children[1].isKilled, false)
   assert.deepEqual(audited, ['e'])
 })
 
@@ -195,7 +275,7 @@ test('a certificate is replaced for a new host, before it expires, and with its 
     )
   }
   writeFileSync(folder.file('mixed.pem'), issue().reverse().join(''))
-  assert.throws(() => readKeyStore(folder.file('mixed.pem')), /not that of its key/)
+  assert.throws(() => readKeyStore(folder.file('mixed.pem')), /does not match its key/)
 })
 
 test('a secure node keeps its password and its keys to itself, and has a certificate for an IPv6 host', (t) => {

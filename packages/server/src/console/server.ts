@@ -56,6 +56,7 @@ export function createConsoleServer(
   return {
     take: server.take,
     close: async () => {
+      await server.drain()
       await server.close()
       await console.close?.()
     }

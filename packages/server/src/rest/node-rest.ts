@@ -3,6 +3,7 @@
 import { errorText, formatAddress, isWildcard, OdradekError } from '@odradek/base'
 import type { BrokerConfig, HostPort } from '@odradek/config'
 import { isRestSetting } from '@odradek/rest-server/settings'
+import type { Logger } from '@odradek/world'
 import { type ConsolePlan, type NodeConsole, planConsole } from '../console/node-console.ts'
 import type { RegistryAccess } from '../console/schemas.ts'
 import { listenForConsole } from '../services/listener.ts'
@@ -10,6 +11,10 @@ import type { Properties } from './properties.ts'
 import { createRestServer, type RestServerOptions, startRest } from './server.ts'
 
 const NAME = 'HTTP service'
+const PASSWORD_WARNING =
+  'The HTTP service accepts the password of every cluster user on the same port as signed tokens. ' +
+  'If browsers can reach that port, set odradek.http.authentication.method=NONE to accept signed tokens only. ' +
+  'To keep accepting passwords without this warning, set it to '
 
 interface NodeRestOptions {
   readonly listener: HostPort
@@ -26,25 +31,32 @@ export async function serveNodeRest(
   const options = { properties: nodeProperties(plans, listener), registry }
   const { settings, ...served } = await (isInProcess ? startRest(options) : startInChild(options))
 
-  // The URL names loopback for a listener on all addresses.
+  // The URL has the loopback address for a listener on all addresses.
   const reach = isWildcard(listener.host) ? ' and all other addresses' : ''
   return { ...served, text: `${served.url}${reach}${settings.takesAnonymous ? '' : ' (with a login)'}` }
 }
 
 /**
- * Rejects for wrong settings of the service. A node calls it before it starts, or it would take the lead of partitions
- * and give it up again.
+ * Rejects invalid settings and logs risky ones. A node calls this before startup, so that it does not become a partition
+ * leader only to exit again.
  */
-export async function checkNodeRest(config: BrokerConfig, listener: HostPort): Promise<void> {
+export async function checkNodeRest(config: BrokerConfig, listener: HostPort, logger: Logger): Promise<void> {
   const listeners = config.brokerListeners.map(({ listenerName, host, port }) => ({
     name: listenerName,
     host,
     port,
     isController: false
   }))
-  const properties = nodeProperties([planConsole({ config, listeners })], listener)
+  const plan = planConsole({ config, listeners })
+  const properties = nodeProperties([plan], listener)
   try {
-    await (await createRestServer({ properties })).close()
+    const { settings, close } = await createRestServer({ properties })
+    await close()
+
+    const methods = settings['authentication.method']
+    const inheritsPasswords = methods.includes('BASIC') && !('authentication.method' in plan.http.properties)
+    if (inheritsPasswords && settings.tokenKeys.length > 0)
+      logger.log('WARN', 'kafka.server.Http', `${PASSWORD_WARNING}${methods.join()}.`)
   } catch (cause) {
     const isSetting = (name: string) => isRestSetting(name) || name in properties || /^(client|ssl)\./.test(name)
     const message = errorText(cause).replace(/[\w-]+(\.[\w-]+)+/g, (name) =>
@@ -83,19 +95,22 @@ function nodeProperties(plans: readonly ConsolePlan[], { host, port }: HostPort)
 }
 
 function clientProperties(plans: readonly ConsolePlan[]): Properties {
-  const ways = plans.map(({ access, registry }) => (typeof access === 'string' ? registry.tokens?.at(0) : access))
-  const [[way], [{ access, registry }]] = [ways, plans]
-  if (way === undefined) {
+  const candidates = plans.map(({ access, registry }) => (typeof access === 'string' ? registry.tokens?.at(0) : access))
+  const [[first], [{ access, registry }]] = [candidates, plans]
+  if (first === undefined) {
     const remedy = 'set odradek.http.bootstrap.servers and odradek.http.client.*, or run kafka-rest-start'
-    throw new OdradekError('CONFIG_INVALID', `No listener of this node takes the callers of the ${NAME}: ${remedy}`)
+    throw new OdradekError(
+      'CONFIG_INVALID',
+      `No listener of this node can authenticate the callers of the ${NAME}: ${remedy}`
+    )
   }
 
-  const takesPasswords = typeof access !== 'string' && access.hasLogin
-  const takesTokens = registry.tokens?.some(({ brokers }) => brokers === way.brokers)
+  const acceptsPasswords = typeof access !== 'string' && access.hasLogin
+  const acceptsOauth = registry.tokens?.some(({ brokers }) => brokers === first.brokers)
   return {
-    ...Object.fromEntries(Object.entries(way.settings).map(([name, value]) => [`client.${name}`, value])),
+    ...Object.fromEntries(Object.entries(first.settings).map(([name, value]) => [`client.${name}`, value])),
     // The service must find the cluster while any one broker is down.
-    'bootstrap.servers': ways.flatMap((each) => each?.brokers ?? []).join(),
-    'authentication.method': [takesPasswords && 'BASIC', takesTokens && 'OAUTH'].filter(Boolean).join()
+    'bootstrap.servers': candidates.flatMap((each) => each?.brokers ?? []).join(),
+    'authentication.method': [acceptsPasswords && 'BASIC', acceptsOauth && 'OAUTH'].filter(Boolean).join()
   }
 }

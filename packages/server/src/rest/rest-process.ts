@@ -1,5 +1,5 @@
-// The process of a node's HTTP service (see served-by-child.ts). It holds streams and consumers, so it stays until the
-// node ends.
+// The process of a node's HTTP service (see served-by-child.ts). It holds streams and consumers, so it runs until the
+// node stops.
 import { serveParent } from '../services/serve-parent.ts'
 import { createRestServer, type RestServerOptions } from './server.ts'
 

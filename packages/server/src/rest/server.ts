@@ -17,7 +17,7 @@ export { readRestVariables } from './properties.ts'
 /** Plain data, because a node sends it to the process of its service. */
 export interface RestServerOptions {
   readonly properties: Properties
-  /** That of the node, unless the properties name one. */
+  /** The node's registry, used unless the properties configure another. */
   readonly registry?: RegistryAccess | undefined
 }
 
@@ -35,24 +35,31 @@ export async function createRestServer({ properties, registry }: RestServerOptio
   }
   const tls = options.settings.address.hasTls ? { tls: await readTls(), renewTls: readTls } : {}
 
-  // A wrong password or a broken handshake of any stranger would be a warning.
+  // At WARN, anyone could fill the log with wrong passwords or failed handshakes.
   const logger = createNodeLogger({ level: 'ERROR', write: (lines) => process.stderr.write(lines) })
   const world = createNodeWorld({ logger })
   const service = new RestService({ ...options, registry: options.registry ?? registry, world })
   const server = createHttpServer({ ...service.serverOptions, ...tls, logger }, service.handle)
   const { connectionsMax } = service.serverOptions
   const address = { ...options.settings.address, connectionsMax, name: 'HTTP service' }
-  return { settings: options.settings, address, take: server.take, close: () => service.close().then(server.close) }
+  const close = async (): Promise<void> => {
+    // Idle connections close as early as possible, so that a proxy sends its next request to another instance.
+    await Promise.all([service.close(), server.drain().then(server.close)])
+    // The service may have produced its last responses after the first drain timed out.
+    await server.drain()
+  }
+  return { settings: options.settings, address, take: server.take, close }
 }
 
 /** Serves in this process. */
 export async function startRest(options: RestServerOptions): Promise<ConsoleListener & Pick<RestServer, 'settings'>> {
   const server = await createRestServer(options)
-  const { settings, address, take } = server
+  let closed: Promise<void> | undefined
+  const close = (): Promise<void> => (closed ??= server.close())
   try {
-    const listener = await listenForConsole(address, async () => ({ take, close: async () => {} }))
-    // Sends that are under way get their responses before the connections end.
-    return { ...listener, settings, close: () => server.close().then(listener.close) }
+    const listener = await listenForConsole(server.address, async () => ({ take: server.take, close }))
+    // The listener closes the server only if it has had a connection.
+    return { ...listener, settings: server.settings, close: () => listener.close().then(close) }
   } catch (error) {
     await server.close()
     throw error

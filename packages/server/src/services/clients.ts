@@ -9,9 +9,9 @@ import { createNodeWorld } from '@odradek/world/node'
 export type Settings = Readonly<Record<string, string>>
 
 /** Kept short, because a closing consumer waits for its last fetch, and a page waits for the consumer. */
-const SOON = { 'fetch.max.wait.ms': 50 }
+const SHORT_WAIT = { 'fetch.max.wait.ms': 50 }
 /** Each page and stream holds one fetch in memory. */
-const SMALL = { 'fetch.max.bytes': 4 << 20 }
+const SMALL_FETCH = { 'fetch.max.bytes': 4 << 20 }
 /** A reader whose offset was deleted continues with the oldest record, so that it skips none that still exists. */
 const READING = {
   'allow.auto.create.topics': false,
@@ -30,7 +30,7 @@ export function clientsOf(
   world: World = createNodeWorld({ logLevel: 'OFF' })
 ): Clients {
   const openConsumer = (own: ConsumerOptions = {}) =>
-    kafka.consumer({ ...known(settings, consumerConfigDefinitions), ...READING, ...SOON, ...SMALL, ...own })
+    kafka.consumer({ ...known(settings, consumerConfigDefinitions), ...READING, ...SHORT_WAIT, ...SMALL_FETCH, ...own })
   const metadata = openConsumer()
   return {
     admin: kafka.admin(ofAdmin(settings)),

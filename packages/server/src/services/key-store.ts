@@ -27,14 +27,14 @@ export async function readClientTrust({ clientTrust }: KeySource) {
 }
 
 /**
- * Reads a PEM file with a private key and its certificates, so that a wrong one fails the start and not the first
- * visit.
+ * Reads a PEM file with a private key and its certificates, so that an invalid file fails at startup instead of at the
+ * first connection.
  */
 export function readKeyStore(path: string, name = 'console'): string {
   try {
     const pem = readFileSync(path, 'utf8')
     if (!new X509Certificate(pem).checkPrivateKey(createPrivateKey(pem)))
-      throw new Error('its first certificate is not that of its key')
+      throw new Error('its first certificate does not match its key')
     return pem
   } catch (cause) {
     const message = `The ${name} cannot serve TLS with ${path}: ${(cause as Error).message}. It needs a PEM file with an unencrypted key and its certificates.`

@@ -1,5 +1,5 @@
-// The listening socket of a console. The HTTP server and the console's code are loaded at the first connection, so that
-// a console without visitors costs its process only this socket.
+// The listening socket of a service. The HTTP server and the service's code are loaded at the first connection, so an
+// unused service costs only this socket.
 
 import { formatAddress, isWildcard, OdradekError } from '@odradek/base'
 import type { HostPort } from '@odradek/config'
@@ -10,7 +10,7 @@ export const DEFAULT_CONSOLE_ADDRESS: HostPort = { host: '127.0.0.1', port: 9080
 export type { ConnectionTaker }
 
 export interface ConsoleAddress extends HostPort {
-  /** True for a default port, which gives way to a free one when it is taken. */
+  /** True for a default port, which falls back to a free port if it is in use. */
   readonly isDefault?: boolean
   readonly hasTls?: boolean
   /** Default 1,000. */
@@ -21,7 +21,7 @@ export interface ConsoleAddress extends HostPort {
 
 export interface ConsoleListener {
   readonly port: number
-  /** Opens on this machine: it names loopback for a listener on all addresses. */
+  /** For use on this machine: it has the loopback address for a listener on all addresses. */
   readonly url: string
   close(): Promise<void>
 }

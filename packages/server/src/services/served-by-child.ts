@@ -1,5 +1,6 @@
-// Runs the console or the schema registry of a node in a child process, so that no request can delay the node or fill
-// its memory. The process starts with the first connection, ends when it is idle, and starts again after a crash.
+// Runs a node's console, schema registry or HTTP service in a child process, so that no request can delay the node or
+// exhaust its memory. The process starts at the first connection, and restarts at the next one after a crash or an idle
+// exit. At shutdown it has GRACE_PERIOD_MS to finish its requests.
 
 import type { Socket } from 'node:net'
 import { constants, setPriority } from 'node:os'
@@ -7,6 +8,9 @@ import type { AuditEvent } from '@odradek/broker'
 import type { Audit } from '../registry/audit.ts'
 import type { ConnectionTaker } from './listener.ts'
 import { Child, programPath, SERVICE_HEAP_BYTES_MAX, Supervisor } from './supervisor.ts'
+
+/** Docker kills a container 10 s after SIGTERM, and the broker needs the rest of that time. */
+const GRACE_PERIOD_MS = 5000
 
 export interface Service {
   readonly name: string
@@ -23,13 +27,15 @@ export interface FromChild {
 
 export class ServedByChild implements ConnectionTaker {
   readonly #supervisor: Supervisor
+  readonly #name: string
   #connections = 0
 
   constructor(service: Service, options: object) {
+    this.#name = service.name
     this.#supervisor = new Supervisor({
       start: () => this.#start(service, options),
       onLost: (reason) =>
-        console.error(`The ${service.name} has ended (${reason}); it starts again with its next visitor.`)
+        console.error(`The ${service.name} exited (${reason}). It will restart at the next connection.`)
     })
   }
 
@@ -39,7 +45,19 @@ export class ServedByChild implements ConnectionTaker {
   }
 
   async close(): Promise<void> {
-    await this.#supervisor.release()?.kill()
+    const child = this.#supervisor.release()
+    if (child === undefined) return
+
+    // Unlike a signal, a message also works on Windows, and arrives after the connections that were already passed on.
+    child.send('stop')
+    const deadline = setTimeout(() => {
+      console.error(
+        `The ${this.#name} did not stop within ${GRACE_PERIOD_MS} ms and was killed. Requests in flight got no response.`
+      )
+      void child.kill()
+    }, GRACE_PERIOD_MS)
+    await child.ended
+    clearTimeout(deadline)
   }
 
   #start({ program, audit }: Service, options: object): Child {

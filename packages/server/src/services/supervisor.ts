@@ -1,6 +1,5 @@
-// Starts, watches and ends the child processes of a server: the console, the schema registry, the checker of batches,
-// the brokers of a local cluster and the tasks of Connect. However a process ends, and also when it cannot start, its
-// owner learns of it once, through `ended`.
+// Starts, monitors and stops a server's child processes: its services, the batch checker, the brokers of a local
+// cluster and Connect tasks. `ended` reports every kind of exit exactly once, including a failure to start.
 import type { ChildProcess, ForkOptions, Serializable } from 'node:child_process'
 import type { Socket } from 'node:net'
 import { dirname, extname, join } from 'node:path'
@@ -30,7 +29,7 @@ export class Child {
       this.#process = startProcess(program, options)
       this.ended = awaitEnd(this.#process)
     } catch (error) {
-      // Node throws some failures of a start, such as a lack of memory, and emits the others.
+      // Node throws some startup failures, such as a lack of memory, and emits the others.
       this.ended = Promise.resolve(errorText(error))
     }
   }
@@ -47,7 +46,7 @@ export class Child {
     this.#process?.on(event, (message) => listener(message as Message))
   }
 
-  /** A message to a process that has ended is dropped. */
+  /** A message to a process that has exited is dropped. */
   send(message: Serializable): void {
     this.#process?.send?.(message, () => {})
   }
@@ -73,7 +72,7 @@ function startProcess(
   program: string,
   { args = [], execArgv = [], heapBytesMax, ...options }: ChildOptions
 ): ChildProcess {
-  // An import would slow the start of every node.
+  // An import would slow every node's startup.
   const { fork } = process.getBuiltinModule('node:child_process')
   const cache = process.getBuiltinModule('node:module').getCompileCacheDir()
   return fork(program, args, {
@@ -104,7 +103,7 @@ function awaitEnd(child: ChildProcess): Promise<string> {
   })
 }
 
-/** Keeps one process of a service: it starts when it is needed, and again after its end. */
+/** Keeps one process of a service: it starts on demand, and again after it exits. */
 export class Supervisor {
   readonly #start: () => Child
   readonly #onLost: (reason: string) => void
@@ -134,14 +133,14 @@ export class Supervisor {
   }
 }
 
-/** The child's side of the contract. */
+/** Called by a child, which then exits when its parent exits or disconnects. */
 export function endWithParent(): void {
   process.on('disconnect', () => process.exit())
-  // Ctrl-C reaches all processes of a terminal, and the parent decides when its children end.
-  process.on('SIGINT', () => {})
+  // Terminals and service managers signal the whole process group, but the parent decides the shutdown order.
+  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGBREAK']) process.on(signal, () => {})
 }
 
-/** Lets Linux kill this process at the end of its parent, also while its event loop hangs. */
+/** Lets Linux kill this process when its parent exits, even if its event loop is blocked. */
 export function dieWithParent(): void {
   if (process.platform !== 'linux') return
   const [PR_SET_PDEATHSIG, SIGKILL] = [1, 9n]

@@ -26,16 +26,26 @@ interface NodeHttpServerOptions extends HttpServerOptions {
   readonly onWebSocket?: (upgrade: Upgrade) => Promise<void>
 }
 
+interface HttpServer extends ConnectionTaker {
+  /**
+   * Resolves when every request in flight has been answered, or after DRAIN_MS. Event streams never finish, so they are
+   * not awaited. From this call on, each response closes its connection.
+   */
+  drain(): Promise<void>
+}
+
+const DRAIN_MS = 3000
 /** The requests of a connection that may wait for the response to an earlier one. */
 const PIPELINED_MAX = 16
 const PARSER_STOPS = 2
 /** A server that watches for slow readers has thousands of streams, so it buffers little for each. */
 const UNREAD_BYTES_MAX = 4096
 
-export function createHttpServer(options: NodeHttpServerOptions, handler: HttpHandler): ConnectionTaker {
+export function createHttpServer(options: NodeHttpServerOptions, handler: HttpHandler): HttpServer {
   const { headersMs, singleRequestMs, tls, logger, onWebSocket } = options
   const isSingle = singleRequestMs !== undefined
   const connections = new Connections(options)
+  const pending = new PendingResponses()
   const settings = {
     requestTimeout: options.requestMs,
     headersTimeout: headersMs,
@@ -50,7 +60,8 @@ export function createHttpServer(options: NodeHttpServerOptions, handler: HttpHa
   const { createServer } = process.getBuiltinModule('node:http')
   const server = createServer(settings, (request, response) => {
     const { socket } = request
-    const begin = (): void => void respond(handler, request, response, options.unreadMs).catch(() => response.destroy())
+    const begin = (): void =>
+      void respond(handler, request, response, { unreadMs: options.unreadMs, pending }).catch(() => response.destroy())
     const waiting = connections.onRequest(socket, response)
     if (isSingle) response.shouldKeepAlive = false
     // Node would call the handler for all pipelined requests at once. A response gets the socket when the previous one
@@ -77,6 +88,7 @@ export function createHttpServer(options: NodeHttpServerOptions, handler: HttpHa
       else if (acceptor === undefined) readRequests(socket)
       else acceptor.then(({ accept }) => accept(socket)).catch(() => socket.destroy())
     },
+    drain: () => pending.drain(),
     async close() {
       server.close()
       await acceptor?.then(({ close }) => close()).catch(() => undefined)
@@ -101,6 +113,38 @@ async function createAcceptor(
       await renewed.renew()
       acceptor.accept(socket)
     }
+  }
+}
+
+class PendingResponses {
+  readonly #responses = new Set<ServerResponse>()
+  #drained: PromiseWithResolvers<void> | undefined
+  #isDraining = false
+
+  add(response: ServerResponse): void {
+    if (this.#isDraining) response.shouldKeepAlive = false
+    if (response.closed) return
+    this.#responses.add(response)
+    response.on('close', () => this.remove(response))
+  }
+
+  remove(response: ServerResponse): void {
+    this.#responses.delete(response)
+    if (this.#responses.size > 0) return
+    this.#drained?.resolve()
+    this.#drained = undefined
+  }
+
+  async drain(): Promise<void> {
+    this.#isDraining = true
+    if (this.#responses.size === 0) return
+    for (const response of this.#responses) response.shouldKeepAlive = false
+
+    this.#drained ??= Promise.withResolvers()
+    const deadline = Promise.withResolvers<void>()
+    const timer = setTimeout(deadline.resolve, DRAIN_MS)
+    await Promise.race([this.#drained.promise, deadline.promise])
+    clearTimeout(timer)
   }
 }
 
@@ -182,8 +226,9 @@ async function respond(
   handler: HttpHandler,
   request: IncomingMessage,
   response: ServerResponse,
-  unreadMs: number | undefined
+  { unreadMs, pending }: { unreadMs: number | undefined; pending: PendingResponses }
 ): Promise<void> {
+  pending.add(response)
   const received = new ReceivedRequest(request, response)
   const { method } = received
   const served = await handler(received)
@@ -196,6 +241,7 @@ async function respond(
     return
   }
 
+  if (String(response.getHeader('content-type')).startsWith('text/event-stream')) pending.remove(response)
   const { signal } = received
   const bufferedMax = unreadMs === undefined ? response.writableHighWaterMark : UNREAD_BYTES_MAX
   for await (const piece of body) {

@@ -53,8 +53,13 @@ export async function listenLazily(
     port: (server.address() as AddressInfo).port,
     close: async () => {
       const closed = new Promise((resolve) => server.close(resolve))
-      for (const socket of sockets) socket.destroy()
-      await Promise.all([closed, taker?.then((loaded) => loaded?.close())])
+      try {
+        // The server may still finish its requests.
+        await (await taker)?.close()
+      } finally {
+        for (const socket of sockets) socket.destroy()
+      }
+      await closed
     }
   }
 }
