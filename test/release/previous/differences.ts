@@ -20,6 +20,15 @@ export interface Rewording {
 }
 
 export const DIFFERENCES: readonly Difference[] = [
+  {
+    file: 'packages/rest-server/test/following.sim.ts',
+    title: 'a stream ends with its token, and the client goes on with a new one',
+    reason: "The client cached a token across calls and resumed under any subject, so one user got another's records.",
+    proof: {
+      file: 'packages/odradek/test/http/client.test.ts',
+      title: "a token that arrives after the next user's login delivers no event"
+    }
+  },
   ...[
     'jobs that wait for a retry hold up no others, and are counted',
     'a worker that stops 0 ms after all topics were deleted leaves no old job',
@@ -63,6 +72,7 @@ export const DIFFERENCES: readonly Difference[] = [
 ]
 
 export const REWORDINGS: readonly Rewording[] = [
+  { file: 'packages/odradek/test/http/client.slow.test.ts', from: 'must be texts', to: 'must be strings' },
   { file: 'test/queue/rights.sim.ts', from: 'no right on mail', to: 'no permissions on mail' },
   { file: 'test/queue/rights.sim.ts', from: 'right Read on', to: 'permission Read on' }
 ]

@@ -12,6 +12,8 @@ export interface Failure {
   readonly code: string
   readonly message: string
   readonly records?: readonly (Stored | NotStored)[] | undefined
+  readonly sendId?: string | undefined
+  readonly retryAfterMs?: number | undefined
 }
 
 export class KafkaHttpError extends Error {
@@ -20,18 +22,27 @@ export class KafkaHttpError extends Error {
   readonly status: number
   /** `NO_RESPONSE` if the service itself has not responded. */
   readonly code: string
-  /** After a send: what has become of each record. */
+  /** After a send: the outcome of each record. */
   readonly records: readonly (Stored | NotStored)[] | undefined
+  /** After a send: pass it as `id` to retry the same records. */
+  readonly sendId: string | undefined
+  /** The delay that the response's `Retry-After` header asks for. */
+  readonly retryAfterMs: number | undefined
 
-  constructor({ status, code, message, records }: Failure, cause?: unknown) {
+  constructor({ status, code, message, records, sendId, retryAfterMs }: Failure, cause?: unknown) {
     super(message, cause === undefined ? undefined : { cause })
     this.status = status
     this.code = code
     this.records = records
+    this.sendId = sendId
+    this.retryAfterMs = retryAfterMs
   }
 
-  /** The cause may pass. */
+  /** Whether the cause may be temporary. */
   get retriable(): boolean {
     return this.status === 0 || this.status === 408 || this.status === 429 || this.status >= 500
   }
 }
+
+export const noResponse = (message: string, cause?: unknown): KafkaHttpError =>
+  new KafkaHttpError({ status: 0, code: 'NO_RESPONSE', message }, cause)

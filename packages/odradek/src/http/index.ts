@@ -6,7 +6,7 @@ export {
   type KafkaHttpOptions,
   type Page,
   type ReadOptions,
-  type Timers
+  type SendOptions
 } from './client.ts'
 export { KafkaHttpError, type NotStored } from './error.ts'
 export {
@@ -21,3 +21,4 @@ export {
   toBytes
 } from './records.ts'
 export { type Grant, generateTokenKeys, signToken, type TokenOptions } from './tokens.ts'
+export type { Timers } from './waiting.ts'

@@ -1,6 +1,6 @@
 /**
  * Returns the named fields as a plain object, because JSON and a spread drop the getters of a class. A misspelt option
- * is refused: a key that is ignored gives away the records of others.
+ * is rejected, because ignoring a misspelt `key` would expose other users' records.
  */
 export function requireNames<T extends object>(what: string, given: T, names: string): T {
   const known = names.split(', ')

@@ -1,7 +1,7 @@
-// Records as programs see them, and as the service's JSON has them.
+// Converts records between the client's types and the service's JSON.
 import { requireNames } from './names.ts'
 
-/** Bytes that are valid UTF-8 arrive as a text. */
+/** Bytes that are valid UTF-8 arrive as a string. */
 export type Bytes = string | Uint8Array | null
 
 export interface Header {
@@ -35,15 +35,17 @@ export interface RecordEvent {
   readonly key: Bytes
   readonly value: Bytes
   readonly headers: readonly Header[]
+  /** Present if the record was sent with an id. Duplicates of one record have the same value. */
+  readonly sendId?: string
 }
 
-/** Records may be missing. The partition goes on at `to` in place of `from`; a recreated topic at its start. */
+/** Records may be missing. The partition resumes at `to` instead of `from`; a recreated topic at its start. */
 export type GapEvent = { readonly type: 'gap' } & (
   | { readonly reason: 'deleted' | 'truncated'; readonly partition: number; readonly from: number; readonly to: number }
   | { readonly reason: 'recreated' }
 )
 
-/** The first event of each connection, and the sign of life of an idle one. */
+/** The first event of each connection, and the heartbeat of an idle one. */
 export interface PositionEvent {
   readonly type: 'position'
 }
@@ -52,8 +54,10 @@ export interface PositionEvent {
 export type FollowEvent = (RecordEvent | GapEvent | PositionEvent) & { readonly cursor: string }
 
 type Fields = Record<string, unknown>
+type WireRecord = Fields & Omit<RecordEvent, 'key' | 'value' | 'headers'> & { headers: (Fields & { key: string })[] }
+export type WireEvent = WireRecord | GapEvent | PositionEvent
 
-/** The bytes of a key or value, whether it has arrived as a text or not. */
+/** The bytes of a key or value, whether it has arrived as a string or not. */
 export const toBytes = (given: string | Uint8Array): Uint8Array =>
   typeof given === 'string' ? new TextEncoder().encode(given) : given
 
@@ -86,13 +90,9 @@ export function encodeRecord(record: NewRecord): Fields {
   }
 }
 
-export function decodeEvent(event: Fields): RecordEvent | GapEvent | PositionEvent {
-  if (event.type !== 'record') return event as unknown as GapEvent | PositionEvent
-  const { type, partition, offset, timestamp } = event as unknown as RecordEvent
-  const headers = (event.headers as Fields[]).map((header) => ({
-    key: header.key as string,
-    value: decodeBytes(header, 'value')
-  }))
+export function decodeEvent(event: WireEvent): RecordEvent | GapEvent | PositionEvent {
+  if (event.type !== 'record') return event
+  const { type, partition, offset, timestamp, sendId } = event
   return {
     type,
     partition,
@@ -100,14 +100,15 @@ export function decodeEvent(event: Fields): RecordEvent | GapEvent | PositionEve
     timestamp,
     key: decodeBytes(event, 'key'),
     value: decodeBytes(event, 'value'),
-    headers
+    headers: event.headers.map((header) => ({ key: header.key, value: decodeBytes(header, 'value') })),
+    ...(sendId !== undefined && { sendId })
   }
 }
 
 function encodeBytes(name: string, given: Bytes): Fields {
   if (given === null || typeof given === 'string') return { [name]: given }
   if (!ArrayBuffer.isView(given))
-    throw new TypeError(`A ${name} must be a text, a Uint8Array or null: use JSON.stringify for an object`)
+    throw new TypeError(`A ${name} must be a string, a Uint8Array or null: use JSON.stringify for an object`)
   return { [`${name}Base64`]: toBase64(new Uint8Array(given.buffer, given.byteOffset, given.byteLength)) }
 }
 

@@ -11,13 +11,15 @@ export interface Grant {
 }
 
 export interface TokenOptions {
-  /** Who gets the token. The streams of one subject are limited. */
+  /** The user's stable id. Limits apply per subject, and a stream ends if its subject changes. */
   readonly subject: string
   readonly allow: readonly Grant[]
   /** Default: five minutes. */
   readonly expiresInMs?: number
 }
 
+/** The service rejects longer tokens. */
+const TOKEN_CHARS_MAX = 8192
 const ALGORITHM = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' }
 
 /** Both as Base64. The public key is the value of `token.key.NAME`; the private one stays on your server. */
@@ -33,14 +35,14 @@ export async function generateTokenKeys(): Promise<{ publicKey: string; privateK
 export async function signToken(privateKey: string, options: TokenOptions): Promise<string> {
   requireNames('A token', options, 'subject, allow, expiresInMs')
   const { subject, allow, expiresInMs = 300_000 } = options
-  if (typeof subject !== 'string' || subject.trim() === '') throw new TypeError('A token needs a text as its subject')
+  if (typeof subject !== 'string' || subject.trim() === '') throw new TypeError('A token needs a string as its subject')
   if (!(expiresInMs > 0 && Number.isFinite(expiresInMs))) throw new TypeError('expiresInMs must be a number above 0')
   const grants = allow.map((grant) => requireNames('A grant', grant, 'topic, verbs, key, keyPrefix'))
   for (const grant of grants) {
     // JSON would drop `key: undefined`, and the grant would allow every key.
     for (const name of ['key', 'keyPrefix'] as const) {
       if (name in grant && typeof grant[name] !== 'string')
-        throw new TypeError(`The ${name} of a grant must be a text, not ${grant[name]}`)
+        throw new TypeError(`The ${name} of a grant must be a string, not ${grant[name]}`)
     }
   }
 
@@ -56,7 +58,13 @@ export async function signToken(privateKey: string, options: TokenOptions): Prom
     .map((part) => toBase64Url(toBytes(JSON.stringify(part))))
     .join('.')
   const signature = await crypto.subtle.sign(ALGORITHM, await importKey(privateKey), new TextEncoder().encode(signed))
-  return `${signed}.${toBase64Url(new Uint8Array(signature))}`
+  const token = `${signed}.${toBase64Url(new Uint8Array(signature))}`
+  if (token.length > TOKEN_CHARS_MAX) {
+    throw new RangeError(
+      `The token has ${token.length} characters, but the limit is ${TOKEN_CHARS_MAX}. Use fewer grants, for example one with a keyPrefix.`
+    )
+  }
+  return token
 }
 
 async function importKey(text: string) {

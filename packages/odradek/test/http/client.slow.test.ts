@@ -48,7 +48,7 @@ test('what would be dropped or changed on the way is refused before a request', 
   ]
   for (const record of records) await assert.rejects(kafka.send('news', record as { value: string }), TypeError)
   for (const key of [null, Uint8Array.of(1)] as unknown[])
-    await assert.rejects(kafka.read('news', { key } as object), /must be texts/)
+    await assert.rejects(kafka.read('news', { key } as object), /must be strings/)
   await assert.rejects(kafka.send('../other', { value: 'a' }), TypeError)
   await assert.rejects(kafka.follow('news', { ['keys' as 'key']: 'ann' }).next(), /has no keys/)
 })

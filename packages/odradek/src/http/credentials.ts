@@ -1,0 +1,110 @@
+// Only the application knows who is logged in, so no token is cached or shared: each request calls the token function.
+// A call belongs to the user of its first token. It fails instead of retrying or reconnecting as another user.
+import { KafkaHttpError } from './error.ts'
+import { fromBase64, toBase64, toBytes } from './records.ts'
+import { untilAborted } from './waiting.ts'
+
+export interface CredentialOptions {
+  /**
+   * A signed token or an OAuth token. A function is called before every request and reconnection. It returns null if
+   * nobody is logged in, and throws for a temporary failure.
+   */
+  readonly token?: string | (() => string | null | Promise<string | null>) | undefined
+  /** A user of the cluster. */
+  readonly username?: string | undefined
+  readonly password?: string | undefined
+}
+
+/** The login of one send, read or follow. */
+export interface CallLogin {
+  /** Returns the Authorization header for the call's next request. */
+  authorize(signal: AbortSignal | undefined): Promise<string | undefined>
+  /** Calls back when a newer call finds another user, or nobody, logged in. Returns a function that unsubscribes. */
+  onOutdated(callback: () => void): () => void
+}
+
+/** Null means that nobody is logged in. */
+type User = string | null
+
+export class Credentials {
+  readonly canRenew: boolean
+  readonly #options: CredentialOptions
+  readonly #listeners = new Set<(current: User, callNumber: number) => void>()
+  #calls = 0
+
+  constructor(options: CredentialOptions) {
+    const { token, username, password } = options
+    if ((username === undefined) !== (password === undefined) || (username !== undefined && token !== undefined))
+      throw new TypeError('Give either a token, or username and password')
+    this.#options = options
+    this.canRenew = typeof token === 'function'
+  }
+
+  forCall(): CallLogin {
+    const callNumber = this.#calls++
+    let owner: User | undefined
+    let onChange = (): void => {}
+    /** What the newest other call has found since this one last asked for a token. */
+    let reported: User | undefined
+    const checkOwner = (): void => {
+      if (owner !== undefined && reported !== undefined && reported !== owner) onChange()
+    }
+    const listener = (current: User, reporter: number): void => {
+      // Reports only travel to older calls, so two followers cannot keep interrupting each other.
+      if (reporter <= callNumber) return
+      reported = current
+      checkOwner()
+    }
+
+    return {
+      authorize: async (signal) => {
+        const { token: source, username, password } = this.#options
+        if (username !== undefined) return `Basic ${toBase64(toBytes(`${username}:${password}`))}`
+        if (source === undefined) return undefined
+
+        reported = undefined
+        const token = await untilAborted(resolveToken(source), signal)
+        const user = token === null ? null : identifyUser(token)
+        for (const notify of this.#listeners) notify(user, callNumber)
+        if (token === null) throw unauthorized('LOGGED_OUT', 'Nobody is logged in: the token function returned null')
+        owner ??= user
+        if (user !== owner) throw unauthorized('LOGIN_CHANGED', 'Another user has logged in since this call started')
+        // The login may have changed while this token was in transit.
+        checkOwner()
+        return `Bearer ${token}`
+      },
+      onOutdated: (callback) => {
+        onChange = callback
+        this.#listeners.add(listener)
+        return () => this.#listeners.delete(listener)
+      }
+    }
+  }
+}
+
+async function resolveToken(source: NonNullable<CredentialOptions['token']>): Promise<string | null> {
+  let token: unknown
+  try {
+    token = await (typeof source === 'function' ? source() : source)
+  } catch (cause) {
+    throw new KafkaHttpError({ status: 0, code: 'NO_TOKEN', message: `The token function failed: ${cause}` }, cause)
+  }
+
+  if (token === null) return null
+  if (typeof token === 'string' && /^\S+$/.test(token.trim())) return token.trim()
+  throw unauthorized('TOKEN_INVALID', 'The token must be a string without whitespace')
+}
+
+/** The issuer and subject of a JSON Web Token. Opaque tokens, which only a gateway can check, all count as one user. */
+function identifyUser(token: string): string {
+  try {
+    const claims = fromBase64(token.split('.')[1].replaceAll('-', '+').replaceAll('_', '/'))
+    const { iss, sub } = JSON.parse(new TextDecoder().decode(claims))
+    return JSON.stringify([iss, sub])
+  } catch {
+    return ''
+  }
+}
+
+const unauthorized = (code: string, message: string): KafkaHttpError =>
+  new KafkaHttpError({ status: 401, code, message })
