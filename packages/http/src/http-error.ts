@@ -14,13 +14,16 @@ const codes = {
   504: 'GATEWAY_TIMEOUT'
 } as Readonly<Record<number, string | undefined>>
 
-/** A request that ends with an error response. Each interface gives it the form of its own bodies. */
+/** A request that ends with an error response. Each interface formats the response body itself. */
 export class HttpError extends Error {
   readonly status: number
   readonly code: string
+  /** Response headers that belong to the status, such as Allow or Retry-After. */
+  readonly headers: Readonly<Record<string, string>>
 
-  constructor(status: number, message: string) {
+  constructor(status: number, message: string, headers: Readonly<Record<string, string>> = {}) {
     super(message)
+    this.headers = headers
     this.status = status
     this.code = codes[status] ?? 'BAD_REQUEST'
   }

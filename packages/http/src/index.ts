@@ -1,3 +1,5 @@
 export { type Credentials, parseBasicCredentials } from './basic-credentials.ts'
+export { readHeader } from './headers.ts'
 export { HttpError } from './http-error.ts'
+export { OriginGuard } from './origin-guard.ts'
 export { Router } from './router.ts'

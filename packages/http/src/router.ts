@@ -23,12 +23,12 @@ export class Router<R extends Route> {
     this.#patterns = routes.map((route) => ({ route, pattern: route.path.split('/').filter(Boolean) }))
   }
 
-  /** The first route that fits; HEAD takes those of GET. */
+  /** The first route that matches. HEAD uses the GET routes. */
   find(method: string, segments: readonly string[]): Match<R> | undefined {
     return this.#match(segments, method === 'HEAD' ? 'GET' : method)[0]
   }
 
-  /** Like `find`, but throws an HttpError with the words of Java's servers. */
+  /** Like `find`, but throws an HttpError with the messages of Java's servers. */
   require(method: string, segments: readonly string[]): Match<R> {
     const match = this.find(method, segments)
     if (match !== undefined) return match
@@ -39,6 +39,12 @@ export class Router<R extends Route> {
   /** The methods that the path has routes for. */
   methods(segments: readonly string[]): string[] {
     return this.#match(segments).map(({ route }) => route.method)
+  }
+
+  /** The Allow header of a response with status 405. */
+  allowHeader(segments: readonly string[]): { allow: string } {
+    const methods = this.methods(segments).flatMap((method) => (method === 'GET' ? ['GET', 'HEAD'] : method))
+    return { allow: [...new Set(methods)].join(', ') }
   }
 
   #match(given: readonly string[], method?: string): Match<R>[] {

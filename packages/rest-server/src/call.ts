@@ -1,11 +1,8 @@
 // One request as a route sees it, and what an interface gives the service.
-import { isUtf8 } from 'node:buffer'
-import { errorText, type FairShare } from '@odradek/base'
-import { HttpError } from '@odradek/http'
 import type { ServedRequest, ServedResponse, World } from '@odradek/world'
 import type { Caller } from './callers.ts'
-import { readHeader } from './door.ts'
 import type { Failure } from './failure.ts'
+import type { Work } from './limits/work.ts'
 import type { Principal } from './principals.ts'
 import type { RestSettings } from './settings.ts'
 
@@ -19,6 +16,11 @@ export interface Call {
   readonly principal: Principal
   readonly settings: RestSettings
   readonly world: World
+  readonly work: Work
+  /** For a route that reads `request.body` itself: counts bytes against the rate limit. */
+  chargeBytes(bytes: number): void
+  /** Counts a further record of a streamed body as a request. Throws status 429. */
+  chargeRequest(): void
   /** The whole body, within `request.max.bytes`. It counts against the memory for requests until the response. */
   readText(): Promise<string>
   /** Throws when the credentials are no longer valid. For a response that takes long. */
@@ -40,56 +42,8 @@ export interface Api {
   readonly checksGrants?: boolean
   /** `error` is what was thrown. */
   toResponse(failure: Failure, error: unknown, request: ServedRequest): ServedResponse
-  /** Called before the clients are closed. */
+  /** Ends streams and consumers. Called before the clients are closed, and possibly more than once. */
   close?(): Promise<void>
-}
-
-/** The body of one request. */
-export class Body {
-  readonly #request: ServedRequest
-  readonly #memory: FairShare
-  readonly #owner: string
-  #bytes = 0
-
-  constructor(request: ServedRequest, memory: FairShare, owner: string) {
-    this.#request = request
-    this.#memory = memory
-    this.#owner = owner
-  }
-
-  async readText(bytesMax: number): Promise<string> {
-    const tooLarge = () => new HttpError(413, `The body is larger than request.max.bytes (${bytesMax})`)
-    if (Number(readHeader(this.#request, 'content-length')) > bytesMax) throw tooLarge()
-    if ((readHeader(this.#request, 'content-encoding') ?? 'identity') !== 'identity')
-      throw new HttpError(415, 'The body must not be compressed')
-
-    const chunks: Buffer[] = []
-    for await (const chunk of this.#request.body) {
-      if (this.#bytes + chunk.length > bytesMax) throw tooLarge()
-      if (!this.#memory.hasRoom(this.#owner, chunk.length))
-        throw new HttpError(503, 'The memory for requests is full, and nothing was stored: try again')
-      this.#memory.add(this.#owner, chunk.length)
-      this.#bytes += chunk.length
-      chunks.push(chunk)
-    }
-
-    const body = chunks.length === 1 ? chunks[0] : Buffer.concat(chunks)
-    if (!isUtf8(body)) throw new HttpError(400, 'The body is not UTF-8')
-    return body.toString()
-  }
-
-  release(): void {
-    if (this.#bytes > 0) this.#memory.add(this.#owner, -this.#bytes)
-    this.#bytes = 0
-  }
-}
-
-export function parseBody(text: string, parse: (text: string) => unknown = JSON.parse): unknown {
-  try {
-    return parse(text)
-  } catch (error) {
-    throw new HttpError(400, `The body is not JSON: ${errorText(error)}`)
-  }
 }
 
 export const jsonResponse = (status: number, value: unknown): ServedResponse => ({

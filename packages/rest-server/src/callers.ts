@@ -2,10 +2,9 @@
 // signed, or nobody. The cluster itself checks passwords and OAuth tokens. Credentials that cannot be checked are
 // refused, unless the service has no login at all.
 import type { KafkaOptions } from '@odradek/client'
-import { HttpError, parseBasicCredentials } from '@odradek/http'
+import { HttpError, parseBasicCredentials, readHeader } from '@odradek/http'
 import { Logins } from '@odradek/operations/logins'
 import type { ServedRequest } from '@odradek/world'
-import { readHeader } from './door.ts'
 import { Refused } from './failure.ts'
 import type { ClientOptions } from './principals.ts'
 import { type Grant, readClaims, TOKEN_AUDIENCE, Tokens, tokenExpired } from './tokens.ts'
@@ -20,12 +19,15 @@ export interface Caller {
   readonly expiresAtMs?: number
   /** The name of the key that has checked a signed token. */
   readonly keyName?: string
+  /** The `sub` claim of a signed token. */
+  readonly subject?: string
 }
 
 interface Login {
   readonly client: KafkaOptions
 }
 
+export const ANONYMOUS = 'anonymous'
 const LOGINS_MAX = 10_000
 const CREDENTIALS_CHARS_MAX = 4096
 const OAUTH_CHARS_MAX = 32 * 1024
@@ -77,7 +79,7 @@ export class Callers {
 
     // A proxy in front of a service without a login may pass on the credentials that it has checked.
     const hasLogin = this.#methods.length > 0 || settings.tokenKeys.length > 0
-    if (settings.takesAnonymous && (header === undefined || !hasLogin)) return { name: 'anonymous', client }
+    if (settings.takesAnonymous && (header === undefined || !hasLogin)) return { name: ANONYMOUS, client }
     throw new HttpError(401, this.#advice)
   }
 
@@ -102,7 +104,7 @@ export class Callers {
     // A signed token is never ignored, because its holder would get more than its grants.
     const claims = readClaims(token, OAUTH_CHARS_MAX)
     if ([claims?.aud].flat().includes(TOKEN_AUDIENCE)) return this.#bySignedToken(token, request)
-    if (this.#methods.length === 0) return { name: 'anonymous', client }
+    if (this.#methods.length === 0) return { name: ANONYMOUS, client }
     if (!takesOauth || typeof claims?.exp !== 'number') throw new HttpError(401, this.#advice)
 
     const expiresAtMs = claims.exp * 1000
@@ -130,6 +132,13 @@ export class Callers {
       const message = `The cluster refuses token.key.${key.name}.username or its password`
       throw new Refused({ status: 502, code: 'TOKEN_KEY_REFUSED', message })
     }
-    return { name: `token ${key.name} ${subject}`, client: login.client, grants, expiresAtMs, keyName: key.name }
+    return {
+      name: `token ${key.name} ${subject}`,
+      client: login.client,
+      grants,
+      expiresAtMs,
+      keyName: key.name,
+      subject
+    }
   }
 }

@@ -1,32 +1,41 @@
-// The HTTP service, without its listener. Every request passes the door, names its caller, and holds the clients of its
-// principal until its response has ended. Paths below /api are our own routes.
+// The HTTP service, without its listener. A request passes the origin guard, authentication and the rate limit, and
+// holds its principal's clients until its response has ended. Paths below /api are Odradek's own routes.
 import { FairShare, REQUESTS } from '@odradek/base'
 import { Kafka } from '@odradek/client'
-import { HttpError } from '@odradek/http'
+import { HttpError, type OriginGuard } from '@odradek/http'
 import type { HttpHandler, HttpServerOptions, ServedRequest, ServedResponse } from '@odradek/world'
 import { createOwnApi } from './api/routes.ts'
-import { type Api, Body } from './call.ts'
-import { type Caller, Callers } from './callers.ts'
+import { type Api, type Call, jsonResponse } from './call.ts'
+import { ANONYMOUS, type Caller, Callers } from './callers.ts'
 import { createConfluentApi } from './confluent/api.ts'
-import { Door, preflight } from './door.ts'
+import { admitOrigin, createOriginGuard, preflight } from './cors.ts'
 import { describeFailure, Refused } from './failure.ts'
+import { Body } from './limits/body.ts'
+import { RateLimits } from './limits/rate-limit.ts'
+import { WorkShares } from './limits/work.ts'
+import { Metrics } from './metrics.ts'
 import { type ClientOptions, checkClientSettings, Principals, type Release } from './principals.ts'
 
 export type RestServiceOptions = ClientOptions
 
-/** Connections beside those of streams. */
+/** Connections in addition to streams. */
 const OTHER_CONNECTIONS = 2048
 
 export class RestService {
   /** The limits for the server. One address may have all connections, because it may be a proxy. */
   readonly serverOptions: HttpServerOptions
   readonly #options: RestServiceOptions
-  readonly #door: Door
+  readonly #origins: OriginGuard
   readonly #callers: Callers
   readonly #principals: Principals
   readonly #own: Api
-  readonly #other: Api
+  readonly #confluent: Api
   readonly #bodyMemory = new FairShare(() => REQUESTS.bytesMax)
+  readonly #rates: RateLimits
+  readonly #work: WorkShares
+  readonly #metrics = new Metrics()
+  #closed: Promise<void> | undefined
+  #onDrained: (() => void) | undefined
 
   /** Throws for invalid keys and options of clients. Nothing connects before the first request. */
   constructor(options: RestServiceOptions) {
@@ -41,25 +50,36 @@ export class RestService {
       headerBytesMax: 64 * 1024
     }
     this.#options = options
-    this.#door = new Door(options.settings)
+    this.#origins = createOriginGuard(options.settings)
+    this.#rates = new RateLimits(options.settings, options.world.clock)
+    this.#work = new WorkShares(options.world.scheduler)
     this.#callers = new Callers(options)
     this.#principals = new Principals(options)
-    this.#other = createConfluentApi(options)
-    this.#own = createOwnApi(options.settings)
+    this.#confluent = createConfluentApi(options)
+    this.#own = createOwnApi(options)
   }
 
   readonly handle: HttpHandler = async (request) => {
     const queryAt = request.url.indexOf('?')
     const path = queryAt < 0 ? request.url : request.url.slice(0, queryAt)
-    const api = path === '/api' || path.startsWith('/api/') ? this.#own : this.#other
+    const api = path === '/api' || path.startsWith('/api/') ? this.#own : this.#confluent
 
     const headers: Record<string, string> = { 'cache-control': 'no-store', 'x-content-type-options': 'nosniff' }
+    const { clock } = this.#options.world
+    const startMs = clock.monotonicMs()
+    let routeName = 'other'
     let response: ServedResponse
+    this.#metrics.activeRequests++
     try {
-      const origin = this.#door.admit(request)
-      if (origin !== undefined) headers['access-control-allow-origin'] = origin
-      const query = new URLSearchParams(queryAt < 0 ? undefined : request.url.slice(queryAt + 1))
-      response = request.method === 'OPTIONS' ? preflight(request) : await this.#serve(api, request, path, query)
+      // A load balancer may probe under any host name.
+      if (path !== '/health') Object.assign(headers, admitOrigin(this.#origins, request))
+      if (request.method === 'OPTIONS') response = preflight(request)
+      else if (path === '/health' || path === '/metrics') response = this.#serveStatus(request, path)
+      else {
+        const match = api.find(request.method, splitPath(path))
+        routeName = `${match.route.method} ${match.route.path}`
+        response = await this.#serve(api, match, request, new URLSearchParams(request.url.slice(path.length + 1)))
+      }
     } catch (error) {
       const failure = describeFailure(error)
       // The query is left out, because it may hold a token.
@@ -68,37 +88,110 @@ export class RestService {
       if (failure.status === 401) headers['www-authenticate'] = this.#callers.challenge(request)
       if (failure.status === 429 || failure.status === 503) headers['retry-after'] = '1'
       if (failure.status === 413) headers.connection = 'close'
+      if (error instanceof HttpError) Object.assign(headers, error.headers)
       response = api.toResponse(failure, error, request)
     }
+
+    if (this.#closed !== undefined) headers.connection = 'close'
+    this.#metrics.countResponse(routeName, response.status, clock.monotonicMs() - startMs)
+    this.#trackResponse(request, response)
     return { status: response.status, headers: Object.assign(headers, response.headers), body: response.body }
   }
 
-  /** Ends streams, and lets the sends that are under way finish. Close the listener afterwards. */
-  async close(): Promise<void> {
-    await Promise.all([...new Set([this.#own, this.#other])].map((api) => api.close?.()))
+  /**
+   * Rejects new requests, ends streams and consumers, and gives the requests in progress `send.timeout.ms` to finish.
+   * Close the listener afterwards.
+   */
+  close(): Promise<void> {
+    this.#closed ??= this.#drain()
+    return this.#closed
+  }
+
+  async #drain(): Promise<void> {
+    const { world, settings } = this.#options
+    const drained = Promise.withResolvers<void>()
+    const deadline = world.timers.schedule(settings['send.timeout.ms'], drained.resolve)
+    this.#onDrained = drained.resolve
+    if (this.#metrics.activeRequests === 0) drained.resolve()
+    await Promise.all([this.#own.close?.(), this.#confluent.close?.(), drained.promise])
+    deadline.cancel()
+
+    // A request in progress may have created another consumer.
+    await this.#confluent.close?.()
     await Promise.all([this.#principals.close(), this.#callers.close()])
   }
 
-  async #serve(api: Api, request: ServedRequest, path: string, query: URLSearchParams): Promise<ServedResponse> {
-    const { route, params } = api.find(request.method, splitPath(path))
+  /** A drain waits for a streamed send, but not for a slow reader, which resumes from its cursor. */
+  #trackResponse(request: ServedRequest, { body }: ServedResponse): void {
+    const finish = (): void => {
+      if (--this.#metrics.activeRequests === 0) this.#onDrained?.()
+    }
+    if (typeof body !== 'object') finish()
+    else if (request.method === 'POST') releaseAfter(request.signal, finish)
+    else {
+      finish()
+      this.#metrics.openStreams++
+      releaseAfter(request.signal, () => this.#metrics.openStreams--)
+    }
+  }
+
+  #serveStatus({ method }: ServedRequest, path: '/health' | '/metrics'): ServedResponse {
+    if (method !== 'GET' && method !== 'HEAD') throw new HttpError(405, `Use GET for ${path}`, { allow: 'GET, HEAD' })
+    if (path === '/health')
+      return this.#closed === undefined
+        ? jsonResponse(200, { status: 'ok' })
+        : jsonResponse(503, { status: 'stopping' })
+    const headers = { 'content-type': 'text/plain; version=0.0.4; charset=utf-8' }
+    return { status: 200, headers, body: this.#metrics.print(this.#bodyMemory.total) }
+  }
+
+  async #serve(
+    api: Api,
+    { route, params }: ReturnType<Api['find']>,
+    request: ServedRequest,
+    query: URLSearchParams
+  ): Promise<ServedResponse> {
+    if (this.#closed !== undefined) throw new HttpError(503, 'The service is stopping: try again')
     const checkAgain = () => this.#callers.identify(request, query.get('token') ?? undefined)
     const caller = await checkAgain()
     if (caller.grants !== undefined && api.checksGrants !== true)
       throw new HttpError(403, 'A signed token is valid only for the routes below /api')
 
+    const owner = caller.name === ANONYMOUS ? `${ANONYMOUS} ${request.address}` : caller.name
+    const chargeRequest = () => this.#rates.admit(owner, { hasBody: request.method === 'POST' })
+    const chargeBytes = (bytes: number): void => {
+      this.#metrics.receivedBytes += bytes
+      this.#rates.chargeBytes(owner, bytes)
+    }
+    chargeRequest()
+
     const { settings, world } = this.#options
+    const work = this.#work.open(owner)
     const principal = this.#principals.open(caller.client)
     const release = principal.hold()
-    const body = new Body(request, this.#bodyMemory, caller.name)
-    const readText = () => body.readText(settings['request.max.bytes'])
+    const body = new Body(request, this.#bodyMemory, owner)
+    const readText = () => body.readText(settings['request.max.bytes'], chargeBytes)
     let isStreamed = false
     try {
-      const call = { request, params, query, caller, principal, settings, world, readText, checkAgain }
+      const call: Call = {
+        request,
+        params,
+        query,
+        caller,
+        principal,
+        settings,
+        world,
+        work,
+        readText,
+        checkAgain,
+        chargeBytes,
+        chargeRequest
+      }
       const response = await route.handle(call)
       isStreamed = typeof response.body === 'object'
       return response
     } catch (error) {
-      throw nameTokenKey(error, caller)
+      throw withAclHint(error, caller)
     } finally {
       body.release()
       if (isStreamed) releaseAfter(request.signal, release)
@@ -108,7 +201,7 @@ export class RestService {
 }
 
 /** The holder of a token that allows a topic would not guess whose ACL is missing. */
-function nameTokenKey(error: unknown, { keyName }: Caller): unknown {
+function withAclHint(error: unknown, { keyName }: Caller): unknown {
   const failure = describeFailure(error)
   if (keyName === undefined || failure.code !== 'TOPIC_AUTHORIZATION_FAILED') return error
   const message = `The user of token.key.${keyName} needs an ACL for this topic: Read to read it, and Write to send`

@@ -1,9 +1,10 @@
 // Follows a topic as server-sent events. The id of each event is the cursor after it. Its data is one line of JSON, so
 // that no record can end its event or begin another. A stream ends with its token, and says why it ends.
+
+import { readHeader } from '@odradek/http'
 import type { Subscription } from '@odradek/operations/follower'
 import type { ServedResponse } from '@odradek/world'
 import type { Call } from '../call.ts'
-import { readHeader } from '../door.ts'
 import { describeFailure } from '../failure.ts'
 import { tokenExpired } from '../tokens.ts'
 import { encodeCursor } from './cursor.ts'

@@ -1,9 +1,8 @@
 // The parameters of the routes that read. An unknown or repeated one is refused, because a misspelt `key` or `cursor`
 // would give other records than were meant.
-import { HttpError } from '@odradek/http'
+import { HttpError, readHeader } from '@odradek/http'
 import type { Cursor, KeyFilter, Start } from '@odradek/operations/follower'
 import type { Call } from '../call.ts'
-import { readHeader } from '../door.ts'
 import { parseCursor } from './cursor.ts'
 import { allowsKey, findKeyLimits, readTopic } from './rights.ts'
 

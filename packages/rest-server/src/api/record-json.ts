@@ -1,9 +1,8 @@
-// Records as JSON, in both directions. Bytes are a text where they are UTF-8, and otherwise Base64 in a field of their
-// own, so nothing is guessed.
-import { isJsonObject, type JsonObject, parseExactly } from '@odradek/base'
+// Validates the records of a send. Strings and Base64 have separate fields, so the encoding is never guessed.
 import type { Header } from '@odradek/client'
 import { HttpError } from '@odradek/http'
-import { parseBody } from '../call.ts'
+import { isMembers, type JsonMembers, orderNames, printJson, readDigits } from '../json/values.ts'
+import type { Work } from '../limits/work.ts'
 
 export interface NewRecord {
   readonly key: string | Buffer | null
@@ -27,72 +26,68 @@ export const RECORD_FIELDS = [
 const HEADER_FIELDS = ['key', 'value', 'valueBase64']
 
 /** Throws for the first invalid record, so that a request with one stores nothing. */
-export function parseRecords(text: string): { records: NewRecord[]; isList: boolean } {
-  const body = parseBody(text)
-  const isList = isJsonObject(body) && body.records !== undefined
-  const given = isList ? listRecords(body) : [body]
-
-  // The slow parser, which keeps all digits, runs only for values that need it.
-  const hasJson = given.some((record) => isJsonObject(record) && record.valueJson !== undefined)
-  const exact = hasJson ? (parseBody(text, parseExactly) as JsonObject) : undefined
-  const exactRecords = (isList ? exact?.records : [exact]) as (JsonObject | undefined)[] | undefined
-
-  const records = given.map((record, index) => {
-    try {
-      return parseRecord(record, exactRecords?.[index])
-    } catch (error) {
+export async function parseRecords(text: string, work: Work): Promise<{ records: NewRecord[]; isList: boolean }> {
+  const body = await work.parse(text, ['valueJson', 'value', 'key'])
+  const isList = isMembers(body) && body.has('records')
+  const records = await work.map(isList ? listRecords(body) : [body], (record, index) =>
+    parseRecord(record, work).catch((error: unknown) => {
       throw isList && error instanceof HttpError ? invalid(`records[${index}]: ${error.message}`) : error
-    }
-  })
+    })
+  )
   return { records, isList }
 }
 
-function listRecords(body: JsonObject): unknown[] {
+function listRecords(body: JsonMembers): unknown[] {
   requireFields(body, ['records'], 'A list of records')
-  if (!Array.isArray(body.records)) throw invalid('records must be a list')
-  if (body.records.length > RECORDS_MAX) throw new HttpError(413, `A request may have ${RECORDS_MAX} records`)
-  return body.records
+  const records = body.get('records')
+  if (!Array.isArray(records)) throw invalid('records must be a list')
+  if (records.length > RECORDS_MAX) throw new HttpError(413, `A request may have at most ${RECORDS_MAX} records`)
+  return records
 }
 
-function parseRecord(record: unknown, exact: JsonObject | undefined): NewRecord {
-  if (!isJsonObject(record))
-    throw invalid('A record is an object such as {"value":"text"}, and a list is {"records":[…]}')
+async function parseRecord(record: unknown, work: Work): Promise<NewRecord> {
+  if (!isMembers(record)) throw invalid('A record is an object such as {"value":"text"}, and a list is {"records":[…]}')
   requireFields(record, RECORD_FIELDS, 'A record')
 
-  let value = parseBytes(record.value, record.valueBase64, 'value')
-  if (record.valueJson !== undefined) {
-    if (value !== undefined) throw invalid('valueJson cannot stand beside another value')
-    value = JSON.stringify(exact?.valueJson)
+  let value = parseBytes(record.get('value'), record.get('valueBase64'), 'value')
+  if (record.has('valueJson')) {
+    if (value !== undefined) throw invalid('valueJson is not allowed beside another value')
+    value = printJson(record.get('valueJson'))
   }
   if (value === undefined) throw invalid('A record needs value, valueJson or valueBase64. A tombstone has "value":null')
 
   return {
-    key: parseBytes(record.key, record.keyBase64, 'key') ?? null,
+    key: parseBytes(record.get('key'), record.get('keyBase64'), 'key') ?? null,
     value,
-    headers: record.headers === undefined ? undefined : parseHeaders(record.headers),
-    partition: parseWholeNumber(record.partition, 'partition'),
-    timestamp: parseWholeNumber(record.timestamp, 'timestamp')
+    headers: record.has('headers') ? await parseHeaders(record.get('headers'), work) : undefined,
+    partition: parseWholeNumber(record.get('partition'), 'partition'),
+    timestamp: parseWholeNumber(record.get('timestamp'), 'timestamp')
   }
 }
 
-function parseHeaders(headers: unknown): Header[] {
-  const list = isJsonObject(headers) ? Object.entries(headers).map(([key, value]) => ({ key, value })) : headers
-  if (!Array.isArray(list)) throw invalid('headers must be a list of {"key":…,"value":…}, or an object with texts')
+function parseHeaders(headers: unknown, work: Work): Promise<Header[]> {
+  if (isMembers(headers)) return work.map(orderNames(headers), (key) => parseHeader({ key, text: headers.get(key) }))
+  if (!Array.isArray(headers)) throw invalid('headers must be a list of {"key":…,"value":…}, or an object of strings')
 
-  return list.map((header: unknown) => {
-    if (!isJsonObject(header) || typeof header.key !== 'string') throw invalid('A header needs a text as its key')
+  return work.map(headers, (header: unknown) => {
+    if (!isMembers(header)) throw invalid('A header must be an object with a key and a value')
     requireFields(header, HEADER_FIELDS, 'A header')
-    const value = parseBytes(header.value, header.valueBase64, "header's value")
-    if (value === undefined) throw invalid('A header needs value or valueBase64')
-    return { key: requireWellFormed(header.key, "header's key"), value }
+    return parseHeader({ key: header.get('key'), text: header.get('value'), base64: header.get('valueBase64') })
   })
+}
+
+function parseHeader({ key, text, base64 }: { key: unknown; text: unknown; base64?: unknown }): Header {
+  if (typeof key !== 'string') throw invalid("A header's key must be a string")
+  const value = parseBytes(text, base64, "header's value")
+  if (value === undefined) throw invalid('A header needs value or valueBase64')
+  return { key: requireWellFormed(key, "header's key"), value }
 }
 
 function parseBytes(text: unknown, base64: unknown, name: string): string | Buffer | null | undefined {
   if (base64 === undefined) {
     if (typeof text === 'string') return requireWellFormed(text, name)
     if (text === null || text === undefined) return text
-    throw invalid(`The ${name} must be a text or null${name === 'value' ? '. Give JSON as valueJson' : ''}`)
+    throw invalid(`The ${name} must be a text string or null${name === 'value' ? '. Give JSON as valueJson' : ''}`)
   }
   if (text !== undefined) throw invalid(`The ${name} is given twice: as text and as Base64`)
 
@@ -109,12 +104,14 @@ function requireWellFormed(text: string, name: string): string {
 }
 
 function parseWholeNumber(value: unknown, name: string): number | undefined {
-  if (value === undefined || (typeof value === 'number' && Number.isSafeInteger(value) && value >= 0)) return value
-  throw invalid(`The ${name} must be a whole number from 0 on`)
+  if (value === undefined) return undefined
+  const number = Number(readDigits(value))
+  if (Number.isSafeInteger(number) && number >= 0) return number
+  throw invalid(`The ${name} must be a non-negative whole number`)
 }
 
-function requireFields(object: JsonObject, known: readonly string[], what: string): void {
-  for (const name in object) {
+function requireFields(object: JsonMembers, known: readonly string[], what: string): void {
+  for (const name of object.keys()) {
     if (!known.includes(name)) throw invalid(`${what} has no field ${name.slice(0, 100)}, only ${known.join(', ')}`)
   }
 }

@@ -1,18 +1,19 @@
 // Our own routes. They keep no session, so any instance answers any request.
-import { HttpError, Router } from '@odradek/http'
+import { HttpError, Router, readHeader } from '@odradek/http'
 import { type Api, jsonResponse, type Route } from '../call.ts'
-import type { RestSettings } from '../settings.ts'
+import type { ClientOptions } from '../principals.ts'
 import { follow } from './follow.ts'
 import { describeApi, listParameters } from './openapi.ts'
 import { read } from './read.ts'
 import { requireParameters } from './read-query.ts'
 import { Readers } from './readers.ts'
-import { send } from './send.ts'
+import { Sender } from './send.ts'
 
-export function createOwnApi(settings: RestSettings): Api {
+export function createOwnApi({ settings, world }: ClientOptions): Api {
+  const sender = new Sender(settings, world.clock)
   const readers = new Readers(settings)
   const routes: Route[] = [
-    { method: 'POST', path: '/api/topics/{topic}/records', handle: send },
+    { method: 'POST', path: '/api/topics/{topic}/records', handle: (call) => sender.send(call) },
     { method: 'GET', path: '/api/topics/{topic}/records', handle: (call) => read(call, readers) },
     { method: 'GET', path: '/api/topics/{topic}/events', handle: (call) => follow(call, readers) },
     { method: 'GET', path: '/api/openapi.json', handle: async () => jsonResponse(200, describeApi()) }
@@ -24,12 +25,21 @@ export function createOwnApi(settings: RestSettings): Api {
     find(method, segments) {
       const match = router.find(method, segments)
       if (match !== undefined) return match
-      throw new HttpError(router.methods(segments).length === 0 ? 404 : 405, `The routes below /api are ${names}`)
+      const message = `The routes below /api are ${names}`
+      if (router.methods(segments).length === 0) throw new HttpError(404, message)
+      throw new HttpError(405, message, router.allowHeader(segments))
     },
     checksGrants: true,
-    toResponse({ status, code, message }, _error, { method }) {
+    toResponse({ status, code, message }, _error, request) {
+      // An EventSource gives up on any error status, but reconnects after a stream has ended.
+      const isReconnect = readHeader(request, 'last-event-id') !== undefined && /^[^?]*\/events(\?|$)/.test(request.url)
+      if (isReconnect && (status === 429 || status === 503)) {
+        const body = `event: end\ndata: ${JSON.stringify({ type: 'end', status, code, message })}\n\n`
+        return { status: 200, headers: { 'content-type': 'text/event-stream' }, body }
+      }
+
       // A gateway gives these statuses too, but cannot know that nothing is stored.
-      const stored = method === 'POST' && status > 500 ? 'no' : undefined
+      const stored = request.method === 'POST' && status > 500 ? 'no' : undefined
       return jsonResponse(status, { code, message, stored })
     },
     close: async () => readers.close()

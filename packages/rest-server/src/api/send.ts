@@ -1,51 +1,136 @@
-// Stores records. Status 200 means that the brokers have acknowledged all of them. Everything that can be checked is
-// checked before the first record leaves; after that, a failure says of each record whether it was stored.
+// Stores records. Status 200 means that the brokers have acknowledged all of them. The whole request is validated
+// before the first record is produced. After that, an error response reports for each record whether it was stored.
+import { createHash } from 'node:crypto'
 import type { RecordMetadata } from '@odradek/client'
 import { isAfterRetry } from '@odradek/client/world'
-import { HttpError } from '@odradek/http'
-import type { ServedResponse } from '@odradek/world'
+import { HttpError, readHeader } from '@odradek/http'
+import type { Clock, ServedResponse } from '@odradek/world'
 import { type Call, jsonResponse } from '../call.ts'
-import { readHeader } from '../door.ts'
 import { describeFailure, Refused } from '../failure.ts'
+import { SendWindows } from '../limits/send-windows.ts'
+import { SEND_ID_HEADER } from '../record-headers.ts'
+import type { RestSettings } from '../settings.ts'
 import type { Grant } from '../tokens.ts'
 import { type NewRecord, parseRecords } from './record-json.ts'
 import { allowsKey, findKeyLimits, readTopic } from './rights.ts'
+import { type Outcome, type SendIdentity, SendIds } from './send-ids.ts'
 
-/** The refusals that say that an attempt has stored nothing. After any other failure it may have. */
+const ID_CHARS_MAX = 255
+const DIGEST_CHARS = 16
+const RECORD_OVERHEAD_BYTES = 16
+/** The errors that prove that an attempt has stored nothing. After any other failure it may have. */
 const NOT_STORED = /AUTHORIZATION_FAILED$|TOO_LARGE$|^INVALID_(RECORD|TIMESTAMP|TOPIC_EXCEPTION|CONFIG)$/
 
-export async function send(call: Call): Promise<ServedResponse> {
-  const topic = readTopic(call)
-  const limits = findKeyLimits(call, topic, 'send')
-  if (!/^application\/json\s*(;|$)/i.test(readHeader(call.request, 'content-type') ?? ''))
-    throw new HttpError(415, 'Send the header Content-Type: application/json')
+export class Sender {
+  readonly #ids: SendIds
+  readonly #windows = new SendWindows()
 
-  const { records, isList } = parseRecords(await call.readText())
-  let partitionsNeeded = 1
-  for (const record of records) {
-    if (limits !== undefined) requireGranted(record, limits)
-    partitionsNeeded = Math.max(partitionsNeeded, (record.partition ?? 0) + 1)
+  constructor(settings: RestSettings, clock: Clock) {
+    this.#ids = new SendIds(clock, settings['send.ids.max.bytes'])
   }
 
-  const count = await call.principal.countPartitions(topic, partitionsNeeded)
-  if (count < partitionsNeeded) {
-    const message = `${topic} has no partition ${partitionsNeeded - 1}: its last one is ${count - 1}`
-    throw new Refused({ status: 404, code: 'UNKNOWN_TOPIC_OR_PARTITION', message })
+  async send(call: Call): Promise<ServedResponse> {
+    const topic = readTopic(call)
+    const limits = findKeyLimits(call, topic, 'send')
+    if (!/^application\/json\s*(;|$)/i.test(readHeader(call.request, 'content-type') ?? ''))
+      throw new HttpError(415, 'Send the header Content-Type: application/json')
+
+    const body = await call.readText()
+    const identity = identifySend(call, { topic, body })
+    const { records: given, isList } = await parseRecords(body, call.work)
+    const records = await call.work.map(given, (record, index) => {
+      if (limits !== undefined) requireGranted(record, limits)
+      return addServiceHeaders(call, record, identity && `${identity.id}:${identity.digest}:${index}`)
+    })
+
+    const attempt = (previous: readonly Outcome[]) => this.#produce(call, topic, records, previous)
+    const outcomes = await (identity === undefined ? attempt([]) : this.#ids.run(identity, attempt))
+    const failed = outcomes.find((outcome) => outcome.stored !== 'yes')
+    if (failed === undefined) return jsonResponse(200, isList ? { records: outcomes } : outcomes[0])
+
+    // If a user may write to no topic, the brokers only report that it cannot get a producer id.
+    const { status, code, message } = failed
+    const user = call.caller.keyName === undefined ? 'The user' : `The user of token.key.${call.caller.keyName}`
+    const hint = status === 403 ? ` ${user} needs the ACL Write for ${topic}.` : ''
+    const results = outcomes.map((outcome) => ({ ...outcome, status: undefined }))
+    return jsonResponse(status, { code, message: message + hint, records: results })
   }
 
-  const producer = call.principal.producerOfExisting
-  const outcomes = await Promise.allSettled(records.map((record) => producer.send(topic, record)))
-  const results = outcomes.map(describeOutcome)
-  const failed = outcomes.find((outcome) => outcome.status === 'rejected')
-  if (failed === undefined) return jsonResponse(200, isList ? { records: results } : results[0])
+  /** Produces, in order, the records that the previous attempt is not known to have stored. */
+  async #produce(call: Call, topic: string, records: NewRecord[], previous: readonly Outcome[]): Promise<Outcome[]> {
+    const { caller, principal, settings, world } = call
+    const deadlineMs = world.clock.monotonicMs() + settings['send.timeout.ms']
+    try {
+      await requirePartitions(call, topic, records)
+    } catch (error) {
+      if (previous.length === 0) throw error
+      return previous.map((each) => (each.stored === 'yes' ? each : { ...each, ...describeFailure(error) }))
+    }
 
-  const { status, code, message } = describeFailure(failed.reason)
-  // The brokers tell a user who may write to no topic only that it gets no producer id.
-  const advice =
-    status === 403
-      ? ` The user${call.caller.keyName === undefined ? '' : ` of token.key.${call.caller.keyName}`} needs the ACL Write for ${topic}.`
-      : ''
-  return jsonResponse(status, { code, message: message + advice, records: results })
+    const producer = principal.producerOfExisting
+    const sends = await call.work.map(
+      records,
+      async (record, index): Promise<{ outcome: Outcome | Promise<Outcome> }> => {
+        const known = previous.at(index)
+        if (known?.stored === 'yes') return { outcome: known }
+
+        const storedBefore = known?.stored ?? 'no'
+        const isShared = caller.subject !== undefined
+        const release = isShared ? await this.#windows.acquire(caller.name, estimateBytes(record)) : undefined
+        if (isShared && world.clock.monotonicMs() >= deadlineMs) {
+          release?.()
+          const message = "The subject's earlier records were not acknowledged within send.timeout.ms"
+          return { outcome: { stored: storedBefore, status: 504, code: 'REQUEST_TIMED_OUT', message } }
+        }
+        const outcome = producer
+          .send(topic, record)
+          .then(describeStored, (error) => describeFailed(error, storedBefore))
+        return { outcome: outcome.finally(release) }
+      }
+    )
+    return Promise.all(sends.map(({ outcome }) => outcome))
+  }
+}
+
+/** The digest covers the caller and the body, so only true repeats have the same record header. */
+function identifySend(
+  { request, caller }: Call,
+  { topic, body }: { topic: string; body: string }
+): SendIdentity | undefined {
+  const id = readHeader(request, 'idempotency-key')
+  if (id === undefined) return undefined
+  if (id === '' || id.length > ID_CHARS_MAX)
+    throw new HttpError(400, `Idempotency-Key must have 1 to ${ID_CHARS_MAX} characters`)
+  const hash = createHash('sha256')
+    .update(JSON.stringify([caller.name, topic, id]))
+    .update(body)
+  return { caller: caller.name, topic, id, digest: hash.digest('base64url').slice(0, DIGEST_CHARS) }
+}
+
+/** The holder of a signed token cannot forge these headers: its own headers with their names are dropped. */
+function addServiceHeaders({ caller, settings }: Call, record: NewRecord, sendId: string | undefined): NewRecord {
+  const subjectHeader = settings['token.subject.header'] || undefined
+  const { subject } = caller
+  if (sendId === undefined && subject === undefined) return record
+
+  const isReserved = (key: string) => key === SEND_ID_HEADER || (subject !== undefined && key === subjectHeader)
+  const headers = record.headers?.filter(({ key }) => !isReserved(key)) ?? []
+  if (subject !== undefined && subjectHeader !== undefined) headers.push({ key: subjectHeader, value: subject })
+  if (sendId !== undefined && settings['send.id.header.enable']) headers.push({ key: SEND_ID_HEADER, value: sendId })
+  return { ...record, headers }
+}
+
+function estimateBytes({ key, value, headers = [] }: NewRecord): number {
+  const headerBytes = headers.reduce((sum, header) => sum + 2 + header.key.length + (header.value?.length ?? 0), 0)
+  return RECORD_OVERHEAD_BYTES + (key?.length ?? 0) + (value?.length ?? 0) + headerBytes
+}
+
+async function requirePartitions({ principal }: Call, topic: string, records: readonly NewRecord[]): Promise<void> {
+  const highest = records.reduce((max, { partition = 0 }) => Math.max(max, partition), 0)
+  const count = await principal.countPartitions(topic, highest + 1)
+  if (highest < count) return
+  const message = `${topic} has no partition ${highest}: its last one is ${count - 1}`
+  throw new Refused({ status: 404, code: 'UNKNOWN_TOPIC_OR_PARTITION', message })
 }
 
 function requireGranted({ key, partition, timestamp }: NewRecord, limits: readonly Grant[]): void {
@@ -56,11 +141,11 @@ function requireGranted({ key, partition, timestamp }: NewRecord, limits: readon
     throw new HttpError(403, 'A token that is limited to keys does not allow a partition or a timestamp')
 }
 
-function describeOutcome(outcome: PromiseSettledResult<RecordMetadata>): object {
-  if (outcome.status === 'fulfilled') {
-    const { partition, offset, timestamp } = outcome.value
-    return { stored: 'yes', partition, offset, timestamp }
-  }
-  const { code, message } = describeFailure(outcome.reason)
-  return { stored: NOT_STORED.test(code) && !isAfterRetry(outcome.reason) ? 'no' : 'unknown', code, message }
+function describeStored({ partition, offset, timestamp }: RecordMetadata): Outcome {
+  return { stored: 'yes', partition, offset, timestamp }
+}
+
+function describeFailed(error: unknown, storedBefore: 'no' | 'unknown'): Outcome {
+  const failure = describeFailure(error)
+  return { stored: NOT_STORED.test(failure.code) && !isAfterRetry(error) ? storedBefore : 'unknown', ...failure }
 }

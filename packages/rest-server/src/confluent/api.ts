@@ -1,10 +1,9 @@
 // The interface of Confluent's REST proxy: all paths outside /api. Those of v3 are served below /kafka too.
 import { FairShare, REQUESTS } from '@odradek/base'
 import type { KafkaOptions } from '@odradek/client'
-import { Router } from '@odradek/http'
+import { HttpError, Router, readHeader } from '@odradek/http'
 import type { RegistryAuth } from '@odradek/schema-registry'
 import type { Api, Call } from '../call.ts'
-import { readHeader } from '../door.ts'
 import type { ClientOptions, Principal } from '../principals.ts'
 import type { ProxyCall, ProxyRoute } from './call.ts'
 import { Consumers } from './consumers.ts'
@@ -16,7 +15,7 @@ import { sendV2 } from './send-v2.ts'
 import { sendV3 } from './send-v3.ts'
 
 /** What the original has and this service lacks, by a path below /v3/clusters/ID. */
-const LEFT_OUT: readonly (readonly [RegExp, string])[] = [
+const UNSUPPORTED: readonly (readonly [RegExp, string])[] = [
   [/^acls/, 'ACLs: use kafka-acls'],
   [/^consumer-groups/, 'consumer groups and their lags: use kafka-consumer-groups'],
   [/^(broker-configs|(brokers|topics)\/[^/]+\/(default-)?configs)/, 'settings: use kafka-configs'],
@@ -82,13 +81,13 @@ function refuse(router: Router<ProxyRoute>, method: string, segments: readonly s
   const path = `/${segments.join('/')}`
   const [, rest = ''] = /^\/v3\/clusters\/[^/]+\/(.+)/.exec(path) ?? []
   const isV1 = /^\/(consumers\/[^/]+\/instances\/[^/]+\/topics\/[^/]+|topics\/.+\/messages)$/.test(path)
-  const what = isV1 ? 'v1: use the consumers of v2' : LEFT_OUT.find(([pattern]) => pattern.test(rest))?.[1]
+  const what = isV1 ? 'v1: use the consumers of v2' : UNSUPPORTED.find(([pattern]) => pattern.test(rest))?.[1]
   if (what !== undefined)
     throw new ProxyError(501, `${method} ${path} is not supported. This service leaves out ${what}`)
 
   const methods = router.methods(segments)
   if (methods.length === 0) throw new ProxyError(ProxyCode.NOT_FOUND, 'HTTP 404 Not Found')
-  throw new ProxyError(405, `HTTP 405 Method Not Allowed: use ${methods.join(' or ')}`)
+  throw new HttpError(405, `HTTP 405 Method Not Allowed: use ${methods.join(' or ')}`, router.allowHeader(segments))
 }
 
 /** Without advertised.listeners, links lead to the address that the client has used. */

@@ -1,9 +1,10 @@
 // A request to a route of Confluent's REST proxy, and the forms of its responses.
+
+import { readHeader } from '@odradek/http'
 import type { ServedResponse } from '@odradek/world'
 import { type Call, jsonResponse } from '../call.ts'
-import { readHeader } from '../door.ts'
 import { ProxyCode, ProxyError } from './errors.ts'
-import { Fields, INT_MAX, parseRequest } from './fields.ts'
+import { Fields, INT_MAX } from './fields.ts'
 import { V2_JSON } from './formats.ts'
 import type { Schemas } from './schemas.ts'
 
@@ -40,7 +41,7 @@ export async function readOptionalFields(call: Call, names: readonly string[]): 
   const text = await call.readText()
   if (text.trim() === '') return undefined
   requireJson(call)
-  return new Fields(parseRequest(text), 'The request', names)
+  return new Fields(await call.work.parse(text, ['key', 'value']), 'The request', names)
 }
 
 export async function readFields(call: Call, names: readonly string[]): Promise<Fields> {

@@ -32,6 +32,8 @@ export type Seek = TopicPartition & { readonly to: number | 'beginning' | 'end' 
 
 const RECORDS_MAX = 10_000
 const CHECK_MS = 20
+/** Committed offsets can expire, so unchanged ones are committed again at Kafka's default interval. */
+const RECOMMIT_MS = 5000
 const RETRY_MS = 500
 /** A member of a group may have to wait for the next heartbeats of two members, and may get no partition at all. */
 const ASSIGNMENT_MS = 12_000
@@ -63,7 +65,9 @@ export class ConsumerInstance {
   #failure: unknown
   /** Until this time a read waits for the partitions and their first records, unless one has done so. */
   #startingUntilMs = 0
-  #hasUncommitted = false
+  /** The offsets of the last automatic commit at a read, as JSON. */
+  #lastCommit: string | undefined
+  #recommitAtMs = 0
   #isClosed = false
 
   constructor(consumer: Consumer, settings: InstanceSettings, world: Pick<World, 'clock' | 'timers'>) {
@@ -153,7 +157,6 @@ export class ConsumerInstance {
   }
 
   markDelivered(records: readonly ConsumerRecord[]): void {
-    this.#hasUncommitted ||= records.length > 0
     for (const record of records) this.#deliveredTopicIds.set(keyOfPartition(record), record.topicId)
     this.#remove(records)
   }
@@ -193,12 +196,7 @@ export class ConsumerInstance {
       throw new ProxyError(ProxyCode.ILLEGAL_STATE, 'This instance has neither a subscription nor assignments')
 
     // As with Kafka's poll, asking for more shows that the client has dealt with the previous records.
-    if (this.#hasUncommitted && this.settings.commitsAutomatically) {
-      this.#hasUncommitted = false
-      this.consumer.commitAsync(this.#deliveredOffsets(this.consumer.assignment()), (error) => {
-        this.#hasUncommitted ||= error !== undefined
-      })
-    }
+    this.#commitChangedPositions()
 
     this.#want(bytesMax)
     try {
@@ -213,6 +211,8 @@ export class ConsumerInstance {
 
     // A failure is reported first, or steady records of one topic would hide that another cannot be read.
     this.#ensureOpen()
+    // The starting positions may have become known during this read.
+    this.#commitChangedPositions()
     const failure = this.#failure
     this.#failure = undefined
     if (failure !== undefined) throw failure
@@ -229,6 +229,21 @@ export class ConsumerInstance {
       records.push(record)
     }
     return records
+  }
+
+  /** Includes partitions without records. Otherwise the next member would apply auto.offset.reset again and skip some. */
+  #commitChangedPositions(): void {
+    if (!this.settings.commitsAutomatically) return
+    const offsets = this.#deliveredOffsets(this.consumer.assignment())
+    const commit = JSON.stringify(offsets)
+    const isRecent = this.#world.clock.monotonicMs() < this.#recommitAtMs
+    if (offsets.length === 0 || (commit === this.#lastCommit && isRecent)) return
+
+    this.#lastCommit = commit
+    this.#recommitAtMs = this.#world.clock.monotonicMs() + RECOMMIT_MS
+    this.consumer.commitAsync(offsets, (error) => {
+      if (error !== undefined) this.#lastCommit = undefined
+    })
   }
 
   #hasStarted(): boolean {

@@ -3,6 +3,7 @@
 import { errorText, Shares } from '@odradek/base'
 import { type ConsumerOptions, type ConsumerRecord, partitionKey, type TopicPartition } from '@odradek/client'
 import type { ServedResponse, TimerHandle, World } from '@odradek/world'
+import { splitSendId } from '../record-headers.ts'
 import { NO_CONTENT, type ProxyCall, type ProxyRoute, readFields, readOptionalFields, respondV2 } from './call.ts'
 import { CALL_LIMITS, ConsumerInstance, type InstanceSettings, type Seek } from './consumer-instance.ts'
 import { ProxyCode, ProxyError } from './errors.ts'
@@ -171,7 +172,7 @@ function readSettings(fields: Fields, defaultWaitMs: number): InstanceSettings {
 async function readPartitions(call: ProxyCall): Promise<TopicPartition[]> {
   const request = await readFields(call, ['partitions'])
   const partitions = request.list('partitions') ?? request.refuse('partitions', 'given')
-  return partitions.map((each) => new Fields(each, 'A partition', ['topic', 'partition']).topicPartition())
+  return call.work.map(partitions, (each) => new Fields(each, 'A partition', ['topic', 'partition']).topicPartition())
 }
 
 const subscribe: Handler = async (instance, call) => {
@@ -191,13 +192,14 @@ const subscribe: Handler = async (instance, call) => {
 /** The offsets of a request are those of the last records that were handled, and Kafka stores the next ones. */
 const commit: Handler = async (instance, call) => {
   const request = await readOptionalFields(call, ['offsets'])
-  const offsets = request?.list('offsets')?.map((each) => {
+  const given = request?.list('offsets')
+  const offsets = await call.work.map(given ?? [], (each) => {
     const fields = new Fields(each, 'An offset', ['topic', 'partition', 'offset', 'metadata'])
     const last = fields.integer('offset', { ...OFFSET, min: -1 }) ?? fields.refuse('offset', 'given')
     return { ...fields.topicPartition(), offset: last + 1, metadata: fields.text('metadata') ?? '' }
   })
 
-  if (offsets === undefined) await instance.commit()
+  if (given === undefined) await instance.commit()
   else if (offsets.length > 0) {
     await requireSameTopics(instance, call, offsets)
     await instance.consumer.commitSync(offsets, CALL_LIMITS)
@@ -213,7 +215,7 @@ async function requireSameTopics(instance: ConsumerInstance, call: ProxyCall, pa
   const topics = await call.principal.admin.describeTopics(topicNames(read), CALL_LIMITS)
   const outdated = read.find((each) => topics.get(each.topic)?.topicId !== instance.deliveredTopicId(each))
   if (outdated === undefined) return
-  const message = `${outdated.topic} was deleted and created again since its last record here, so nothing is committed: read on`
+  const message = `${outdated.topic} was deleted and created again since its last record here, so nothing is committed: continue reading`
   throw new ProxyError(ProxyCode.ILLEGAL_STATE, message)
 }
 
@@ -231,13 +233,15 @@ const listCommitted: Handler = async ({ consumer }, call) => {
 const seek: Handler = async (instance, call) => {
   const request = await readFields(call, ['offsets', 'timestamps'])
   const listed = (name: string) =>
-    (request.list(`${name}s`) ?? []).map(
+    call.work.map(
+      request.list(`${name}s`) ?? [],
       (each) => new Fields(each, 'A position', ['topic', 'partition', name, 'metadata'])
     )
-  const seeks = listed('offset').map(
+  const seeks = await call.work.map(
+    await listed('offset'),
     (each): Seek => ({ ...each.topicPartition(), to: each.integer('offset', OFFSET) ?? each.refuse('offset', 'given') })
   )
-  const times = listed('timestamp').map((each) => ({
+  const times = await call.work.map(await listed('timestamp'), (each) => ({
     ...each.topicPartition(),
     timestamp: each.instant('timestamp') ?? each.refuse('timestamp', 'given')
   }))
@@ -275,7 +279,10 @@ const readRecords: Handler = async (instance, call) => {
   // The records before one that cannot be decoded are delivered, and the next read names it.
   const texts: string[] = []
   try {
-    for (const record of records) texts.push(await printRecord(record, format, call))
+    for (const record of records) {
+      await call.work.pause()
+      texts.push(await printRecord(record, format, call))
+    }
   } catch (error) {
     if (texts.length === 0) throw error
   }
@@ -301,13 +308,15 @@ async function printRecord(record: ConsumerRecord, format: V2Format, call: Proxy
     try {
       return hasSchema(format) ? await (await call.schemas()).print(bytes, record, part) : printPlain(format, bytes)
     } catch (error) {
-      const message = `The ${part} at offset ${offset} of partition ${partition} of ${topic} cannot be read as ${format}: ${errorText(error)}. Read again if the cause may pass, or skip the record by posting the offset ${offset + 1} to positions`
+      const message = `The ${part} at offset ${offset} of partition ${partition} of ${topic} cannot be read as ${format}: ${errorText(error)}. Read again if the cause is temporary, or skip the record by posting the offset ${offset + 1} to positions`
       throw new ProxyError(ProxyCode.KAFKA_ERROR, message)
     }
   }
 
   const [key, value] = [await print('key', record.rawKey), await print('value', record.rawValue)]
-  const headers = record.headers.map((each) => ({ name: each.key, value: each.value?.toString('base64') ?? null }))
+  // A client with a strict parser would fail on a headers field that no sender has asked for.
+  const shown = call.query.get('send_ids') === 'true' ? record.headers : splitSendId(record.headers).headers
+  const headers = shown.map((each) => ({ name: each.key, value: each.value?.toString('base64') ?? null }))
   const rest = headers.length === 0 ? '' : `,"headers":${JSON.stringify(headers)}`
   return `{"topic":${JSON.stringify(topic)},"key":${key},"value":${value},"partition":${partition},"offset":${offset}${rest}}`
 }

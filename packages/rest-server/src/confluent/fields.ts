@@ -1,7 +1,8 @@
 // Reads the JSON of requests. Like the original, it takes a number in quotes and null for a missing field, and refuses
 // a field that it does not know.
-import { errorText, isJsonObject, type JsonObject, numberDigits, parseExactJson } from '@odradek/base'
 import type { Header, TopicPartition } from '@odradek/client'
+import { isMembers, type JsonMembers, readDigits } from '../json/values.ts'
+import type { Work } from '../limits/work.ts'
 import { ProxyCode, ProxyError } from './errors.ts'
 
 export const INT_MAX = 2 ** 31 - 1
@@ -12,34 +13,27 @@ export const unprocessable = (message: string): ProxyError => new ProxyError(Pro
 /** Throws for bytes that a lenient decoder would replace. */
 export const decodeUtf8 = (bytes: Buffer): string => strictUtf8.decode(bytes)
 
-export function parseRequest(body: Buffer | string): unknown {
-  try {
-    return parseExactJson(typeof body === 'string' ? body : decodeUtf8(body))
-  } catch (error) {
-    throw new ProxyError(ProxyCode.BAD_REQUEST, `The request is not JSON: ${errorText(error)}`)
-  }
-}
-
 export class Fields {
-  readonly #object: JsonObject
+  readonly #object: JsonMembers
 
   constructor(value: unknown, what: string, names: readonly string[]) {
-    if (!isJsonObject(value)) throw unprocessable(`${what} must be an object with ${names.join(', ')}`)
-    const unknown = Object.keys(value).find((name) => !names.includes(name))
+    if (!isMembers(value)) throw unprocessable(`${what} must be an object with ${names.join(', ')}`)
+    const unknown = value.keys().find((name) => !names.includes(name))
     if (unknown !== undefined) throw unprocessable(`Unrecognized field: ${unknown}. ${what} has ${names.join(', ')}`)
     this.#object = value
   }
 
   get(name: string): unknown {
-    return this.#object[name] ?? undefined
+    return this.#object.get(name) ?? undefined
   }
 
   text(name: string): string | undefined {
     const value = this.get(name)
-    if (typeof value === 'string' && !value.isWellFormed()) this.refuse(name, 'a text without half of a surrogate pair')
+    if (typeof value === 'string' && !value.isWellFormed())
+      this.refuse(name, 'a string without half of a surrogate pair')
     if (value === undefined || typeof value === 'string') return value
     if (typeof value === 'boolean') return String(value)
-    return numberDigits(value) ?? this.refuse(name, 'a text')
+    return readDigits(value) ?? this.refuse(name, 'a string')
   }
 
   integer(name: string, { min = 0, max = INT_MAX } = {}): number | undefined {
@@ -72,8 +66,8 @@ export class Fields {
   }
 
   /** Other bridges call the name of a header `key`. */
-  headers(): Header[] {
-    return (this.list('headers') ?? []).map((each) => {
+  headers(work: Work): Promise<Header[]> {
+    return work.map(this.list('headers') ?? [], (each) => {
       const header = new Fields(each, 'A header', ['name', 'key', 'value'])
       const key = header.text('name') ?? header.text('key') ?? header.refuse('name', 'given')
       const value = header.get('value')

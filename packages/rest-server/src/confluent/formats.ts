@@ -1,5 +1,6 @@
 // The formats in which keys and values are embedded in JSON, and their media types.
 
+import { printJson } from '../json/values.ts'
 import { ProxyCode, ProxyError } from './errors.ts'
 import { decodeBase64, decodeUtf8 } from './fields.ts'
 
@@ -22,10 +23,10 @@ export function namedFormats(header: unknown): V2Format[] {
   return V2_FORMATS.filter((format) => text.includes(mediaType(format)))
 }
 
-/** `data` is not null. A text keeps its quotes in the format `json`. */
+/** `data` is not null. A string keeps its quotes in the format `json`. */
 export function encodePlain(format: PlainFormat, data: unknown, part: Part): Buffer {
   if (format === 'binary') return decodeBase64(data, `The ${part}`)
-  if (format === 'json') return Buffer.from(JSON.stringify(data))
+  if (format === 'json') return Buffer.from(printJson(data))
   if (typeof data === 'string' && data.isWellFormed()) return Buffer.from(data)
   throw new ProxyError(ProxyCode.BAD_REQUEST, `The ${part} is not a string`)
 }

@@ -12,6 +12,7 @@ import {
 } from '@odradek/schema-registry'
 import { jsonDecoder, jsonEncoder, withSchemaIdHeader } from '@odradek/schema-registry/json'
 import type { Clock } from '@odradek/world'
+import { printJson } from '../json/values.ts'
 import { ProxyCode, ProxyError } from './errors.ts'
 import { type Part, SCHEMA_TYPES, type SchemaFormat } from './formats.ts'
 
@@ -82,7 +83,7 @@ export class Schemas {
       format: FORMATS[schemaType],
       encode(data) {
         try {
-          return encode(JSON.stringify(data))
+          return encode(printJson(data))
         } catch (error) {
           const message = `The ${choice.part} does not fit the schema ${id}: ${errorText(error)}`
           throw new ProxyError(ProxyCode.BAD_REQUEST, message)

@@ -27,26 +27,25 @@ export async function sendV2(call: ProxyCall): Promise<ServedResponse> {
   const request = await readFields(call, REQUEST_FIELDS)
   const given = request.list('records') ?? []
   if (given.length === 0) throw unprocessable('records must not be empty')
-  if (given.length > RECORDS_MAX) throw new ProxyError(413, `A request may have ${RECORDS_MAX} records`)
+  if (given.length > RECORDS_MAX) throw new ProxyError(413, `A request may have at most ${RECORDS_MAX} records`)
 
-  const fields = given.map((each) => new Fields(each, 'A record', RECORD_FIELDS))
+  const fields = await call.work.map(given, (each) => new Fields(each, 'A record', RECORD_FIELDS))
   const keys = await findEncoder(call, { request, format, part: 'key' })
   const values = await findEncoder(call, { request, format, part: 'value' })
   const encode = (encoder: Encoder, data: unknown) => (data === undefined ? null : encoder.encode(data))
-  const records = fields.map((record) => ({
+  const records = await call.work.map(fields, async (record) => ({
     partition: record.integer('partition') ?? partition,
     key: encode(keys, record.get('key')),
     value: encode(values, record.get('value')),
-    headers: record.headers()
+    headers: await record.headers(call.work)
   }))
 
-  const offsets = await Promise.all(
-    records.map((record) =>
-      call.principal.producer
-        .send(call.params.topic, record)
-        .then((sent) => ({ partition: sent.partition, offset: sent.offset, error_code: null, error: null }), failure)
-    )
-  )
+  const sends = await call.work.map(records, (record) => ({
+    result: call.principal.producer
+      .send(call.params.topic, record)
+      .then((sent) => ({ partition: sent.partition, offset: sent.offset, error_code: null, error: null }), failure)
+  }))
+  const offsets = await Promise.all(sends.map(({ result }) => result))
   const refusal = offsets.map(({ error_code }) => error_code ?? 0).find((code) => REFUSALS.includes(code))
   const body = { offsets, key_schema_id: keys.id ?? null, value_schema_id: values.id ?? null }
   return { ...respondV2(body), status: refusal === undefined ? 200 : Math.floor(refusal / 100) }
@@ -55,8 +54,9 @@ export async function sendV2(call: ProxyCall): Promise<ServedResponse> {
 /** A record of v2 has one of four codes. */
 function failure(error: unknown) {
   const { errorCode, message } = toProxyError(error)
-  const mayPass = errorCode === ProxyCode.KAFKA_RETRIABLE_ERROR || errorCode === ProxyCode.UNKNOWN_TOPIC_OR_PARTITION
-  const other = mayPass ? ProxyCode.KAFKA_RETRIABLE_ERROR : ProxyCode.KAFKA_ERROR
+  const isRetriable =
+    errorCode === ProxyCode.KAFKA_RETRIABLE_ERROR || errorCode === ProxyCode.UNKNOWN_TOPIC_OR_PARTITION
+  const other = isRetriable ? ProxyCode.KAFKA_RETRIABLE_ERROR : ProxyCode.KAFKA_ERROR
   return { partition: null, offset: null, error_code: REFUSALS.includes(errorCode) ? errorCode : other, error: message }
 }
 

@@ -1,10 +1,12 @@
 // POST /v3/clusters/ID/topics/T/records. The body is one record or a stream of them. The response has the status 200
 // and a report for each record, in their order, while the request still arrives.
+import { isUtf8 } from 'node:buffer'
 import type { FairShare } from '@odradek/base'
 import type { ServedResponse } from '@odradek/world'
+import { SMALL_BODY_BYTES } from '../limits/body.ts'
 import { type ProxyCall, requireJson } from './call.ts'
 import { ProxyCode, ProxyError, toProxyError } from './errors.ts'
-import { Fields, parseRequest } from './fields.ts'
+import { Fields } from './fields.ts'
 import { encodePlain, hasSchema, type Part } from './formats.ts'
 import { splitObjects } from './json-objects.ts'
 
@@ -67,13 +69,18 @@ async function* report(first: Sending, rest: AsyncGenerator<Sending>): AsyncGene
   }
 }
 
-/** A wrong record gets its report, and the next one is read. After a fault between records nothing more is. */
+/** An invalid record gets a report, and reading continues. A syntax error between records or a limit ends the stream. */
 async function* sendEach(call: ProxyCall, memory: FairShare): AsyncGenerator<Sending> {
   const failed = (error: unknown): Sending => ({ report: Promise.resolve(toProxyError(error)), bytes: 0 })
   const owner = call.caller.name
   let reserved = 0
+  let isFirst = true
   const reserve = (bytes: number): void => {
-    if (!memory.hasRoom(owner, bytes)) throw new ProxyError(503, 'The memory for requests is full: try again')
+    if (reserved === 0 && !isFirst) call.chargeRequest()
+    isFirst = false
+    call.chargeBytes(bytes)
+    if (reserved + bytes > SMALL_BODY_BYTES && !memory.hasRoom(owner, bytes))
+      throw new ProxyError(503, 'The memory for requests is full: try again')
     memory.add(owner, bytes)
     reserved += bytes
   }
@@ -85,6 +92,7 @@ async function* sendEach(call: ProxyCall, memory: FairShare): AsyncGenerator<Sen
 
   try {
     for await (const json of splitObjects(call.request.body, call.settings['request.max.bytes'], reserve)) {
+      await call.work.pause()
       await call.checkAgain()
       const sending = await send(call, json).catch(failed)
       release()
@@ -97,9 +105,10 @@ async function* sendEach(call: ProxyCall, memory: FairShare): AsyncGenerator<Sen
 }
 
 async function send(call: ProxyCall, json: Buffer): Promise<Sending> {
-  const record = new Fields(parseRequest(json), 'A record', RECORD_FIELDS)
+  if (!isUtf8(json)) throw badRequest('The record is not UTF-8')
+  const record = new Fields(await call.work.parse(json.toString(), ['data']), 'A record', RECORD_FIELDS)
   const partition = record.integer('partition_id')
-  const headers = record.headers()
+  const headers = await record.headers(call.work)
   const timestamp = record.instant('timestamp')
   const key = await encode(call, record.get('key'), 'key')
   const value = await encode(call, record.get('value'), 'value')

@@ -1,0 +1,56 @@
+// Shares the event loop between callers. A request works in time slices in its caller's scheduler lane, so more
+// connections give a caller no more time. A parsed body needs far more memory than its bytes, so callers also take
+// turns with their large bodies. The memory budget for bodies bounds the number that wait.
+import { Semaphore, SerialQueue } from '@odradek/base'
+import type { Pause, Scheduler } from '@odradek/world'
+import { parseJson } from '../json/parse.ts'
+
+/** The CPU-bound work of one request. */
+export interface Work {
+  /** Await it between steps. */
+  readonly pause: Pause
+  /** See `parseJson`. */
+  parse(text: string, embedded?: readonly string[]): Promise<unknown>
+  /** Like `Array.from`, in time slices. */
+  map<T, R>(items: Iterable<T>, convert: (item: T, index: number) => R | Promise<R>): Promise<R[]>
+}
+
+/** Up to this size, waiting for a turn costs more than parsing. */
+const SMALL_CHARS = 2048
+const LARGE_CHARS = 128 * 1024
+const LARGE_PARSES_MAX = 2
+
+export class WorkShares {
+  readonly #scheduler: Scheduler
+  readonly #byCaller = new SerialQueue()
+  readonly #largeParses = new Semaphore(() => LARGE_PARSES_MAX)
+
+  constructor(scheduler: Scheduler) {
+    this.#scheduler = scheduler
+  }
+
+  open(caller: string): Work {
+    const pause = this.#scheduler.slices(caller)
+    return {
+      pause,
+      parse: (text, embedded = []) => {
+        const parse = () => parseJson(text, embedded, pause)
+        if (text.length <= SMALL_CHARS) return parse()
+        const parseInTurn = () => this.#scheduler.turn(caller).then(parse)
+        return this.#byCaller.run(
+          () => (text.length > LARGE_CHARS ? this.#largeParses.run(parseInTurn) : parseInTurn()),
+          caller
+        )
+      },
+      async map<T, R>(items: Iterable<T>, convert: (item: T, index: number) => R | Promise<R>) {
+        const results: R[] = []
+        for (const item of items) {
+          const paused = pause()
+          if (paused !== undefined) await paused
+          results.push(await convert(item, results.length))
+        }
+        return results
+      }
+    }
+  }
+}
