@@ -13,6 +13,8 @@ export interface Grant {
   readonly verbs: readonly Verb[]
   readonly key?: string
   readonly keyPrefix?: string
+  /** The grant does not apply to reads of uncommitted records. */
+  readonly isolation?: 'read_committed'
 }
 
 export interface Token {
@@ -103,16 +105,19 @@ function readGrants(allow: unknown): Grant[] {
   if (!Array.isArray(allow)) throw refused('its claim allow is not a list')
   return allow.map((grant: unknown) => {
     if (!isJsonObject(grant)) throw refused('a grant is not an object')
-    const { topic, verbs, key, keyPrefix, ...rest } = grant
+    const { topic, verbs, key, keyPrefix, isolation, ...rest } = grant
     const [unknown] = Object.keys(rest)
     if (unknown !== undefined) throw refused(`a grant has the unknown field ${unknown}`)
     if (typeof topic !== 'string') throw refused('a grant has no topic')
     if (!Array.isArray(verbs) || !verbs.every((verb) => verb === 'read' || verb === 'send'))
       throw refused('the verbs of a grant must be a list of read and send')
+    if (isolation !== undefined && isolation !== 'read_committed')
+      throw refused('the isolation of a grant must be read_committed')
 
-    if (key === undefined && keyPrefix === undefined) return { topic, verbs }
-    if (isText(key) && keyPrefix === undefined) return { topic, verbs, key }
-    if (isText(keyPrefix) && keyPrefix !== '' && key === undefined) return { topic, verbs, keyPrefix }
+    const base: Grant = isolation === undefined ? { topic, verbs } : { topic, verbs, isolation }
+    if (key === undefined && keyPrefix === undefined) return base
+    if (isText(key) && keyPrefix === undefined) return { ...base, key }
+    if (isText(keyPrefix) && keyPrefix !== '' && key === undefined) return { ...base, keyPrefix }
     throw refused('a grant may have a text as key, or a text that is not empty as keyPrefix')
   })
 }
