@@ -43,6 +43,10 @@ interface Selection extends CallOptions {
   readonly keyPrefix?: string | undefined
   /** Default `read_committed`. */
   readonly isolation?: 'read_committed' | 'read_uncommitted' | undefined
+  /** `key` replays only the partition that the default partitioner assigns to the key. Default `all`. */
+  readonly partitions?: 'all' | 'key' | undefined
+  /** The most offsets to replay, counting all keys. With this option, reading resumes at the end after any gap. */
+  readonly maxReplay?: number | undefined
 }
 
 export interface ReadOptions extends Selection {
@@ -62,6 +66,8 @@ export interface Page {
   readonly cursor: string
   /** False while the topic has more. */
   readonly isAtEnd: boolean
+  /** The partitions whose leader is not responding. */
+  readonly unavailable?: readonly number[]
 }
 
 interface ServiceRequest extends CallOptions {
@@ -72,7 +78,7 @@ interface ServiceRequest extends CallOptions {
   readonly send?: { readonly id: string; readonly body: string }
 }
 
-const SELECTION = 'cursor, from, key, keyPrefix, isolation, signal'
+const SELECTION = 'cursor, from, key, keyPrefix, isolation, partitions, maxReplay, signal'
 /** Three times the service's heartbeat interval. */
 const SILENCE_MS = 45_000
 /** A topic that was followed may be missing for this many attempts, because it may be recreated. */

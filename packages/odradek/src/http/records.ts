@@ -39,15 +39,24 @@ export interface RecordEvent {
   readonly sendId?: string
 }
 
-/** Records may be missing. The partition resumes at `to` instead of `from`; a recreated topic at its start. */
+/** The partition resumes at `to` instead of `from`. */
+interface SkippedRange {
+  readonly partition: number
+  readonly from: number
+  readonly to: number
+}
+
+/** Records may be missing, so reload any state that depends on them. */
 export type GapEvent = { readonly type: 'gap' } & (
-  | { readonly reason: 'deleted' | 'truncated'; readonly partition: number; readonly from: number; readonly to: number }
-  | { readonly reason: 'recreated' }
+  | (SkippedRange & { readonly reason: 'deleted' | 'truncated'; readonly others?: readonly SkippedRange[] })
+  | { readonly reason: 'recreated' | 'behind' | 'compacted' | 'unavailable' }
 )
 
 /** The first event of each connection, and the heartbeat of an idle one. */
 export interface PositionEvent {
   readonly type: 'position'
+  /** The partitions whose leader is not responding. */
+  readonly unavailable?: readonly number[]
 }
 
 /** `cursor` continues after this event. */

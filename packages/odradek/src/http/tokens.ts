@@ -8,6 +8,8 @@ export interface Grant {
   readonly verbs: readonly ('read' | 'send')[]
   readonly key?: string
   readonly keyPrefix?: string
+  /** Forbids reading records of open or aborted transactions. */
+  readonly isolation?: 'read_committed'
 }
 
 export interface TokenOptions {
@@ -37,7 +39,7 @@ export async function signToken(privateKey: string, options: TokenOptions): Prom
   const { subject, allow, expiresInMs = 300_000 } = options
   if (typeof subject !== 'string' || subject.trim() === '') throw new TypeError('A token needs a string as its subject')
   if (!(expiresInMs > 0 && Number.isFinite(expiresInMs))) throw new TypeError('expiresInMs must be a number above 0')
-  const grants = allow.map((grant) => requireNames('A grant', grant, 'topic, verbs, key, keyPrefix'))
+  const grants = allow.map((grant) => requireNames('A grant', grant, 'topic, verbs, key, keyPrefix, isolation'))
   for (const grant of grants) {
     // JSON would drop `key: undefined`, and the grant would allow every key.
     for (const name of ['key', 'keyPrefix'] as const) {
