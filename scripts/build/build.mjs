@@ -32,6 +32,7 @@ const childPrograms = [
   'server/registry/checker-process.js',
   'server/registry/registry-process.js',
   'server/registry/schemas-process.js',
+  'server/rest/encoder-thread.js',
   'server/rest/rest-process.js'
 ]
 const readJson = (...path) => JSON.parse(readFileSync(join(...path), 'utf8'))

@@ -143,6 +143,20 @@ const schemas = {
   jsonschema: ['{"title":"a.Order","type":"object","required":["id"]}', '{"id":9007199254740993}'],
   protobuf: ['syntax = "proto3"; package a; message Order { int64 id = 1; }', '{"id":"9007199254740993"}']
 }
+test('a large value with a schema is encoded like a small one, or rejected', async () => {
+  const value = Array(20_000).fill(1)
+  const send = (value: unknown[]) =>
+    proxy.send(
+      'large-avro',
+      'avro',
+      JSON.stringify({ value_schema: '{"type":"array","items":"int"}', records: [{ value }] })
+    )
+  assert.equal((await send([...value, 'x'])).json.error_code, 400)
+  await send(value)
+  const instance = await proxy.consumer('large-avro', 'large-avro', { format: 'avro' })
+  assert.deepEqual(values((await proxy.request(`GET ${instance}/records`)).json), [value])
+})
+
 for (const [format, [schema, value]] of Object.entries(schemas)) {
   test(`${format} is sent by its text, id, version and name, and read with every digit`, async () => {
     const text = JSON.stringify(schema)

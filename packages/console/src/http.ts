@@ -1,5 +1,5 @@
 // Requests and responses of the console, independent of the server (packages/server/src/console/server.ts).
-import { type Credentials, HttpError, parseBasicCredentials } from '@odradek/http'
+import { type Credentials, HttpError, OriginGuard, parseBasicCredentials, readHeader } from '@odradek/http'
 
 export interface ConsoleRequest {
   readonly method: string
@@ -25,35 +25,21 @@ export interface ConsoleResponse {
   readonly body: string | AsyncIterable<string | Uint8Array>
 }
 
-export { HttpError }
-
-export const readHeader = ({ headers }: ConsoleRequest, name: string): string | undefined => {
-  const value = headers[name]
-  return typeof value === 'string' ? value : undefined
-}
+export { HttpError, readHeader }
 
 const IP_ADDRESS = /^(\d+\.\d+\.\d+\.\d+|\[[\da-f:.]+\])$/i
 
-/**
- * A page of another site can make a browser send requests here. It cannot choose the Host, unless its own name points
- * here, and it cannot hide the Origin or the browser's verdict in Sec-Fetch-Site. Such a page may only link to a page
- * of the console.
- */
+/** Pages of other sites may only link to the console. */
 export function requireOwnPage(request: ConsoleRequest, hostNames: readonly string[]): void {
-  const host = readHeader(request, 'host') ?? ''
-  const name = host.replace(/:\d+$/, '').toLowerCase()
-  if (name !== 'localhost' && !IP_ADDRESS.test(name) && !hostNames.includes(name))
+  const servesHost = (name: string) => name === 'localhost' || IP_ADDRESS.test(name) || hostNames.includes(name)
+  const { kind, hostName: name } = new OriginGuard({ servesHost }).classify(request)
+  if (kind === 'unknown-host')
     throw new HttpError(
       421,
       `This console does not serve ${name || 'this host name'}: use localhost or an IP address, or run odradek console --host-name ${name || 'NAME'}`
     )
-  const origin = readHeader(request, 'origin')
-  const site = readHeader(request, 'sec-fetch-site') ?? 'none'
-  // A proxy may replace the Host, and no page can forge the browser's own verdict.
-  if (site === 'same-origin') return
-  const isLink =
-    request.method === 'GET' && request.isSocket !== true && readHeader(request, 'sec-fetch-dest') === 'document'
-  if ((origin !== undefined && origin.replace(/^https?:\/\//, '') !== host) || (site !== 'none' && !isLink))
+  const isLink = kind === 'link' && request.isSocket !== true
+  if (kind !== 'own' && !isLink)
     throw new HttpError(
       403,
       'Pages of other sites may not use this console. A proxy must pass on the Host header with its port'

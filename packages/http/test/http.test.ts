@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { parseBasicCredentials, Router } from '../src/index.ts'
+import { OriginGuard, parseBasicCredentials, Router } from '../src/index.ts'
 
 const routes = [
   { method: 'GET', path: '/' },
@@ -34,4 +34,28 @@ test('Basic credentials end their name at the first colon', () => {
   assert.deepEqual(parseBasicCredentials(`basic ${encoded('zoë:a:b')}`), { username: 'zoë', password: 'a:b' })
   for (const header of [undefined, 'Basic', `Basic ${encoded('name')}`, `Bearer ${encoded('a:b')}`])
     assert.equal(parseBasicCredentials(header), undefined)
+})
+
+test('the origin guard classifies a request by its Host, Origin and fetch metadata', () => {
+  const guard = new OriginGuard({ origins: ['https://*.shop.example'], servesHost: (name) => name === 'localhost' })
+  const navigation = { 'sec-fetch-site': 'cross-site', 'sec-fetch-dest': 'document' }
+  const cases: [kind: string, headers: Record<string, string>, method?: string][] = [
+    ['own', {}],
+    ['own', { origin: 'http://localhost:81' }],
+    ['own', { origin: 'https://proxy.example', 'sec-fetch-site': 'same-origin' }],
+    ['unknown-host', { host: 'rebound.example', 'sec-fetch-site': 'same-origin' }],
+    ['listed', { origin: 'https://eu.shop.example' }],
+    ['foreign', { origin: 'https://eu.shop-example' }],
+    ['foreign', { origin: 'http://localhost:82' }],
+    ['foreign', { origin: 'null' }],
+    ['extension', { origin: 'chrome-extension://abc', 'sec-fetch-site': 'none' }],
+    ['link', navigation],
+    ['foreign', navigation, 'POST']
+  ]
+  for (const [kind, headers, method = 'GET'] of cases)
+    assert.equal(
+      guard.classify({ method, headers: { host: 'localhost:81', ...headers } }).kind,
+      kind,
+      JSON.stringify(headers)
+    )
 })

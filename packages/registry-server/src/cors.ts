@@ -1,4 +1,5 @@
 // Which web pages may call the registry. In Confluent's registry: Jetty's CrossOriginFilter, whose defaults these are.
+import type { OriginGuard } from '@odradek/http'
 
 export interface CorsOptions {
   /** A `*` in an origin stands for any text. */
@@ -9,20 +10,16 @@ export interface CorsOptions {
 
 const METHODS = ['GET', 'POST', 'HEAD']
 const HEADERS = ['X-Requested-With', 'Content-Type', 'Accept', 'Origin']
-const ORIGIN_LENGTH_MAX = 300
-
-export function allowsOrigin(cors: CorsOptions | undefined, origin: unknown): origin is string {
-  if (cors === undefined || typeof origin !== 'string' || origin.length > ORIGIN_LENGTH_MAX) return false
-  return cors.origins.some((allowed) =>
-    new RegExp(`^${allowed.replace(/\W/g, (mark) => (mark === '*' ? '.*' : `\\${mark}`))}$`).test(origin)
-  )
-}
 
 /** The headers of the response. Without `access-control-allow-origin` a browser refuses the call. */
-export function corsHeaders(cors: CorsOptions, request: Readonly<Record<string, unknown>>): Record<string, string> {
+export function corsHeaders(
+  cors: CorsOptions,
+  guard: OriginGuard,
+  request: Readonly<Record<string, unknown>>
+): Record<string, string> {
   const { origin, 'access-control-request-method': method, 'access-control-request-headers': wanted = '' } = request
   const refused = { vary: 'Origin' }
-  if (!allowsOrigin(cors, origin)) return refused
+  if (!guard.isListed(origin)) return refused
   const allowed = { ...refused, 'access-control-allow-origin': origin, 'access-control-allow-credentials': 'true' }
   if (method === undefined) return allowed
   const names: readonly string[] = String(wanted).match(/[^\s,]+/g) ?? []

@@ -1,8 +1,8 @@
 // A registry as a function from HTTP requests to responses. It has no socket, and touches Kafka only when a request
 // needs it.
-import { HttpError, Router } from '@odradek/http'
+import { HttpError, OriginGuard, Router } from '@odradek/http'
 import { type Call, PlainText } from './call.ts'
-import { allowsOrigin, type CorsOptions, corsHeaders } from './cors.ts'
+import { type CorsOptions, corsHeaders } from './cors.ts'
 import { Code, errorText, Refusal, refuse } from './refusal.ts'
 import { ALL_RIGHTS, type Rights } from './rights.ts'
 import { contextName, routes } from './routes.ts'
@@ -35,18 +35,21 @@ export interface HttpResponse {
 
 const CONTENT_TYPE = 'application/vnd.schemaregistry.v1+json'
 const BODY_TYPES = /^application\/(json|octet-stream|vnd\.schemaregistry(\.v1)?\+json)\s*(;|,|$)/i
-const LOCAL_HOSTS = /^([^.]*|[\d.]+|\[.*\]|.*\.(localhost|internal))(:\d+)?$/i
+const LOCAL_HOSTS = /^([^.]*|[\d.]+|\[.*\]|.*\.(localhost|internal))$/
 /** These would change a result. Other parameters that a route lacks are ignored, as Confluent's registry does. */
 const UNBUILT = /^(force|recursive|aliases|ruleType|findTags|referenceFormat)$/
 const router = new Router(routes.map(([method, path, parameters, handle]) => ({ method, path, parameters, handle })))
 
 export class Registry {
+  readonly #origins: OriginGuard
   readonly #options: RegistryOptions
   readonly #store: Store
   readonly #caches = createSchemaCaches()
 
   constructor(options: RegistryOptions) {
     this.#options = options
+    const servesHost = (name: string) => !options.isLocal || LOCAL_HOSTS.test(name)
+    this.#origins = new OriginGuard({ origins: options.cors?.origins, servesHost })
     this.#store = new Store(options)
   }
 
@@ -64,7 +67,7 @@ export class Registry {
     const headers = {
       'content-type': type,
       'x-content-type-options': 'nosniff',
-      ...(cors && corsHeaders(cors, request.headers))
+      ...(cors && corsHeaders(cors, this.#origins, request.headers))
     }
     if (cors !== undefined && request.method === 'OPTIONS') return { status: 200, headers, body: '' }
     try {
@@ -90,9 +93,9 @@ export class Registry {
     const { url, headers } = request
     const method = request.method === 'HEAD' ? 'GET' : request.method
     // Browsers send this header with every write, and the registry has no pages of its own.
-    if (headers.origin !== undefined && method !== 'GET' && !allowsOrigin(this.#options.cors, headers.origin))
+    if (headers.origin !== undefined && method !== 'GET' && !this.#origins.isListed(headers.origin))
       refuse(Code.FORBIDDEN, 'Web pages may not write to the registry')
-    if (this.#options.isLocal && !LOCAL_HOSTS.test(String(headers.host ?? '')))
+    if (this.#origins.classify(request).kind === 'unknown-host')
       refuse(Code.FORBIDDEN, 'This registry is on a loopback address: call it by localhost')
     const [path, ...search] = url.split('?')
     const query = new URLSearchParams(search.join('?'))

@@ -1,4 +1,4 @@
-// Who calls: a user of the cluster with a password or an OAuth token, the holder of a token that an application has
+// Authenticates a user of the cluster with a password or an OAuth token, the holder of a token that an application has
 // signed, or nobody. The cluster itself checks passwords and OAuth tokens. Credentials that cannot be checked are
 // refused, unless the service has no login at all.
 import type { KafkaOptions } from '@odradek/client'
@@ -7,14 +7,15 @@ import { Logins } from '@odradek/operations/logins'
 import type { ServedRequest } from '@odradek/world'
 import { Refused } from './failure.ts'
 import type { ClientOptions } from './principals.ts'
-import { type Grant, readClaims, TOKEN_AUDIENCE, Tokens, tokenExpired } from './tokens.ts'
+import { TokenKeys } from './token-keys.ts'
+import { type Grant, readClaims, TOKEN_AUDIENCE, tokenExpired } from './tokens.ts'
 
 export interface Caller {
   /** The same for all requests of one user, also with a new password or token. It owns what the user creates. */
   readonly name: string
   /** The options of its Kafka clients. */
   readonly client: KafkaOptions
-  /** Only a signed token has them. They narrow the rights of the principal. */
+  /** Only a signed token has them. They narrow the permissions of the principal. */
   readonly grants?: readonly Grant[]
   readonly expiresAtMs?: number
   /** The name of the key that has checked a signed token. */
@@ -36,14 +37,14 @@ const OWN_LOGIN = /^sasl(\.|[A-Z]|$)/
 
 export class Callers {
   readonly #options: ClientOptions
-  readonly #tokens: Tokens
+  readonly #tokenKeys: TokenKeys
   readonly #passwords: Logins<Login>
   readonly #oauth: Logins<Login>
   readonly #methods: readonly string[]
 
   constructor(options: ClientOptions) {
     this.#options = options
-    this.#tokens = new Tokens(options.settings)
+    this.#tokenKeys = new TokenKeys(options)
     this.#methods = options.settings['authentication.method'].filter((method) => method !== 'NONE')
 
     const shared: KafkaOptions = Object.fromEntries(
@@ -53,7 +54,8 @@ export class Callers {
       new Logins<Login>({
         brokers: shared.brokers,
         client: { ...shared, world: options.world },
-        settings: { 'default.api.timeout.ms': '10000', 'request.timeout.ms': '5000' },
+        // A broker delays repeated authentication failures by up to 5 s, which must not look like a timeout.
+        settings: { 'default.api.timeout.ms': '10000', 'request.timeout.ms': '8000' },
         clientsOf: (_kafka, _credentials, sasl) => ({ client: { ...shared, sasl } }),
         visitsMax: LOGINS_MAX,
         takesTokens
@@ -68,7 +70,7 @@ export class Callers {
     return this.#methods.includes('BASIC') && !hasToken ? 'Basic realm="Kafka", charset="UTF-8"' : 'Bearer'
   }
 
-  /** Throws a refusal. `queryToken` is a signed token from the address, for an EventSource, which has no headers. */
+  /** Throws status 401. `queryToken` is a signed token from the URL, for an EventSource, which has no headers. */
   async identify(request: ServedRequest, queryToken?: string): Promise<Caller> {
     const { settings, client } = this.#options
     const header = readHeader(request, 'authorization')
@@ -80,20 +82,20 @@ export class Callers {
     // A proxy in front of a service without a login may pass on the credentials that it has checked.
     const hasLogin = this.#methods.length > 0 || settings.tokenKeys.length > 0
     if (settings.takesAnonymous && (header === undefined || !hasLogin)) return { name: ANONYMOUS, client }
-    throw new HttpError(401, this.#advice)
+    throw new HttpError(401, this.#loginHint)
   }
 
   async close(): Promise<void> {
     await Promise.all([this.#passwords[Symbol.asyncDispose](), this.#oauth[Symbol.asyncDispose]()])
   }
 
-  get #advice(): string {
-    const ways = [
+  get #loginHint(): string {
+    const methods = [
       this.#methods.includes('BASIC') && 'the name and password of a user of the cluster',
       this.#methods.includes('OAUTH') && 'an OAuth token that the cluster accepts',
       this.#options.settings.tokenKeys.length > 0 && 'a token that your application has signed'
     ]
-    return `Log in with ${ways.filter(Boolean).join(', or ')}`
+    return `Log in with ${methods.filter(Boolean).join(', or ')}`
   }
 
   async #byBearer(token: string, request: ServedRequest): Promise<Caller> {
@@ -105,31 +107,32 @@ export class Callers {
     const claims = readClaims(token, OAUTH_CHARS_MAX)
     if ([claims?.aud].flat().includes(TOKEN_AUDIENCE)) return this.#bySignedToken(token, request)
     if (this.#methods.length === 0) return { name: ANONYMOUS, client }
-    if (!takesOauth || typeof claims?.exp !== 'number') throw new HttpError(401, this.#advice)
+    if (!takesOauth || typeof claims?.exp !== 'number') throw new HttpError(401, this.#loginHint)
 
     const expiresAtMs = claims.exp * 1000
     if (expiresAtMs <= world.clock.now()) throw tokenExpired()
     const username = JSON.stringify([claims.iss, claims.sub ?? token])
     const login = await this.#oauth.clientsFor({ username, password: token }, request)
-    if (login === undefined) throw new HttpError(401, 'The cluster refuses this token')
+    if (login === undefined) throw new HttpError(401, 'The cluster rejected this token')
     return { name: `oauth ${username}`, client: login.client, expiresAtMs }
   }
 
   async #byPassword(header: string, request: ServedRequest): Promise<Caller> {
     const given = header.length > CREDENTIALS_CHARS_MAX ? undefined : parseBasicCredentials(header)
     const fitsSasl = given !== undefined && [given.username, given.password].every((text) => /^[^\0]+$/.test(text))
-    if (!fitsSasl) throw new HttpError(401, this.#advice)
+    if (!fitsSasl) throw new HttpError(401, this.#loginHint)
 
     const login = await this.#passwords.clientsFor(given, request)
-    if (login === undefined) throw new HttpError(401, 'The cluster refuses this name or password')
+    if (login === undefined) throw new HttpError(401, 'The cluster rejected this username or password')
     return { name: `user ${given.username}`, client: login.client }
   }
 
   async #bySignedToken(text: string, request: ServedRequest): Promise<Caller> {
-    const { key, subject, grants, expiresAtMs } = this.#tokens.check(text, this.#options.world.clock.now())
+    const tokens = await this.#tokenKeys.load()
+    const { key, subject, grants, expiresAtMs } = tokens.check(text, this.#options.world.clock.now())
     const login = key.login === undefined ? this.#options : await this.#passwords.clientsFor(key.login, request)
     if (login === undefined) {
-      const message = `The cluster refuses token.key.${key.name}.username or its password`
+      const message = `The cluster rejected token.key.${key.name}.username or its password`
       throw new Refused({ status: 502, code: 'TOKEN_KEY_REFUSED', message })
     }
     return {

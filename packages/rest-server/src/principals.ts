@@ -11,9 +11,17 @@ import {
 } from '@odradek/client'
 import { createSeparation, SHARING } from '@odradek/client/world'
 import { HttpError } from '@odradek/http'
-import type { SchemaRegistryOptions } from '@odradek/schema-registry'
+import type { ResolvedSchema, SchemaRegistryOptions } from '@odradek/schema-registry'
 import type { TimerHandle, World } from '@odradek/world'
 import type { RestSettings } from './settings.ts'
+
+export interface EncodingJob {
+  readonly schema: ResolvedSchema
+  readonly id: number
+  readonly json: string
+}
+
+export type EncodingResult = { readonly bytes: Uint8Array } | { readonly error: string }
 
 export interface ClientOptions {
   /** The addresses, TLS and the service's own login. */
@@ -24,6 +32,10 @@ export interface ClientOptions {
   readonly registry?:
     | (Pick<SchemaRegistryOptions, 'url' | 'auth' | 'tls'> & { readonly inheritsLogin?: boolean })
     | undefined
+  /** Encodes a large value outside the event loop. Resolves to undefined if no thread is available. */
+  readonly encodeInThread?: ((job: EncodingJob) => Promise<EncodingResult | undefined>) | undefined
+  /** Reads the file of `token.key.NAME.location`. */
+  readonly readKeyFile?: ((path: string) => Promise<string>) | undefined
   readonly world: World
   readonly settings: RestSettings
 }
@@ -31,7 +43,7 @@ export interface ClientOptions {
 export type Release = () => void
 
 const IDLE_MS = 60_000
-/** A send trusts the number of partitions for this long. While instances differ in it, a key has two partitions. */
+/** A send trusts the number of partitions for this long. Until then, instances may partition a key differently. */
 const TOPIC_AGE_MS = 1000
 const TOPICS_MAX = 1000
 
@@ -65,7 +77,7 @@ export class Principal {
     return this.#producer
   }
 
-  /** It cannot bring back a topic that was deleted a moment ago. */
+  /** Never recreates a topic that was deleted a moment ago. */
   get producerOfExisting(): Producer {
     this.#producerOfExisting ??= this.#openProducer({ createsTopics: false })
     return this.#producerOfExisting
@@ -101,7 +113,7 @@ export class Principal {
     const known = this.#topics.get(topic)
     if (known !== undefined && nowMs < known.untilMs && (await known.count) >= wanted) return known.count
 
-    const count = this.#askForPartitions(topic)
+    const count = this.#fetchPartitionCount(topic)
     this.#topics.set(topic, { count, untilMs: nowMs + TOPIC_AGE_MS })
     count.catch(() => this.#topics.delete(topic))
     return count
@@ -126,7 +138,7 @@ export class Principal {
     return producer
   }
 
-  async #askForPartitions(topic: string): Promise<number> {
+  async #fetchPartitionCount(topic: string): Promise<number> {
     const timeoutMs = Math.ceil(this.#options.settings['send.timeout.ms'] / 3)
     const [description] = (await this.admin.describeTopics([topic], { timeoutMs })).values()
     return description.partitions.length
@@ -155,7 +167,7 @@ export function checkClientSettings(options: ClientOptions): void {
 
 export class Principals {
   readonly #options: ClientOptions
-  /** By the object with their options, of which each login has one. */
+  /** Keyed by the options object, which is unique to a login. */
   readonly #open = new Map<KafkaOptions, Principal>()
   readonly #closing = new Set<Promise<void>>()
   #isClosed = false

@@ -4,6 +4,7 @@ import { FairShare, REQUESTS } from '@odradek/base'
 import { Kafka } from '@odradek/client'
 import { HttpError, type OriginGuard } from '@odradek/http'
 import type { HttpHandler, HttpServerOptions, ServedRequest, ServedResponse } from '@odradek/world'
+import { describeApi } from './api/openapi.ts'
 import { createOwnApi } from './api/routes.ts'
 import { type Api, type Call, jsonResponse } from './call.ts'
 import { ANONYMOUS, type Caller, Callers } from './callers.ts'
@@ -34,6 +35,7 @@ export class RestService {
   readonly #rates: RateLimits
   readonly #work: WorkShares
   readonly #metrics = new Metrics()
+  readonly #description = jsonResponse(200, describeApi())
   #closed: Promise<void> | undefined
   #onDrained: (() => void) | undefined
 
@@ -75,6 +77,7 @@ export class RestService {
       if (path !== '/health') Object.assign(headers, admitOrigin(this.#origins, request))
       if (request.method === 'OPTIONS') response = preflight(request)
       else if (path === '/health' || path === '/metrics') response = this.#serveStatus(request, path)
+      else if (path === '/api/openapi.json' && request.method === 'GET') response = this.#description
       else {
         const match = api.find(request.method, splitPath(path))
         routeName = `${match.route.method} ${match.route.path}`

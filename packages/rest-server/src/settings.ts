@@ -1,12 +1,12 @@
 // The settings of the HTTP service. Those that Confluent's REST proxy has keep its names. A combination that would open
-// the service to strangers by accident stops the start.
+// the service to the public by accident fails at startup.
 import { isLoopback, OdradekError } from '@odradek/base'
 import { defineSettings, type Setting, setting } from '@odradek/config/define'
 
 const MIB = 1 << 20
 const LOGINS = ['BASIC', 'OAUTH', 'NONE']
 const ORIGIN = /^(\*|[a-z][a-z\d+.-]*:\/\/(\*\.)?[^\s/*?#@]+)$/
-const TOKEN_KEY = /^token\.key\.([\w-]+)(?:\.(username|password))?$/
+const TOKEN_KEY = /^token\.key\.([\w-]+)(?:\.(username|password|location))?$/
 const TOKEN_KEYS_MAX = 16
 
 function listOf(expected: string, toItem: (text: string) => string | undefined): Setting<readonly string[]> {
@@ -56,16 +56,18 @@ export const restSettings = defineSettings(
 /** A key whose tokens are accepted. Without a user, its principal is that of the service's own client. */
 export interface TokenKey {
   readonly name: string
-  /** PEM, or only its Base64. */
+  /** The file from which `publicKey` was read, and is reloaded. */
+  readonly location?: string | undefined
+  /** One or more PEM blocks, or the Base64 of one. */
   readonly publicKey: string
   readonly login: { readonly username: string; readonly password: string } | undefined
 }
 
 export type RestSettings = ReturnType<typeof restSettings.read> & {
-  /** `listeners`, taken apart. */
+  /** `listeners`, parsed. */
   readonly address: { readonly host: string; readonly port: number; readonly hasTls: boolean }
   readonly tokenKeys: readonly TokenKey[]
-  /** A request without credentials has the rights of the service's own client. */
+  /** A request without credentials has the permissions of the service's own client. */
   readonly takesAnonymous: boolean
 }
 
@@ -78,7 +80,8 @@ export function readRestSettings(source: Readonly<Record<string, unknown>>): Res
   const tokenKeys = readTokenKeys(source)
 
   const methods = given['authentication.method']
-  if (methods.includes('NONE') && methods.length > 1) throw invalid('authentication.method has NONE beside a login')
+  if (methods.includes('NONE') && methods.length > 1)
+    throw invalid('authentication.method cannot combine NONE with another method')
   const hasLogin = tokenKeys.length > 0 || methods.some((method) => method !== 'NONE')
   if (!hasLogin && !given['allow.anonymous']) {
     const remedy = 'set authentication.method or token.key.NAME, or else allow.anonymous=true'
@@ -99,18 +102,18 @@ function parseListener(listeners: string): RestSettings['address'] {
 
 function readTokenKeys(source: Readonly<Record<string, unknown>>): TokenKey[] {
   const names = new Set(Object.keys(source).flatMap((name) => TOKEN_KEY.exec(name)?.[1] ?? []))
-  if (names.size > TOKEN_KEYS_MAX) throw invalid(`There may be ${TOKEN_KEYS_MAX} keys for tokens, not ${names.size}`)
+  if (names.size > TOKEN_KEYS_MAX) throw invalid(`At most ${TOKEN_KEYS_MAX} token keys are allowed, not ${names.size}`)
 
   return Array.from(names, (name) => {
     const prefix = `token.key.${name}`
-    const [publicKey, username, password] = ['', '.username', '.password'].map(
+    const [publicKey, username, password, location] = ['', '.username', '.password', '.location'].map(
       (end) => source[prefix + end] ?? undefined
     )
     if (!publicKey) throw invalid(`${prefix} must be the public key that checks the tokens`)
-    if (username === undefined && password === undefined)
-      return { name, publicKey: String(publicKey), login: undefined }
+    const key = { name, publicKey: String(publicKey), location: location?.toString() }
+    if (username === undefined && password === undefined) return { ...key, login: undefined }
     if (!username || !password) throw invalid(`${prefix}.username and ${prefix}.password need each other`)
-    return { name, publicKey: String(publicKey), login: { username: String(username), password: String(password) } }
+    return { ...key, login: { username: String(username), password: String(password) } }
   })
 }
 

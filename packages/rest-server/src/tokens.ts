@@ -1,5 +1,5 @@
-// The tokens that an application signs for its browsers. A token has the rights of its key's principal, narrowed to its
-// grants. A grant with an unknown field is refused, because that field may have been meant to narrow it.
+// The tokens that an application signs for its browsers. A token has the permissions of its key's principal,
+// narrowed to its grants. A grant with an unknown field is refused, because it may be a restriction.
 import { createPublicKey, type KeyObject } from 'node:crypto'
 import { errorText, hasReason, isJsonObject, type JsonObject, Lru, OdradekError, tryParseJson } from '@odradek/base'
 import { checkToken } from '@odradek/security'
@@ -29,6 +29,7 @@ const TOKEN_CHARS_MAX = 8192
 const CHECKED_CHARS_MAX = 4 << 20
 /** The clock of the signer may be so far ahead. */
 const CLOCK_SKEW_MS = 60_000
+const PEM_BLOCK = /-----BEGIN PUBLIC KEY-----[^-]+-----END PUBLIC KEY-----/g
 const RSA_BITS_MIN = 2048
 /** `check` allows no skew for the expiry. */
 const RULES = {
@@ -47,7 +48,10 @@ export class Tokens {
 
   /** Throws CONFIG_INVALID. */
   constructor(settings: RestSettings) {
-    this.#keys = settings.tokenKeys.map((given) => ({ given, key: readPublicKey(given) }))
+    this.#keys = settings.tokenKeys.flatMap((given) => {
+      const blocks = given.publicKey.match(PEM_BLOCK) ?? [given.publicKey]
+      return blocks.map((publicKey) => ({ given, key: readPublicKey({ ...given, publicKey }) }))
+    })
     this.#lifetimeMsMax = settings['token.lifetime.max.ms']
 
     for (const { given, key } of this.#keys) {
@@ -62,8 +66,12 @@ export class Tokens {
     const known = this.#checked.get(text)
     if (known !== undefined && nowMs < known.expiresAtMs) return known
 
+    if (text.length > TOKEN_CHARS_MAX)
+      throw refused(
+        `it has ${text.length} characters, and the limit is ${TOKEN_CHARS_MAX}. Use fewer grants, or a keyPrefix`
+      )
     const claims = readClaims(text)
-    if (claims === undefined) throw refused(`it is not a JSON Web Token of at most ${TOKEN_CHARS_MAX} characters`)
+    if (claims === undefined) throw refused('it is not a JSON Web Token')
     if (typeof claims.exp === 'number' && claims.exp * 1000 <= nowMs) throw tokenExpired()
 
     const token = { ...this.#verify(text, nowMs), grants: readGrants(claims.allow) }
@@ -83,14 +91,14 @@ export class Tokens {
         throw new Refused({ status: 401, code: 'TOKEN_INVALID', message: errorText(error) })
       }
     }
-    throw refused('no token.key.NAME of this service fits its signature')
+    throw refused('no token.key.NAME of this service matches its signature')
   }
 }
 
 export const tokenExpired = (): Refused =>
   new Refused({ status: 401, code: 'TOKEN_EXPIRED', message: 'The token has expired: continue with a new one' })
 
-/** What a token says of itself, unchecked. */
+/** The unverified claims. */
 export function readClaims(text: string, charsMax = TOKEN_CHARS_MAX): JsonObject | undefined {
   const payload = text.length > charsMax ? undefined : /^[\w=-]+\.([\w=-]+)\.[\w=-]*$/.exec(text)?.[1]
   return payload === undefined ? undefined : readPart(payload)
@@ -116,14 +124,14 @@ function readGrants(allow: unknown): Grant[] {
 
     const base: Grant = isolation === undefined ? { topic, verbs } : { topic, verbs, isolation }
     if (key === undefined && keyPrefix === undefined) return base
-    if (isText(key) && keyPrefix === undefined) return { ...base, key }
-    if (isText(keyPrefix) && keyPrefix !== '' && key === undefined) return { ...base, keyPrefix }
-    throw refused('a grant may have a text as key, or a text that is not empty as keyPrefix')
+    if (isWellFormed(key) && keyPrefix === undefined) return { ...base, key }
+    if (isWellFormed(keyPrefix) && keyPrefix !== '' && key === undefined) return { ...base, keyPrefix }
+    throw refused('a grant may have a string as key, or a non-empty string as keyPrefix')
   })
 }
 
-/** Texts with half a surrogate pair would share their bytes with others. */
-const isText = (value: unknown): value is string => typeof value === 'string' && value.isWellFormed()
+/** Strings with half a surrogate pair would share their bytes with others. */
+const isWellFormed = (value: unknown): value is string => typeof value === 'string' && value.isWellFormed()
 
 function readPublicKey({ name, publicKey }: TokenKey): KeyObject {
   const invalid = (what: string) => new OdradekError('CONFIG_INVALID', `token.key.${name} ${what}`)

@@ -1,8 +1,8 @@
-// A consumer of the v2 API must not commit an offset of a deleted topic: its group would skip records of the new topic.
+// The commits of a v2 consumer must never make its group skip records.
 import assert from 'node:assert/strict'
 import type { SimulatedCluster } from '@odradek/testkit/cluster'
 import { Instance } from './instance.ts'
-import { scenario, values } from './scenario.ts'
+import { RECORDS, scenario, values } from './scenario.ts'
 
 const CONSUMER = '/consumers/readers/instances/c'
 const PARTITION = { topic: 'news', partition: 0 }
@@ -38,4 +38,19 @@ scenario('a commit without offsets skips no record of a recreated topic', async 
 scenario('a commit of offsets from before the topic was recreated is rejected', async (cluster) => {
   const { commit } = await recreateWhileConsuming(cluster)
   assert.deepEqual(await commit({ offsets: [{ ...PARTITION, offset: 0 }] }), { status: 409, offset: undefined })
+})
+
+scenario('a group that has only had empty reads misses no record after a crash', async (cluster) => {
+  const read = async (http: Instance) => {
+    await http.ask('/consumers/readers', { body: '{"name":"c"}' })
+    await http.ask(`${CONSUMER}/assignments`, { body: JSON.stringify({ partitions: [PARTITION] }) })
+    return (await http.ask(`${CONSUMER}/records`)).body
+  }
+  const [first, second] = ['first', 'second'].map((name) => new Instance(cluster, {}, name))
+  assert.deepEqual(await read(first), [])
+  await cluster.sleep(100)
+  first.kill()
+
+  await second.ask(RECORDS, { body: '{"value":"tea"}', headers: { 'idempotency-key': 'a' } })
+  assert.deepEqual(await read(second), [{ ...PARTITION, offset: 0, key: null, value: btoa('tea') }])
 })

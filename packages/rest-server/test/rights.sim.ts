@@ -74,6 +74,16 @@ scenario(
   SECURED
 )
 
+scenario(
+  'an outdated password gets 401 even when the broker delays its rejections the most',
+  async (cluster) => {
+    const http = await startSecured(cluster, { 'authentication.method': 'BASIC' })
+    for (let attempt = 0; attempt < 10; attempt++)
+      assert.equal(await status(http.client({ ...ANN, password: 'old' }).read('news')), 401)
+  },
+  SECURED
+)
+
 /** The brokers of these scenarios accept tokens without a signature. */
 function oauthToken({ machine }: Instance, claims: object): string {
   const iat = Math.floor(machine.world.clock.now() / 1000) - 1

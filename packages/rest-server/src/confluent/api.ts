@@ -14,7 +14,7 @@ import type { Schemas } from './schemas.ts'
 import { sendV2 } from './send-v2.ts'
 import { sendV3 } from './send-v3.ts'
 
-/** What the original has and this service lacks, by a path below /v3/clusters/ID. */
+/** Confluent's routes that this service lacks, by their path below /v3/clusters/ID. */
 const UNSUPPORTED: readonly (readonly [RegExp, string])[] = [
   [/^acls/, 'ACLs: use kafka-acls'],
   [/^consumer-groups/, 'consumer groups and their lags: use kafka-consumer-groups'],
@@ -97,14 +97,14 @@ function findBaseUrl({ settings, request }: Call): string {
   return `${settings.address.hasTls ? 'https' : 'http'}://${readHeader(request, 'host') ?? 'localhost'}`
 }
 
-async function openSchemas({ registry, world }: ClientOptions, client: KafkaOptions): Promise<Schemas> {
+async function openSchemas({ registry, world, encodeInThread }: ClientOptions, client: KafkaOptions): Promise<Schemas> {
   if (registry === undefined)
     throw new ProxyError(ProxyCode.SERIALIZATION_FAILED, 'This service has no schema registry: set schema.registry.url')
 
   const { inheritsLogin, ...access } = registry
   const auth = (inheritsLogin ? await readLogin(client) : undefined) ?? access.auth
   const { Schemas } = await import('./schemas.ts')
-  return new Schemas({ ...access, auth, world }, world.clock)
+  return new Schemas({ ...access, auth, world }, world.clock, encodeInThread)
 }
 
 async function readLogin({ sasl }: KafkaOptions): Promise<RegistryAuth | undefined> {

@@ -17,7 +17,7 @@ export async function* splitObjects(
   let bytes = 0
   const keep = (part: Buffer): void => {
     bytes += part.length
-    if (bytes > bytesMax) throw new ProxyError(413, `A record may have ${bytesMax} bytes of JSON`)
+    if (bytes > bytesMax) throw new ProxyError(413, `A record may have at most ${bytesMax} bytes of JSON`)
     reserve(part.length)
     parts.push(part)
   }
@@ -38,7 +38,7 @@ export async function* splitObjects(
 
 class Scanner {
   #depth = 0
-  #isInText = false
+  #isInString = false
   #isEscaped = false
 
   get isInObject(): boolean {
@@ -49,15 +49,15 @@ class Scanner {
   findEnd(piece: Buffer, start: number): number {
     for (let at = start; at < piece.length; at++) {
       const byte = piece[at]
-      if (this.#isInText) {
-        this.#isInText = this.#isEscaped || byte !== QUOTE
+      if (this.#isInString) {
+        this.#isInString = this.#isEscaped || byte !== QUOTE
         this.#isEscaped = !this.#isEscaped && byte === BACKSLASH
       } else if (byte === OPEN) {
         this.#depth++
       } else if (this.#depth === 0) {
         if (byte > SPACE) throw new ProxyError(ProxyCode.BAD_REQUEST, 'Records are JSON objects without commas between')
       } else if (byte === QUOTE) {
-        this.#isInText = true
+        this.#isInString = true
       } else if (byte === CLOSE && --this.#depth === 0) {
         return at + 1
       }

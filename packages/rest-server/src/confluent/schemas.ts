@@ -1,6 +1,6 @@
 // Keys and values with a schema, for one caller. Their JSON is that of Confluent's tools. This module is loaded at its
 // first use, with the libraries of the formats.
-import { errorText, Lru, OdradekError } from '@odradek/base'
+import { errorText, Lru, OdradekError, SerialQueue } from '@odradek/base'
 import type { ConsumerRecord } from '@odradek/client'
 import {
   compileSchema,
@@ -13,6 +13,7 @@ import {
 import { jsonDecoder, jsonEncoder, withSchemaIdHeader } from '@odradek/schema-registry/json'
 import type { Clock } from '@odradek/world'
 import { printJson } from '../json/values.ts'
+import type { ClientOptions, EncodingJob } from '../principals.ts'
 import { ProxyCode, ProxyError } from './errors.ts'
 import { type Part, SCHEMA_TYPES, type SchemaFormat } from './formats.ts'
 
@@ -29,10 +30,12 @@ export interface SchemaChoice {
 
 export interface SchemaWriter extends Pick<RegisteredSchema, 'subject' | 'id' | 'version'> {
   readonly format: SchemaFormat
-  encode(data: unknown): Buffer
+  encode(data: unknown): Promise<Buffer>
 }
 
 const FORMATS = { AVRO: 'avro', JSON: 'jsonschema', PROTOBUF: 'protobuf' } as const
+/** Encoding more JSON than this would block the event loop noticeably. */
+const INLINE_CHARS_MAX = 16 * 1024
 const CACHED_MAX = 100
 /** After this time a deleted schema, or a lost permission for it, takes effect. */
 const CACHED_MS = 60_000
@@ -44,8 +47,12 @@ export class Schemas {
   readonly #clock: Clock
   readonly #writers = new Lru<string, { readonly writer: SchemaWriter; readonly untilMs: number }>(CACHED_MAX)
   readonly #decode: ReturnType<typeof jsonDecoder>
+  readonly #encodeInThread: ClientOptions['encodeInThread']
+  /** Callers take turns in the thread, because each has one job there at a time. */
+  readonly #threadJobs = new SerialQueue()
 
-  constructor(options: SchemaRegistryOptions, clock: Clock) {
+  constructor(options: SchemaRegistryOptions, clock: Clock, encodeInThread: ClientOptions['encodeInThread']) {
+    this.#encodeInThread = encodeInThread
     this.#registry = new SchemaRegistry({ timeoutMs: TIMEOUT_MS, cacheSize: CACHED_MAX, ...options })
     this.#clock = clock
     this.#decode = jsonDecoder(this.#registry, () => clock.monotonicMs(), { form: 'java' })
@@ -75,21 +82,30 @@ export class Schemas {
   async #createWriter(choice: SchemaChoice): Promise<SchemaWriter> {
     const registered = await this.#find(choice)
     const { subject, id, version, schemaType } = registered
-    const encode = jsonEncoder(await this.#registry.resolve(registered), { id, form: 'java' })
+    const schema = await this.#registry.resolve(registered)
+    const encode = jsonEncoder(schema, { id, form: 'java' })
     return {
       subject,
       id,
       version,
       format: FORMATS[schemaType],
-      encode(data) {
+      encode: async (data) => {
         try {
-          return encode(printJson(data))
+          const json = printJson(data)
+          if (json.length <= INLINE_CHARS_MAX) return encode(json)
+          return (await this.#encodeLarge({ schema, id, json })) ?? encode(json)
         } catch (error) {
           const message = `The ${choice.part} does not fit the schema ${id}: ${errorText(error)}`
           throw new ProxyError(ProxyCode.BAD_REQUEST, message)
         }
       }
     }
+  }
+
+  async #encodeLarge(job: EncodingJob): Promise<Buffer | undefined> {
+    const result = await this.#threadJobs.run(async () => this.#encodeInThread?.(job))
+    if (result !== undefined && 'error' in result) throw new Error(result.error)
+    return result && Buffer.from(result.bytes)
   }
 
   async #find(choice: SchemaChoice): Promise<RegisteredSchema> {

@@ -1,5 +1,5 @@
-// POST /topics/T and /topics/T/partitions/P. All records are encoded before the first is sent, so a request with a
-// wrong one stores nothing. What the brokers refuse is reported for each record, with the status 200.
+// POST /topics/T and /topics/T/partitions/P. All records are encoded before the first is sent, so a request with an
+// invalid one stores nothing. Broker errors are reported for each record, with the status 200.
 import type { ServedResponse } from '@odradek/world'
 import { type ProxyCall, readFields, readPartition, respondV2 } from './call.ts'
 import { ProxyCode, ProxyError, toProxyError } from './errors.ts'
@@ -8,7 +8,7 @@ import { encodePlain, hasSchema, mediaType, namedFormats, type Part, V2_FORMATS,
 
 interface Encoder {
   readonly id?: number
-  encode(data: unknown): Buffer
+  encode(data: unknown): Buffer | Promise<Buffer>
 }
 
 const REQUEST_FIELDS = ['records', 'key_schema', 'key_schema_id', 'value_schema', 'value_schema_id']
@@ -35,8 +35,8 @@ export async function sendV2(call: ProxyCall): Promise<ServedResponse> {
   const encode = (encoder: Encoder, data: unknown) => (data === undefined ? null : encoder.encode(data))
   const records = await call.work.map(fields, async (record) => ({
     partition: record.integer('partition') ?? partition,
-    key: encode(keys, record.get('key')),
-    value: encode(values, record.get('value')),
+    key: await encode(keys, record.get('key')),
+    value: await encode(values, record.get('value')),
     headers: await record.headers(call.work)
   }))
 

@@ -15,7 +15,7 @@ interface Encoded {
   readonly report?: object
 }
 
-/** A record on its way. The report never rejects. */
+/** A record in flight. The report never rejects. */
 interface Sending {
   readonly report: Promise<object>
   readonly bytes: number
@@ -152,7 +152,7 @@ async function encode(call: ProxyCall, given: unknown, part: Part): Promise<Enco
 
   const choice = { topic: call.params.topic, part, ...readChoice(fields, type) }
   const { format, subject, id, version, encode: write } = await (await call.schemas()).findWriter(choice)
-  const bytes = data === undefined ? null : write(data)
+  const bytes = data === undefined ? null : await write(data)
   const size = bytes?.length ?? 0
   return { bytes, report: { type: format.toUpperCase(), subject, schema_id: id, schema_version: version, size } }
 }

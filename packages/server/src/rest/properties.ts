@@ -1,7 +1,7 @@
 // The properties of the HTTP service, which are those of Confluent's REST proxy and our own. A setting that is not
-// understood stops the start, because it might protect something.
+// understood fails at startup, because it might protect something.
 import { readFile } from 'node:fs/promises'
-import { OdradekError } from '@odradek/base'
+import { errorText, OdradekError } from '@odradek/base'
 import type { KafkaOptions } from '@odradek/client'
 import {
   adminConfigDefinitions,
@@ -10,6 +10,7 @@ import {
   producerConfigDefinitions,
   settingName
 } from '@odradek/config'
+import type { EncodingJob } from '@odradek/rest-server'
 import { isRestSetting, type RestSettings, readRestSettings } from '@odradek/rest-server/settings'
 import type { RegistryAccess } from '../console/schemas.ts'
 
@@ -21,9 +22,10 @@ type Sections = Record<Section, Record<string, string>>
 const KEY_STORE = /^ssl\.(keystore\.(location|type|password|key|certificate\.chain)|key\.password)$/
 const REGISTRY = /^(?:client\.)?(?:schema\.registry\.(url|ssl\..+)|(?:schema\.registry\.)?(basic\.auth\..+))$/
 /** One kind of client with these would give each caller another login or cluster than that which was checked. */
-const OF_ALL_CLIENTS = /^(bootstrap|sasl|security|ssl)\./
+const CONNECTION_SETTINGS = /^(bootstrap|sasl|security|ssl)\./
 /** The service chooses these for each request. */
-const OF_THE_SERVICE = /^(group\.(instance\.)?id|transactional\.id|enable\.auto\.commit|(key|value)\.(de)?serializer)$/
+const MANAGED_SETTINGS =
+  /^(group\.(instance\.)?id|transactional\.id|enable\.auto\.commit|(key|value)\.(de)?serializer)$/
 /** These concern Java and its threads, or are what this service always does. */
 const WITHOUT_EFFECT = [
   /^(id|debug|host\.name|zookeeper\.connect|(consumer|producer)\.threads|(consumer\.iterator|simpleconsumer|metrics)\..+)=/,
@@ -53,7 +55,7 @@ export function readRestVariables(env: Readonly<Record<string, string | undefine
 /** Throws CONFIG_INVALID. */
 export async function readRestProperties(properties: Properties) {
   const { service, client, producer, consumer, tls, registry } = sort(properties)
-  const settings = readRestSettings(service)
+  const settings = readRestSettings({ ...service, ...(await readKeyFiles(service)) })
   const { 'bootstrap.servers': servers = invalid('bootstrap.servers is missing'), ...access } = client
   const protocol = access['security.protocol']?.trim().toUpperCase() ?? 'PLAINTEXT'
 
@@ -75,8 +77,24 @@ export async function readRestProperties(properties: Properties) {
     producer,
     consumer,
     registry: await readRegistry(registry),
+    readKeyFile,
+    encodeInThread: async (job: EncodingJob) => (await import('./large-values.ts')).encodeInThread(job),
     keySource: { listenerTls: hasKey ? tls : undefined }
   }
+}
+
+const readKeyFile = (path: string): Promise<string> => readFile(path, 'utf8')
+
+/** Returns `token.key.NAME` for each `token.key.NAME.location`. */
+async function readKeyFiles(service: Properties): Promise<Properties> {
+  const keys: Record<string, string> = {}
+  for (const [name, path] of Object.entries(service)) {
+    const [, key] = /^(token\.key\.[\w-]+)\.location$/.exec(name) ?? []
+    if (key === undefined) continue
+    if (key in service) invalid(`Set either ${key} or ${name}, not both`)
+    keys[key] = await readKeyFile(path).catch((error) => invalid(`Cannot read ${name}: ${errorText(error)}`))
+  }
+  return keys
 }
 
 function sort(properties: Properties): Sections {
@@ -105,7 +123,7 @@ function findTargets(name: string): [Section, string][] {
 
   const [, kind, key = ''] = /^(client|producer|consumer)\.(.+)/.exec(name) ?? []
   if (kind === 'client' && adminConfigDefinitions.has(key)) return [['client', key]]
-  if (OF_ALL_CLIENTS.test(key) || OF_THE_SERVICE.test(key)) return []
+  if (CONNECTION_SETTINGS.test(key) || MANAGED_SETTINGS.test(key)) return []
   const definitions = { producer: producerConfigDefinitions, consumer: consumerConfigDefinitions }
   return (['producer', 'consumer'] as const)
     .filter((each) => (kind === 'client' || kind === each) && definitions[each].has(key))
