@@ -316,7 +316,7 @@ export class FollowedLog {
     for (const { path, damage } of unreadable) this.#warn(`${path} cannot be read (${damage}); its lines are skipped`)
 
     if (this.#isFirstScan) {
-      const skipped = added.filter(({ kind }) => kind === 'skipped').length
+      const skipped = added.filter(({ kind }) => kind === 'skipped').length - unreadable.length
       // Without an offset the log may have been moved here, with lines that were never read.
       const level = this.#barePosition > 0 ? 'INFO' : 'WARN'
       const message = `${this.path}: ${skipped} rotated files are older than the offsets of this path, and are not read`

@@ -269,3 +269,9 @@ test('the source waits for a missing file with one warning, and a forbidden one 
     assert.deepEqual(source.lines, file === '/a.log' ? [] : ['b'])
   }
 })
+
+test('a damaged archive that the pattern matches gets one warning', async () => {
+  const { source } = await createLogs({ '/log.1.gz': 'not an archive', '/log': 'one\n' }, '/log*')
+  await source.runThrough()
+  assert.match(source.warnings.join('\n'), /^.*log\.1\.gz cannot be read.*$/)
+})
