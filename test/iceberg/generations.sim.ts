@@ -344,3 +344,17 @@ test('a task that stops at a bad record leaves no equality deletes', async () =>
   assert.deepEqual(await lake.rows(), [{ id: 1, n: 2 }])
   assert.equal(branchHead(lake.metadata, 'main')?.summary?.['total-equality-deletes'], '0')
 })
+
+test('changes without headers survive the swap of the generation before them', async () => {
+  const topic = loaded({ id: 1 })
+    .load([{ id: 2 }, { id: 3 }])
+    .complete()
+  const described = [...topic.records]
+  const later = topic.put({ id: 4 }).delete(3).records.slice(described.length)
+  assert.deepEqual(await run(new VirtualLake(), [...described, ...withoutHeaders(later)]), topic.rows)
+})
+
+test('the error for an omitted TOAST value without a row has the recovery command', async () => {
+  const topic = loaded({ id: 1, text: 'old' }).put({ id: 2, text: '__debezium_unavailable_value' })
+  await assert.rejects(run(new VirtualLake(), topic.records), /odradek resnapshot t/)
+})

@@ -239,6 +239,11 @@ export interface SinkContext {
 /** The destination of a task's records. */
 export interface Sink {
   /**
+   * Whether the generation that starts with this record replaces all rows that its topic has written. If so, the task
+   * of an upsert sink can resume there after a bad or lost record.
+   */
+  replacesRows?(record: SinkRecord): Promise<boolean>
+  /**
    * Throws a RetriableError for temporary errors: the same records are then delivered again. Any other error ends the
    * task.
    */

@@ -54,6 +54,7 @@ export {
   decideGeneration,
   type GenerationDecision,
   type GenerationState,
+  inheritGeneration,
   type TopicEnds
 } from './keyed/generations/decision.ts'
 export {

@@ -92,6 +92,10 @@ async function setUp(database: TestDatabase, context: TestContext) {
   const status = async () => JSON.stringify((await worker.request('GET', `${path}/status`)).body)
   return {
     load,
+    changeWithoutHeaders: (table: Table, values: Values) =>
+      producer.send({ topic, timestamp: timestamp++, ...toRecord(table, true, values), headers: [] }),
+    sendGarbage: (table: Table) =>
+      producer.send({ topic, timestamp: timestamp++, ...toRecord(table, true, [1, 1]), value: Buffer.from('{') }),
     change: (table: Table, text: string) => send(table, true, rows(text)),
     snapshot: (table: Table, all: readonly Values[]) => load(table, all).then(() => send(table, true, [all.at(-1)])),
     start: (more = {}) =>
@@ -127,6 +131,7 @@ postgresTest(
     await topic.load(generation(2), rows('9|9'))
     await topic.shows('2', "SELECT state #>> '{stagedLayout,generation}' FROM odradek_generations")
     const [staging] = await database.sql("SELECT tablename FROM pg_tables WHERE tablename ~ 'staging'")
+    await topic.shows('9|9', `TABLE ${staging}`)
     await database.sql(`DROP TABLE ${staging}`)
     await topic.change(generation(2), '9|9')
     await topic.shows('true', "SELECT state #>> '{generations,staged,isComplete}' FROM odradek_generations")
@@ -322,3 +327,34 @@ postgresTest(
     await topic.shows('1|11 4|44')
   }
 )
+
+postgresTest('changes without headers survive the swap of the generation before them', async (database, context) => {
+  const topic = await setUp(database, context)
+  await topic.snapshot(generation(1), rows('1|1 2|2'))
+  await topic.changeWithoutHeaders(generation(1), [3, 3])
+  await topic.start()
+  await topic.shows('1', "SELECT state #>> '{generations,visible}' FROM odradek_generations")
+  await topic.shows('1|1 2|2 3|3')
+})
+
+postgresTest('a new generation passes a bad record only in a sink that swaps', async (database, context) => {
+  const topic = await setUp(database, context)
+  await topic.snapshot(generation(1), rows('1|1 2|2'))
+  await topic.start()
+  await topic.shows('1|1 2|2')
+  await topic.sendGarbage(generation(1))
+  await topic.failsWith(/Tolerance exceeded/)
+
+  await topic.snapshot(generation(2), rows('2|20 3|30'))
+  await topic.start({ 'truncate.enabled': 'false' })
+  await topic.failsWith(/Tolerance exceeded(?!.*resnapshot)/)
+  await topic.start({ transforms: 'flat', 'transforms.flat.type': 'io.debezium.transforms.ExtractNewRecordState' })
+  await topic.shows('2|20 3|30')
+
+  await topic.start()
+  await topic.sendGarbage(generation(2))
+  await topic.failsWith(/odradek resnapshot/)
+  await topic.snapshot(generation(3), rows('4|40'))
+  await topic.restart()
+  await topic.shows('4|40')
+})

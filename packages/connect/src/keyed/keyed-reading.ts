@@ -14,6 +14,7 @@ import {
 } from '@odradek/client'
 import { type KeyedCopy, RetriableError } from '../connector.ts'
 import { list, type Settings } from '../settings.ts'
+import { BadRecordError } from '../worker/failures.ts'
 import { createSinkNotes } from '../worker/sink-notes.ts'
 import { clientSettings, createAdminLike, type TaskHost } from '../worker/task.ts'
 import type { TopicProgress } from './generations/barrier.ts'
@@ -41,6 +42,7 @@ interface Options {
   /** A second one, because requests for offsets would queue behind the fetches of the first. */
   readonly asker: Consumer
   readonly signal: AbortSignal
+  replacesRows(record: ConsumerRecord): Promise<boolean>
   warn(message: string): void
 }
 
@@ -106,6 +108,8 @@ export class KeyedReading {
       consumer,
       reader: asker,
       notes: createSinkNotes(host.offsets, connector, options.warn),
+      appliesTombstones: options.copy.appliesTombstones,
+      replacesRows: options.replacesRows,
       missingForSwap: options.copy.missingForSwap,
       describe: (topic) => this.#describe(topic)
     })
@@ -180,21 +184,28 @@ export class KeyedReading {
   }
 
   /**
-   * Resumes the topic of a loss at a newer generation, and rethrows any other error. `rewind` makes the task read all
-   * uncommitted records again, because the loss has interrupted their delivery.
+   * Resumes the topic of a bad or lost record at a newer generation, and rethrows any other error. `rewind` makes the
+   * task read all uncommitted records again, because the error has interrupted their delivery.
    */
   async recover(error: unknown, rewind: () => void): Promise<void> {
-    if (!(error instanceof LossError) || !this.#wholeTopics.has(error.loss.topic)) throw error
-    const { consumer, host, warn } = this.#options
-    const offsets = await this.#recovery.findOffsets(error, formatConsent(host.world.clock.now())).catch((failure) => {
-      throw failure instanceof LossError ? failure : error
+    if (!(error instanceof LossError || error instanceof BadRecordError)) throw error
+    const { consumer, host, copy, warn } = this.#options
+    const { topic, cause } = error instanceof LossError ? error.loss : { ...error.position, cause: error.message }
+    if (!this.#wholeTopics.has(topic) || copy.emptying === undefined) throw error
+
+    const finding =
+      error instanceof LossError
+        ? this.#recovery.passLoss(error, formatConsent(host.world.clock.now()))
+        : this.#recovery.passBadRecord(error)
+    const offsets = await finding.catch((failure) => {
+      throw failure instanceof LossError || failure instanceof BadRecordError ? failure : error
     })
 
     rewind()
     await consumer.commitSync(offsets)
     this.revoke(offsets)
     for (const { offset, ...partition } of offsets) consumer.seek(partition, { offset })
-    warn(`${error.loss.cause}. The sink resumes at a newer snapshot, which repairs the table`)
+    warn(`${cause}. The sink resumes at a newer snapshot, which repairs the table`)
   }
 
   onCommitted(position: TopicPartitionOffset): void {
@@ -271,10 +282,11 @@ export class KeyedReading {
     const committed = isShared ? await consumer.committed(partitions, { signal }) : undefined
     const consumed = new Map(consumer.consumedOffsets().map((each) => [topicPartitionKey(each), each.offset]))
 
-    return partitions.map((partition) => {
+    const positions = partitions.map((partition) => {
       const key = topicPartitionKey(partition)
       return this.#order.waitingFrom(partition) ?? consumed.get(key) ?? committed?.get(key)?.offset ?? 0
     })
+    return this.#recovery.isResuming(topic, positions) ? [] : positions
   }
 
   #owned(topic: string): TopicPartition[] {

@@ -43,6 +43,16 @@ export interface RawRecord {
 /** Ends a task whose errors are not tolerated. */
 export class ToleranceError extends ConnectError {}
 
+/** Ends a sink's task at a record that it cannot convert or write. */
+export class BadRecordError extends ToleranceError {
+  readonly position: Pick<RawRecord, 'topic' | 'partition' | 'offset'>
+
+  constructor(message: string, { topic, partition, offset }: BadRecordError['position'], cause: unknown) {
+    super(message, { cause })
+    this.position = { topic, partition, offset }
+  }
+}
+
 /** The trace has the causes too, because a ToleranceError alone does not say why its record failed. */
 export function stackTrace(error: unknown, causesMax = 5): string {
   // A connector can throw any value.
@@ -143,8 +153,9 @@ export class Failures {
     if (this.#isLogged || !this.isTolerant) this.#log(stage, error, record)
     if (record !== undefined) await this.#deadLetters?.send(stage, error, record)
     if (this.isTolerant) return
-    const where = record === undefined ? '' : formatRecordSuffix(record)
-    throw new ToleranceError(`Tolerance exceeded in error handler${where}`, { cause: error })
+    const message = 'Tolerance exceeded in error handler'
+    if (record === undefined) throw new ToleranceError(message, { cause: error })
+    throw new BadRecordError(message + formatRecordSuffix(record), record, error)
   }
 
   #log({ name, type }: FailedStage, error: Error, record: RawRecord | undefined): void {

@@ -31,6 +31,11 @@ function isRecreated(earlier: Pick<PartitionOffset, 'topicId'>, later: Pick<Part
   return Boolean(earlier.topicId && later.topicId) && earlier.topicId !== later.topicId
 }
 
+function toRawRecord(record: ConsumerRecord): RawRecord {
+  const { topic, topicId, partition, offset, timestamp, rawKey, rawValue, headers } = record
+  return { topic, topicId, partition, offset, timestamp, key: rawKey, value: rawValue, headers }
+}
+
 export class SinkTask implements RunningTask {
   readonly #id: TaskId
   readonly #host: TaskHost
@@ -98,6 +103,7 @@ export class SinkTask implements RunningTask {
         consumer: this.#consumer,
         asker: this.#createConsumer({ 'fetch.max.wait.ms': '10' }),
         signal: this.#abort.signal,
+        replacesRows: (record) => this.#replacesRows(record),
         warn: (message) => this.#warn(message)
       })
 
@@ -133,7 +139,7 @@ export class SinkTask implements RunningTask {
       this.#subscribe()
       this.#sink = await this.#openSink()
       this.#nextFlushMs = this.#host.world.clock.monotonicMs() + this.#flushMs
-      while (!this.#abort.signal.aborted) await this.#iterate()
+      while (!this.#abort.signal.aborted) await this.#iterate().catch((error) => this.#recover(error))
     } catch (error) {
       noteFailure(error)
     }
@@ -225,19 +231,25 @@ export class SinkTask implements RunningTask {
     // The waiting records of a paused task keep waiting.
     if (polled.length === 0 && !this.#gate.isOpen) return
 
-    try {
-      const records = await keyed.admit(polled)
-      if (records.length > 0) await this.#deliver(records)
-    } catch (error) {
-      return await keyed.recover(error, () => {
-        this.#isRetrying = false
-        this.#rewind()
-        this.#delivered.clear()
-      })
-    }
+    const records = await keyed.admit(polled)
+    if (records.length > 0) await this.#deliver(records)
     if (this.#abort.signal.aborted) return
 
     for (const position of keyed.settledPositions()) this.#delivered.set(topicPartitionKey(position), position)
+  }
+
+  async #recover(error: unknown): Promise<void> {
+    if (this.#keyed === undefined) throw error
+    await this.#keyed.recover(error, () => {
+      this.#isRetrying = false
+      this.#rewind()
+      this.#delivered.clear()
+    })
+  }
+
+  async #replacesRows(consumed: ConsumerRecord): Promise<boolean> {
+    const record = await this.#conversion.convert(toRawRecord(consumed), { name: 'KEY_CONVERTER', type: '' })
+    return record !== undefined && (await this.#sink?.replacesRows?.(record)) === true
   }
 
   async #poll(timeoutMs = POLL_MS): Promise<readonly ConsumerRecord[]> {
@@ -297,8 +309,8 @@ export class SinkTask implements RunningTask {
   async #convertAll(records: readonly ConsumerRecord[]): Promise<SinkRecord[]> {
     const converted: SinkRecord[] = []
     const step: Step = { name: 'KEY_CONVERTER', type: '' }
-    for (const { topic, topicId, partition, offset, timestamp, rawKey, rawValue, headers } of records) {
-      const raw: RawRecord = { topic, topicId, partition, offset, timestamp, key: rawKey, value: rawValue, headers }
+    for (const consumed of records) {
+      const raw = toRawRecord(consumed)
 
       let record: SinkRecord | undefined
       try {

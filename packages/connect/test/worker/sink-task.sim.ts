@@ -640,7 +640,7 @@ scenario('a keyed copy whose records had to wait reads a replaced topic from its
   await cluster.admin.deleteTopics(['in'])
   await cluster.createTopics({ in: 1 })
   await send(bench, '3', '4', '5')
-  await cluster.until(() => bench.machine.warnings.some((line) => line.includes('the records wait')), 120_000)
+  await cluster.until(() => bench.machine.warnings.some((line) => line.includes('delivery is delayed')), 120_000)
   outage.remove()
 
   await cluster.until(() => values.includes(5))

@@ -21,6 +21,7 @@ import { loadParquet } from './data/parquet.ts'
 import { PendingSwaps } from './generations/pending-swaps.ts'
 import { openStaging } from './generations/staging.ts'
 import { resetSchema, restage } from './generations/start.ts'
+import { GenerationTracker } from './generations/tracker.ts'
 import { SourceWatch } from './heuristics/source-watch.ts'
 import { Maintenance } from './maintenance/maintenance.ts'
 import type { Source } from './offsets.ts'
@@ -116,6 +117,18 @@ export class IcebergSink implements Sink {
   async flush({ isFinal = false } = {}): Promise<void> {
     if (isFinal && this.#dueMs !== undefined && this.#releasedMeanwhile === undefined)
       await this.#guarded(() => this.#commitAll())
+  }
+
+  async replacesRows(record: SinkRecord): Promise<boolean> {
+    const change = toChange(record, this.environment.settings)
+    const names = change === undefined ? [] : this.#route(record, change)
+    // With a route field, the topic may have rows in tables other than a missing one.
+    const isRouted = this.environment.settings['iceberg.tables.route-field'] !== undefined
+    for (const name of names) {
+      const table = await loadTable(this.environment, name)
+      if (table === undefined ? isRouted : !new GenerationTracker(this.environment, table).follows(record)) return false
+    }
+    return names.length > 0
   }
 
   heldFrom(partition: SinkPartition): number | undefined {

@@ -4,6 +4,8 @@
 import {
   type ConnectValue,
   DataError,
+  formatResnapshot,
+  isChangeEvent,
   isObject,
   readGeneration,
   type SchemaAndValue,
@@ -252,10 +254,14 @@ export class Upserts {
     this.pending.set(key, next)
   }
 
-  #gapError({ positions: [position] }: Gaps): DataError {
+  #gapError({ positions: [position], record }: Gaps): DataError {
+    const remedy =
+      isChangeEvent(record.value) && readGeneration(record) !== undefined
+        ? `To recover, run \`${formatResnapshot(record.originalTopic ?? record.topic)}\`. REPLICA IDENTITY FULL at the source prevents this error`
+        : RESELECT
     const { name } = this.#schema.fields[position]
     return new DataError(
-      `Field ${name} is omitted as unchanged, but ${this.#table.name} has no earlier row with this key. ${RESELECT}`
+      `Field ${name} is omitted as unchanged, but ${this.#table.name} has no earlier row with this key. ${remedy}`
     )
   }
 }

@@ -52,6 +52,14 @@ export function decideGeneration(
   return { action: 'stage', state: completes ? { ...state, staged: generation } : state }
 }
 
+/**
+ * The generation of a record without headers. A source can stop sending them after a snapshot. Its later changes must
+ * join the staged rows, or the swap would undo them. A generation's id is its start time.
+ */
+export function inheritGeneration({ staged }: GenerationState, timestamp: number | null): Generation | undefined {
+  return staged?.isComplete && (timestamp ?? 0) > staged.id ? staged : undefined
+}
+
 /** The state to store atomically with the swap. */
 export function afterSwap({ staged }: GenerationState, swappedAt: TopicEnds): GenerationState {
   assert(staged?.isComplete === true, 'only a complete generation is swapped in')

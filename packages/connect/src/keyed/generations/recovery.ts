@@ -1,4 +1,4 @@
-// Finds where a sink can resume after lost records: at the start of the topic's newest generation, provided that the
+// Finds where a sink can resume after bad or lost records: at the start of the topic's newest generation, if the
 // topic still has all of it. Generation ids never decrease within a partition, so a binary search finds that start.
 
 import { topicPartitionKey } from '@odradek/base'
@@ -18,6 +18,8 @@ export interface PartitionSurvey {
   /** The newest generation's first record here. `opening` is the truncate before its snapshot. */
   readonly first?: 'opening' | 'loading' | 'complete' | undefined
   readonly firstOffset?: number | undefined
+  /** That record, and the one after an opening truncate, which a transform may drop. */
+  readonly samples?: readonly ConsumerRecord[]
 }
 
 export interface TopicSurvey {
@@ -71,7 +73,9 @@ export async function surveyTopic(
     const older = newest === NO_GENERATION ? undefined : await findLast(log, (record) => generationId(record) < newest)
     const from = older === undefined ? start : older.offset + 1
     const first = await read(from)
-    surveys.push({ start, end, from, first: classify(first), firstOffset: first?.offset })
+    const second = first && classify(first) === 'opening' ? await read(first.offset + 1) : undefined
+    const samples = [first, second].filter((record) => record !== undefined)
+    surveys.push({ start, end, from, first: classify(first), firstOffset: first?.offset, samples })
   }
   reader.assign([])
   return { newest, partitions: surveys }

@@ -1,6 +1,6 @@
 // Decides where a record goes. This adds the Iceberg sink's rules to `decideGeneration`, which both sinks share.
 
-import { decideGeneration, type Generation } from '@odradek/connect'
+import { decideGeneration, type Generation, inheritGeneration } from '@odradek/connect'
 import type { RowChange } from '../changes.ts'
 import type { Source } from '../offsets.ts'
 import type { TableGenerations } from './state.ts'
@@ -23,7 +23,7 @@ export interface PlacedRecord extends Source {
 
 /** `latestMs` is the largest timestamp that the table has from the topic, or undefined if it has no record of it. */
 export function placeRecord(current: TableGenerations, record: PlacedRecord, latestMs: number | undefined): Placement {
-  const { generation, topic } = record
+  const { topic, generation = inheritGeneration(current, record.timestamp) } = record
   const before = generation && adopts(current, record, latestMs) ? { topic, visible: generation.id } : current
   const decision = decideGeneration(before, generation, record)
   const state = decision.state === before ? before : { ...before, ...decision.state, topic }

@@ -54,6 +54,11 @@ export class GenerationTracker {
     return this.#topics.size > (this.#topics.has(topic) ? 1 : 0)
   }
 
+  /** Whether the record's generation applies to this table. */
+  follows(record: SinkRecord): boolean {
+    return !this.hasOtherTopics(record.originalTopic ?? record.topic) && this.#read(record) !== undefined
+  }
+
   place(source: Source, record: SinkRecord, { action }: RowChange): Placement {
     const { state } = this
     const { topic, topicId, partition } = source

@@ -148,6 +148,16 @@ class TableSink implements Sink {
     await this.#restores?.flush(this.#database)
   }
 
+  async replacesRows(record: SinkRecord): Promise<boolean> {
+    const row = toRow(record, this.#settings)
+    if (row === undefined) return false
+
+    const database = this.#database ?? (await this.#connect())
+    const table = await new SinkTables(database, this.#settings, this.#warn).resolve(row.table)
+    const change = { record, row, generation: readGeneration(record), shape: undefined }
+    return await this.#createRouter(database).replacesRows(change, table)
+  }
+
   heldFrom(partition: SinkPartition): number | undefined {
     return this.#unfilled.heldFrom(partition)
   }
@@ -191,6 +201,14 @@ class TableSink implements Sink {
       return target
     }
     return { database, settings: this.#settings, warn: this.#warn, replacing }
+  }
+
+  #createRouter(database: Database): GenerationRouter {
+    return new GenerationRouter({
+      ...this.#transitionContext(database),
+      connectorSettings: this.#context.settings,
+      sharesTable: (record) => this.#sharesTable(record)
+    })
   }
 
   #rejectUnfilled(): Promise<void> {
@@ -276,8 +294,7 @@ class TableSink implements Sink {
         if (names === undefined) continue
 
         const table = await tables.resolve(names)
-        await router?.advance(change, table)
-        changes.push({ change, table })
+        changes.push({ change: (await router?.advance(change, table)) ?? change, table })
       } catch (error) {
         // A failed ALTER TABLE is not the record's fault.
         if (!(error instanceof DataError)) throw error
@@ -308,10 +325,9 @@ class TableSink implements Sink {
   }
 
   async #write(database: Database, records: readonly SinkRecord[]): Promise<void> {
-    const { copyWatch, settings: connectorSettings } = this.#context
+    const { copyWatch } = this.#context
     const sharesTable = (record: SinkRecord): boolean => this.#sharesTable(record)
-    const router =
-      this.#swapper && new GenerationRouter({ ...this.#transitionContext(database), connectorSettings, sharesTable })
+    const router = this.#swapper && this.#createRouter(database)
     const tables = new SinkTables(database, this.#settings, this.#warn)
     const faults = new Map<SinkRecord, Error>()
     const rows = await this.#fit(records, tables, { faults, router })

@@ -5,6 +5,7 @@ import {
   decideGeneration,
   formatResnapshot,
   GENERATION_HEADER,
+  inheritGeneration,
   list,
   type Settings,
   type Shape,
@@ -15,7 +16,14 @@ import type { Row } from '../sink-rows.ts'
 import { withExistingAliases } from './alter.ts'
 import { createProjection, type Layout } from './layout.ts'
 import { holdTarget, loadTarget, type Target, updateTarget } from './store.ts'
-import { type Change, checkStaging, enterGeneration, enterShape, type TransitionContext } from './transitions.ts'
+import {
+  type Change,
+  checkStaging,
+  enterGeneration,
+  enterShape,
+  nextGenerations,
+  type TransitionContext
+} from './transitions.ts'
 
 interface Options extends TransitionContext {
   readonly connectorSettings: Settings
@@ -43,14 +51,29 @@ export class GenerationRouter {
     return [...this.#entries.values()].flatMap((entry) => entry?.target ?? [])
   }
 
-  async advance(change: Change, table: string): Promise<void> {
-    const key = entryKey(change.record, table)
-    if (!this.#entries.has(key)) this.#entries.set(key, await this.#load(change, table))
+  /** Returns the change to route. */
+  async advance(given: Change, table: string): Promise<Change> {
+    const key = entryKey(given.record, table)
+    if (!this.#entries.has(key)) this.#entries.set(key, await this.#load(given, table))
     const entry = this.#entries.get(key)
-    if (entry === undefined) return
+    if (entry === undefined) return given
 
+    const { generation = inheritGeneration(entry.target.state.generations, given.record.timestamp) } = given
+    const change = { ...given, generation }
     entry.target = await enterGeneration(this.#options, entry.target, change)
     entry.target = await enterShape(this.#options, entry.target, change)
+    return change
+  }
+
+  /** Whether the generation that starts with this change replaces the table's rows. */
+  async replacesRows(change: Change, table: string): Promise<boolean> {
+    const { record, row, generation } = change
+    const { settings, sharesTable } = this.#options
+    if (generation === undefined || sharesTable(record)) return false
+    if (row?.action === 'truncate') return true
+
+    const stored = (await this.#load(change, table))?.target.state.generations ?? {}
+    return nextGenerations(stored, { ...change, generation }, settings).staged?.id === generation.id
   }
 
   /** Undefined for a row that has no effect. */

@@ -72,7 +72,7 @@ export async function enterGeneration(context: TransitionContext, target: Target
 }
 
 /** Only a sink that applies truncates replaces rows, and a first snapshot without a truncate only adds rows. */
-function nextGenerations(
+export function nextGenerations(
   state: GenerationState,
   { record, row, generation }: Change & { generation: Generation },
   { canTruncate, canDelete, sharesTopics }: SinkSettings
