@@ -6,7 +6,7 @@ export const httpMutants: MutantsBySimulation = {
       name: 'a follower passes deleted records without a gap',
       breaks: 'R2',
       file: 'packages/operations/src/live/subscription.ts',
-      edits: [['if (reason === undefined) pass()', "if (reason === undefined || reason === 'deleted') pass()"]],
+      edits: [['if (gap === undefined) return', "if (gap === undefined || gap.reason === 'deleted') return"]],
       killedBy: {
         file: 'packages/rest-server/test/following.sim.ts',
         title: 'deleted records and a recreated topic are gaps, for a cursor and for an open stream'
@@ -30,8 +30,8 @@ export const httpMutants: MutantsBySimulation = {
     {
       name: 'a cursor is taken for one of the recreated topic',
       breaks: 'R2',
-      file: 'packages/operations/src/live/subscription.ts',
-      edits: [['const isRecreated = !isOf(state)', 'const isRecreated = false']],
+      file: 'packages/operations/src/live/resume.ts',
+      edits: [['const isRecreated = !isSameTopic(cursor, topic)', 'const isRecreated = false']],
       killedBy: {
         file: 'packages/rest-server/test/following.sim.ts',
         title: 'deleted records and a recreated topic are gaps, for a cursor and for an open stream'

@@ -77,14 +77,17 @@ test('a made-up cursor with a right checksum is refused, or has positions that a
     const random = createPrng(seed)
     for (let round = 0; round < ROUNDS; round++) {
       const rest = random.bytes(random.below(60)).map((byte) => random.pick([byte, byte & 127, 255]))
-      const body = Buffer.concat([Buffer.of(random.pick([1, 1, 1, 2])), rest])
+      const body = Buffer.concat([Buffer.of(random.pick([1, 1, 2, 3])), rest])
       const checksum = Buffer.alloc(4)
       checksum.writeUInt32BE(crc32c(Buffer.concat([Buffer.from('news'), body])) >>> 0)
 
       const cursor = attempt(400, () => parseCursor('news', Buffer.concat([body, checksum]).toString('base64url')))
-      assert.ok(cursor === undefined || body[0] === 1)
+      assert.ok(cursor === undefined || body[0] <= 2)
       for (const { offset, epoch } of cursor?.positions.values() ?? [])
-        assert.ok(Number.isSafeInteger(offset) && offset >= 0 && epoch >= -1 && epoch < 2 ** 31, `seed ${seed}`)
+        assert.ok(
+          Number.isSafeInteger(offset) && offset >= 1 - body[0] && epoch >= -1 && epoch < 2 ** 31,
+          `seed ${seed}`
+        )
     }
   }
 })

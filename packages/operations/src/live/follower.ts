@@ -1,13 +1,15 @@
 // Follows topics for one principal, in the console and in the HTTP service. Subscriptions of one topic share a reader.
-import { OdradekError, Semaphore } from '@odradek/base'
+import { Lru, OdradekError, Semaphore } from '@odradek/base'
 import { SharedReader } from './shared-reader.ts'
-import { type LiveClients, Source, type TopicState } from './source.ts'
+import { type LiveClients, type RetentionCache, Source, type TopicState } from './source.ts'
 import { SpanCache } from './spans.ts'
 import { Subscription, type SubscriptionOptions } from './subscription.ts'
 
+export type { Start } from './facts.ts'
 export type { KeyFilter } from './key-index.ts'
+export type { Cursor, Gap } from './resume.ts'
 export type { Position } from './spans.ts'
-export type { Cursor, Gap, Start, Subscription, Taken } from './subscription.ts'
+export type { Subscription, Taken } from './subscription.ts'
 
 export interface FollowerLimits {
   readonly cacheBytesMax: number
@@ -35,10 +37,12 @@ export class Follower {
   readonly #clients: LiveClients
   readonly #budget: FollowerBudget
   readonly #readers = new Map<string, SharedReader>()
+  readonly #retentions: RetentionCache
 
   constructor(clients: LiveClients, budget: FollowerBudget) {
     this.#clients = clients
     this.#budget = budget
+    this.#retentions = new Lru(budget.limits.readersMax)
   }
 
   /** Rejects for a topic that is missing or forbidden. The caller disposes of the result. */
@@ -46,7 +50,7 @@ export class Follower {
     topic: string,
     options: SubscriptionOptions & { readonly isCommittedOnly: boolean }
   ): Promise<Subscription> {
-    const source = new Source(this.#clients, topic, options.isCommittedOnly)
+    const source = new Source(this.#clients, topic, options.isCommittedOnly, this.#retentions)
     const name = `${topic} ${options.isCommittedOnly}`
     return Subscription.open(source, (state) => this.#findReader(name, source, state), options)
   }

@@ -1,17 +1,24 @@
-// Reads old records for subscriptions that are behind. One replay is one fetch, so that subscriptions take turns, and
-// none holds a consumer while its client is slow. This is the only place that finds out why a position is not in the log.
+// Reads old records into the cache. One replay is one poll, so that subscriptions take turns and a slow client holds no
+// consumer. Between replays a consumer stays at its position, so that the data it has prefetched is not fetched again.
 import type { Consumer } from '@odradek/client'
 import { sleep } from '@odradek/world'
+import type { PartitionFacts } from './resume.ts'
 import type { SharedPartition } from './shared-partition.ts'
 import { errorCode, SILENCE_MS, type Source } from './source.ts'
 import { type Position, toEntry } from './spans.ts'
 
-/** A position that the log does not have, and the one at which the reading goes on. */
-export interface Jump {
-  readonly reason: 'deleted' | 'truncated' | undefined
-  readonly to: Position
+interface IdleConsumer {
+  readonly consumer: Consumer
+  /** The `positionKey` at which it is prefetching. Undefined if it has no assignment. */
+  readonly next: string | undefined
+  readonly sinceMs: number
 }
 
+export const positionKey = (partition: number, { offset, epoch }: Position): string => `${partition} ${offset} ${epoch}`
+
+const IDLE_CONSUMERS_MAX = 16
+/** The wait is short because a prefetch at the end of one partition delays the consumer's next replay. */
+const FETCH_OPTIONS = { 'fetch.max.wait.ms': 2, 'max.partition.fetch.bytes': 256 * 1024 }
 const POLL_MS = 50
 /** A leader that may have been replaced is asked again after this time. */
 const RETRY_MS = 250
@@ -20,7 +27,8 @@ export class Replays {
   readonly #source: Source
   readonly #topicId: string
   readonly #onNewLeader: () => void
-  readonly #idle: Consumer[] = []
+  /** Least recently used first. */
+  readonly #idle: IdleConsumer[] = []
 
   constructor(source: Source, topicId: string, onNewLeader: () => void) {
     this.#source = source
@@ -28,39 +36,68 @@ export class Replays {
     this.#onNewLeader = onNewLeader
   }
 
-  /** Confirms the position, and caches the records after it. Does nothing if the leader does not respond. */
-  async load(partition: number, shared: SharedPartition, position: Position): Promise<Jump | undefined> {
-    const consumer =
-      this.#idle.pop() ??
-      this.#source.openConsumer({ 'fetch.max.wait.ms': POLL_MS, 'max.partition.fetch.bytes': 256 * 1024 })
+  /**
+   * Confirms the position and caches the records after it, or returns why the leader rejects it. Does nothing if the
+   * leader does not respond.
+   */
+  async load(partition: number, shared: SharedPartition, position: Position): Promise<PartitionFacts | undefined> {
+    const consumer = this.#acquire(partition, position)
     const epoch = shared.end?.epoch ?? -1
     try {
-      await this.#fetch(consumer, partition, shared, position)
-      consumer.assign([])
-      this.#idle.push(consumer)
+      const to = await this.#fetch(consumer, partition, shared, position)
+      const next = to === undefined || shared.serves(to, undefined) ? undefined : positionKey(partition, to)
+      if (next === undefined) consumer.assign([])
+      this.#idle.push({ consumer, next, sinceMs: this.#source.world.clock.monotonicMs() })
       return undefined
     } catch (error) {
       void dispose(consumer)
       const { divergentOffset } = error as { divergentOffset?: number }
-      if (divergentOffset === undefined) return await this.#explain(error, partition, position)
+      if (divergentOffset === undefined) return await this.#investigate(error, partition, position)
 
       // The position gets the epoch of the new leader. Without it, an instance that has not noticed the loss yet would
       // serve the lost records from its cache again.
       const to = { offset: divergentOffset, epoch }
-      return (await this.#isSameLog(partition, shared, to)) ? { reason: 'truncated', to } : undefined
+      return (await this.#isSameLog(partition, shared, to)) ? { divergence: to } : undefined
     }
   }
 
-  closeIdle(): void {
-    for (const consumer of this.#idle.splice(0)) void dispose(consumer)
+  isPrefetching(partition: number, position: Position): boolean {
+    const key = positionKey(partition, position)
+    return this.#idle.some(({ next }) => next === key)
   }
 
-  async #fetch(consumer: Consumer, partition: number, shared: SharedPartition, position: Position): Promise<void> {
-    const { topic, world } = this.#source
-    const target = { topic, partition }
+  closeIdle(beforeMs: number): void {
+    const count = this.#idle.findLastIndex(({ sinceMs }) => sinceMs < beforeMs) + 1
+    for (const { consumer } of this.#idle.splice(0, count)) void dispose(consumer)
+  }
+
+  #acquire(partition: number, position: Position): Consumer {
+    const take = (key: string | undefined) => {
+      const index = this.#idle.findIndex(({ next }) => next === key)
+      return index < 0 ? undefined : this.#idle.splice(index, 1)[0]
+    }
+    const prefetching = take(positionKey(partition, position))
+    if (prefetching !== undefined) return prefetching.consumer
+
+    const reused = take(undefined) ?? (this.#idle.length >= IDLE_CONSUMERS_MAX ? this.#idle.shift() : undefined)
+    const consumer = reused?.consumer ?? this.#source.openConsumer(FETCH_OPTIONS)
+    const target = { topic: this.#source.topic, partition }
+    // Forget the lag of the previous assignment, which would confirm the position before the leader has seen it.
+    consumer.assign([])
     consumer.assign([target])
     consumer.seek(target, { offset: position.offset, leaderEpoch: position.epoch, inTopicId: this.#topicId })
+    return consumer
+  }
 
+  /** Returns the position after the records that it has cached. */
+  async #fetch(
+    consumer: Consumer,
+    partition: number,
+    shared: SharedPartition,
+    position: Position
+  ): Promise<Position | undefined> {
+    const { topic, world } = this.#source
+    const target = { topic, partition }
     for (const endMs = world.clock.monotonicMs() + SILENCE_MS; world.clock.monotonicMs() < endMs; ) {
       const entries = Array.from(await consumer.poll(POLL_MS), toEntry)
       const [reached] = consumer.consumedOffsets()
@@ -69,10 +106,12 @@ export class Replays {
       if (!hasAdvanced && consumer.currentLag(target) !== 0) continue
 
       const to = hasAdvanced ? { offset: reached.offset, epoch: reached.leaderEpoch ?? -1 } : position
-      if (!(await this.#isSameLog(partition, shared, to))) return
+      if (!(await this.#isSameLog(partition, shared, to))) return undefined
       if (hasAdvanced) shared.store(position.offset, entries, to, world.clock.monotonicMs())
-      return shared.confirm(position)
+      shared.confirm(position)
+      return hasAdvanced ? to : undefined
     }
+    return undefined
   }
 
   /**
@@ -89,25 +128,25 @@ export class Replays {
     return false
   }
 
-  async #explain(error: unknown, partition: number, { offset, epoch }: Position): Promise<Jump | undefined> {
-    const code = errorCode(error)
-    const unchecked = { reason: undefined, to: { offset, epoch: -1 } }
-    if (code === 'LOG_TRUNCATED') {
-      // A leader whose own epoch is lower has returned to older files, or has been replaced. For another that does not
-      // know the epoch, the offset alone decides.
+  async #investigate(
+    error: unknown,
+    partition: number,
+    { offset, epoch }: Position
+  ): Promise<PartitionFacts | undefined> {
+    const isEpochUnknown = errorCode(error) === 'LOG_TRUNCATED'
+    if (isEpochUnknown) {
+      // Only a leader with a lower epoch is suspect: its data directory was rolled back, or it has been replaced.
       const end = await this.#find(partition, 'latest')
       if (end === undefined) return undefined
-      if (end.epoch < 0 || end.epoch >= epoch) return unchecked
-    } else if (code !== 'OFFSET_OUT_OF_RANGE') throw error
+      if (end.epoch < 0 || end.epoch >= epoch) return { isEpochUnknown }
+    } else if (errorCode(error) !== 'OFFSET_OUT_OF_RANGE') throw error
 
-    // Nothing says where such a log, or one that ends before the position, has diverged, so it is read from its start.
     const start = await this.#find(partition, 'earliest')
     if (start === undefined) return undefined
-    if (start.offset === offset) return code === 'LOG_TRUNCATED' ? unchecked : undefined
-    if (start.offset > offset) return { reason: 'deleted', to: start }
+    if (start.offset >= offset) return { start, isEpochUnknown }
 
-    const isBefore = (end: Position) => (code === 'LOG_TRUNCATED' ? end.epoch < epoch : end.offset < offset)
-    if (await this.#source.confirmEnd(partition, isBefore)) return { reason: 'truncated', to: start }
+    const isBefore = (end: Position) => (isEpochUnknown ? end.epoch < epoch : end.offset < offset)
+    if (await this.#source.confirmEnd(partition, isBefore)) return { start, isCursorAhead: true }
     await sleep(this.#source.world, RETRY_MS)
     return undefined
   }

@@ -1,6 +1,9 @@
 // What the subscriptions of one partition share: how far it has been read, its cached records, and which positions are
 // known to be in its log.
-import type { Entry, Position, Span, SpanCache } from './spans.ts'
+import type { ConsumerRecord } from '@odradek/client'
+import type { KeyFilter } from './key-index.ts'
+import { findSummary, type KeySummary } from './key-summaries.ts'
+import { type Entry, findRecord, type Position, type Span, type SpanCache } from './spans.ts'
 
 /** A span of new records is closed at this weight, so that the cache can drop old ones. */
 const SPAN_BYTES = 256 * 1024
@@ -8,14 +11,15 @@ const SPAN_BYTES = 256 * 1024
 const SPAN_AGE_MS = 60_000
 
 export class SharedPartition {
-  /** The position of the shared reader; undefined until the leader has named the end. */
+  /** The position of the shared reader; undefined until the leader has reported the end. */
   end: Position | undefined
-  /** The leader has not responded to the last question. */
+  /** The leader has not responded to the last request. */
   isSilent = false
-  /** The highest epoch that a leader has named as its own. */
+  /** The highest epoch that a leader has reported as its own. */
   leaderEpoch = -1
   readonly #cache: SpanCache
   readonly #spans: Span[] = []
+  readonly #summaries: KeySummary[] = []
   /** The highest offset that each leader epoch is known to have reached. */
   readonly #epochEnds = new Map<number, number>()
 
@@ -23,7 +27,25 @@ export class SharedPartition {
     this.#cache = cache
   }
 
-  findSpan(offset: number): Span | undefined {
+  /** Advances without I/O: to the next record that passes the filter, or else as far as the cached data reaches. */
+  scan(start: Position, filter: KeyFilter | undefined): { position: Position; record?: ConsumerRecord } {
+    for (let position = start; ; ) {
+      const span = this.#findSpan(position.offset)
+      const record = span && findRecord(span, position.offset, filter)
+      if (record !== undefined) return { position, record }
+
+      const skipped = span ?? this.#findSkippable(position.offset, filter)
+      if (skipped === undefined) return { position }
+      position = skipped.to
+    }
+  }
+
+  #findSkippable(offset: number, filter: KeyFilter | undefined): KeySummary | undefined {
+    const summary = findSummary(this.#summaries, offset)
+    return filter === undefined || summary?.mayMatch(filter) ? undefined : summary
+  }
+
+  #findSpan(offset: number): Span | undefined {
     return this.#spans.findLast(({ from, to }) => from <= offset && offset < to.offset)
   }
 
@@ -34,20 +56,23 @@ export class SharedPartition {
   knows({ offset, epoch }: Position): boolean {
     const reachedEpoch = this.end?.epoch ?? -1
     const isOfLaterLeader = reachedEpoch >= 0 && epoch > reachedEpoch
-    return !isOfLaterLeader && offset <= (this.#epochEnds.get(epoch) ?? 0)
+    return !isOfLaterLeader && offset >= 0 && offset <= (this.#epochEnds.get(epoch) ?? 0)
   }
 
   /** True if the position needs no replay: it is known, and its records are cached or still to come. */
-  serves(position: Position): boolean {
-    const isAtHand = position.offset >= (this.end?.offset ?? 0) || this.findSpan(position.offset) !== undefined
-    return isAtHand && this.knows(position)
+  serves(position: Position, filter: KeyFilter | undefined): boolean {
+    const { offset } = position
+    if (!this.knows(position)) return false
+    return (
+      offset >= (this.end?.offset ?? 0) || (this.#findSpan(offset) ?? this.#findSkippable(offset, filter)) !== undefined
+    )
   }
 
   /**
-   * Confirms a position that a leader has just named, if that is the leader of the shared reader. The log of another
+   * Confirms a position that a leader has just reported, if that is the leader of the shared reader. The log of another
    * one may have lost its end in between.
    */
-  confirmNamed(position: Position): void {
+  confirmListed(position: Position): void {
     if (position.epoch === this.end?.epoch) this.confirm(position)
   }
 
@@ -59,12 +84,28 @@ export class SharedPartition {
   store(from: number, entries: readonly Entry[], to: Position, nowMs: number): void {
     const last = this.#spans.at(-1)
     const continues = last?.to.offset === from && last.weight < SPAN_BYTES && nowMs - last.atMs < SPAN_AGE_MS / 4
-    const span = continues ? last : { from, to, entries: [], weight: 0, atMs: nowMs, siblings: this.#spans }
+    const span = continues
+      ? last
+      : {
+          from,
+          to,
+          entries: [],
+          lastOffsets: new Map(),
+          weight: 0,
+          atMs: nowMs,
+          siblings: this.#spans,
+          summaries: this.#summaries
+        }
     this.#cache.extend(span, entries, to)
     this.confirm(to)
   }
 
-  dropOldSpans(nowMs: number): void {
-    for (const span of this.#spans.filter(({ atMs }) => nowMs - atMs > SPAN_AGE_MS)) this.#cache.drop(span)
+  evictOldSpans(nowMs: number): void {
+    for (const span of this.#spans.filter(({ atMs }) => nowMs - atMs > SPAN_AGE_MS)) this.#cache.evict(span)
+  }
+
+  clear(): void {
+    for (const span of [...this.#spans]) this.#cache.drop(span)
+    this.#cache.summaries.clear(this.#summaries)
   }
 }

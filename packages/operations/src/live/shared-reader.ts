@@ -5,7 +5,8 @@ import type { Semaphore } from '@odradek/base'
 import type { Consumer, ConsumerRecords } from '@odradek/client'
 import { sleep, type TimerHandle } from '@odradek/world'
 import { type KeyFilter, KeyIndex } from './key-index.ts'
-import { dispose, type Jump, Replays } from './replays.ts'
+import { dispose, positionKey, Replays } from './replays.ts'
+import type { PartitionFacts } from './resume.ts'
 import { SharedPartition } from './shared-partition.ts'
 import { errorCode, SILENCE_MS, type Source, type TopicState } from './source.ts'
 import { type Position, type SpanCache, toEntry } from './spans.ts'
@@ -26,6 +27,12 @@ export interface ReaderOptions {
   readonly onEnd: () => void
 }
 
+interface SharedReplay {
+  /** For each waiting subscription, whether it still needs the replay. */
+  readonly waiters: (() => boolean)[]
+  readonly result: Promise<PartitionFacts | undefined>
+}
+
 const POLL_MS = 500
 /** Added partitions, another topic id and silent leaders are looked for this often. */
 const WATCH_MS = 2000
@@ -39,6 +46,12 @@ export class SharedReader {
   readonly partitions: SharedPartition[] = []
   /** Set when the reader has ended. Without an error its subscriptions start again. */
   ending: { readonly error?: unknown } | undefined
+  /** Every record that was readable at this time has been distributed. */
+  syncedAtMs = 0
+  /** The partitions whose leaders do not respond. */
+  silent: readonly number[] = []
+  #listed: { readonly atMs: number; readonly ends: ReadonlyMap<number, Position> } | undefined
+  readonly #pendingReplays = new Map<string, SharedReplay>()
   readonly #source: Source
   readonly #options: ReaderOptions
   readonly #listeners = new KeyIndex<Listener>()
@@ -76,21 +89,40 @@ export class SharedReader {
     this.#reportChange()
   }
 
-  /** Waits for a turn, and loads the records at the position unless another replay has done that meanwhile. */
-  replay(partition: number, position: Position, isWanted: () => boolean): Promise<Jump | undefined> {
-    const shared = this.partitions[partition]
-    return this.#options.replayTurns.run(async () => {
-      if (shared.serves(position) || this.ending !== undefined || !isWanted()) return undefined
-      try {
-        const jump = await this.#replays.load(partition, shared, position)
-        return jump !== undefined && (await this.#confirmTopic()) ? jump : undefined
-      } catch (error) {
-        if (!OUTDATED.includes(errorCode(error))) throw error
-        return void this.end({})
-      } finally {
-        if (this.ending !== undefined) this.#release()
-      }
-    })
+  /** Loads the records at the position, once for all who wait there. Returns facts if the leader rejects the position. */
+  replay(partition: number, position: Position, isNeeded: () => boolean): Promise<PartitionFacts | undefined> {
+    const key = positionKey(partition, position)
+    const pending = this.#pendingReplays.get(key)
+    if (pending !== undefined) {
+      pending.waiters.push(isNeeded)
+      return pending.result
+    }
+
+    const waiters = [isNeeded]
+    const result = this.#options.replayTurns
+      .run(async () => (waiters.some((needs) => needs()) ? this.#load(partition, position) : undefined))
+      .finally(() => this.#pendingReplays.delete(key))
+    this.#pendingReplays.set(key, { waiters, result })
+    return result
+  }
+
+  isPrefetching(partition: number, position: Position): boolean {
+    return (
+      this.#pendingReplays.has(positionKey(partition, position)) || this.#replays.isPrefetching(partition, position)
+    )
+  }
+
+  async #load(partition: number, position: Position): Promise<PartitionFacts | undefined> {
+    if (this.ending !== undefined) return undefined
+    try {
+      const facts = await this.#replays.load(partition, this.partitions[partition], position)
+      return facts !== undefined && (await this.#confirmTopic()) ? facts : undefined
+    } catch (error) {
+      if (!OUTDATED.includes(errorCode(error))) throw error
+      return void this.end({})
+    } finally {
+      if (this.ending !== undefined) this.#release()
+    }
   }
 
   /** Brokers check a position by the topic's name, so a log that seems truncated may be that of a new topic. */
@@ -112,15 +144,15 @@ export class SharedReader {
   }
 
   #release(): void {
-    this.#replays.closeIdle()
-    for (const shared of this.partitions) shared.dropOldSpans(Number.POSITIVE_INFINITY)
+    this.#replays.closeIdle(Number.POSITIVE_INFINITY)
+    for (const shared of this.partitions) shared.clear()
   }
 
   #reportChange(): void {
     for (const listener of this.#listeners.all) listener.onChange()
   }
 
-  /** A consumer waits for a dead broker or a deleted topic without an error, so the cluster is asked beside it. */
+  /** A consumer waits for a dead broker or a deleted topic without an error, so this loop polls the cluster. */
   async #watch(): Promise<void> {
     const { world } = this.#source
     let seenAtMs = world.clock.monotonicMs()
@@ -129,8 +161,8 @@ export class SharedReader {
       await sleep(world, WATCH_MS, this.#ended.signal)
 
       const nowMs = world.clock.monotonicMs()
-      this.#replays.closeIdle()
-      for (const shared of this.partitions) shared.dropOldSpans(nowMs)
+      this.#replays.closeIdle(nowMs - WATCH_MS / 2)
+      for (const shared of this.partitions) shared.evictOldSpans(nowMs)
       try {
         const { topicId, partitionCount } = await this.#source.describe(SILENCE_MS)
         if (topicId !== this.topicId) return this.end({})
@@ -145,11 +177,12 @@ export class SharedReader {
 
   /** Finds the silent partitions, and starts to read those whose end is new. */
   async #askLeaders(): Promise<void> {
-    const { topic } = this.#source
+    const { topic, world } = this.#source
+    const atMs = Math.floor(world.clock.now())
     const { positions } = await this.#source.list([...this.partitions.keys()], 'latest', SILENCE_MS)
     if (this.ending !== undefined) return
 
-    // After a return to older files, a consumer would wait for the leader epoch that it has seen before.
+    // After a rollback of the data directory, a consumer would wait for the leader epoch that it has seen before.
     for (const [partition, { epoch }] of positions) {
       const shared = this.partitions[partition]
       if (epoch >= 0 && epoch < Math.max(shared.leaderEpoch, shared.end?.epoch ?? -1)) return this.end({})
@@ -172,8 +205,19 @@ export class SharedReader {
       hasChanged ||= shared.isSilent === positions.has(partition)
       shared.isSilent = !positions.has(partition)
     }
+    this.silent = [...this.partitions.keys()].filter((partition) => !positions.has(partition))
+    this.#advanceSyncTime()
+    this.#listed = { atMs, ends: positions }
+    this.#advanceSyncTime()
     if (hasChanged) this.#reportChange()
     if (started.length > 0 && !this.#isReading) void this.#read()
+  }
+
+  #advanceSyncTime(): void {
+    if (this.#listed === undefined) return
+    const { atMs, ends } = this.#listed
+    if (this.partitions.every(({ end }, partition) => (end?.offset ?? -1) >= (ends.get(partition)?.offset ?? Infinity)))
+      this.syncedAtMs = atMs
   }
 
   async #read(): Promise<void> {

@@ -1,5 +1,5 @@
 // The calls to the cluster for one topic with one isolation level.
-import { formatAddress, OdradekError, topicPartitionKey } from '@odradek/base'
+import { formatAddress, type Lru, OdradekError, topicPartitionKey } from '@odradek/base'
 import { type Consumer, type ConsumerOptions, KafkaError, type OffsetSpec } from '@odradek/client'
 import { ErrorCode } from '@odradek/protocol'
 import type { Clients } from '../cluster/clients.ts'
@@ -10,7 +10,18 @@ export type LiveClients = Pick<Clients, 'admin' | 'openAdmin' | 'openConsumer' |
 export interface TopicState {
   readonly topicId: string
   readonly partitionCount: number
+  /** The partitions without a leader. */
+  readonly offline: readonly number[]
+  readonly canDescribeConfigs: boolean
 }
+
+/** The tombstone retention of recently read topics, by name and id. */
+export type RetentionCache = Lru<
+  string,
+  { readonly retentionMs: Promise<number | undefined>; readonly untilMs: number }
+>
+
+const CONFIG_AGE_MS = 10_000
 
 /** A leader that has not responded for this long is silent. */
 export const SILENCE_MS = 3000
@@ -22,8 +33,10 @@ export class Source {
   readonly world: LiveClients['world']
   readonly #clients: LiveClients
   readonly #isolationLevel: 'read_committed' | 'read_uncommitted'
+  readonly #retentions: RetentionCache
 
-  constructor(clients: LiveClients, topic: string, isCommittedOnly: boolean) {
+  constructor(clients: LiveClients, topic: string, isCommittedOnly: boolean, retentions: RetentionCache) {
+    this.#retentions = retentions
     this.topic = topic
     this.world = clients.world
     this.#clients = clients
@@ -39,7 +52,39 @@ export class Source {
     if (found === undefined) throw errors.get(topic)
     if (found.authorizedOperations?.includes('READ') === false)
       throw new KafkaError(ErrorCode.TOPIC_AUTHORIZATION_FAILED, { message: `The user has no ACL to read ${topic}` })
-    return { topicId: found.topicId, partitionCount: found.partitions.length }
+    return {
+      topicId: found.topicId,
+      partitionCount: found.partitions.length,
+      offline: found.partitions.flatMap(({ partition, leader }) => (leader === undefined ? partition : [])),
+      canDescribeConfigs: found.authorizedOperations?.includes('DESCRIBE_CONFIGS') ?? true
+    }
+  }
+
+  /** `delete.retention.ms`. Undefined if the topic is not compacted, or the principal may not read its configuration. */
+  async findTombstoneRetentionMs({ topicId, canDescribeConfigs }: TopicState): Promise<number | undefined> {
+    if (!canDescribeConfigs) return undefined
+    const nowMs = this.world.clock.monotonicMs()
+    const name = `${this.topic} ${topicId}`
+    const known = this.#retentions.get(name)
+    if (known !== undefined && nowMs < known.untilMs) return known.retentionMs
+
+    // A failed refresh keeps the previous value, so that it does not end open streams.
+    const retentionMs = this.#describeRetention().catch((error) => known?.retentionMs ?? Promise.reject(error))
+    this.#retentions.set(name, { retentionMs, untilMs: nowMs + CONFIG_AGE_MS })
+    retentionMs.catch(() => this.#retentions.delete(name))
+    return retentionMs
+  }
+
+  async #describeRetention(): Promise<number | undefined> {
+    const names = ['cleanup.policy', 'delete.retention.ms']
+    const described = this.#clients.admin.describeConfigs([{ type: 'TOPIC', name: this.topic }], { names })
+    const { values, errors } = await described.outcomes()
+    const [[config], [error]] = [values.values(), errors.values()]
+    if (errorCode(error) === 'TOPIC_AUTHORIZATION_FAILED') return undefined
+    if (config === undefined) throw error
+
+    const [policy, retentionMs] = names.map((name) => config.entries.get(name)?.value)
+    return policy?.includes('compact') && retentionMs ? Number(retentionMs) : undefined
   }
 
   /** The positions of the partitions whose leaders respond, and the first error of the others. */
@@ -69,7 +114,7 @@ export class Source {
   }
 
   /**
-   * True if the end of the partition passes the test at the leader that each in-sync replica names. One leader alone
+   * True if the end of the partition passes the test at the leader that each in-sync replica reports. One leader alone
    * cannot tell, because it may not have heard of its successor, which is one of them.
    */
   async confirmEnd(partition: number, passes: (end: Position) => boolean): Promise<boolean> {

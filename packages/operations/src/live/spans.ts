@@ -1,9 +1,11 @@
 // The records that were read a moment ago, which all subscriptions share. A subscription keeps only its position, so a
 // slow one costs no memory: when its records have left this cache, it reads them from the broker again.
 import type { ConsumerRecord } from '@odradek/client'
+import { type KeyFilter, passes } from './key-index.ts'
+import { bisect, type KeySummary, SummaryCache } from './key-summaries.ts'
 
 export interface Position {
-  /** That of the next record. */
+  /** The offset of the next record. */
   readonly offset: number
   /** The leader epoch that has reached this offset, by which a truncated log is detected; -1 if it is unknown. */
   readonly epoch: number
@@ -20,10 +22,13 @@ export interface Span {
   readonly from: number
   to: Position
   readonly entries: Entry[]
+  /** The last offset of each key. */
+  readonly lastOffsets: Map<string, number>
   weight: number
   readonly atMs: number
   /** The spans of its partition. */
   readonly siblings: Span[]
+  readonly summaries: KeySummary[]
 }
 
 const OBJECT_BYTES = 300
@@ -32,18 +37,22 @@ const COPIES = 3
 
 export const toEntry = (record: ConsumerRecord): Entry => ({ record, key: record.rawKey?.toString('latin1') })
 
-/** The index of the first entry at or after the offset. */
-export function findEntry({ entries }: Span, offset: number): number {
-  let [low, high] = [0, entries.length]
-  while (low < high) {
-    const middle = (low + high) >>> 1
-    if (entries[middle].record.offset < offset) low = middle + 1
-    else high = middle
+/** The first record at or after the offset that passes the filter. */
+export function findRecord(
+  { entries, lastOffsets }: Span,
+  offset: number,
+  filter: KeyFilter | undefined
+): ConsumerRecord | undefined {
+  if (filter?.prefixes.length === 0 && filter.keys.every((key) => (lastOffsets.get(key) ?? -1) < offset))
+    return undefined
+  for (let at = bisect(entries.length, (index) => entries[index].record.offset < offset); at < entries.length; at++) {
+    if (passes(filter, entries[at].key)) return entries[at].record
   }
-  return low
+  return undefined
 }
 
 export class SpanCache {
+  readonly summaries: SummaryCache
   readonly #bytesMax: number
   /** The oldest comes first. */
   readonly #spans = new Set<Span>()
@@ -51,9 +60,10 @@ export class SpanCache {
 
   constructor(bytesMax: number) {
     this.#bytesMax = bytesMax
+    this.summaries = new SummaryCache(bytesMax / 2)
   }
 
-  /** Adds a span, or makes it longer. It stays even if it alone exceeds the limit, so that its reader gets on. */
+  /** Adds a span, or makes it longer. It stays even if it alone exceeds the limit, so that its reader advances. */
   extend(span: Span, entries: readonly Entry[], to: Position): void {
     let added = 0
     if (!this.#spans.has(span)) {
@@ -63,6 +73,7 @@ export class SpanCache {
     }
     for (const entry of entries) {
       span.entries.push(entry)
+      if (entry.key !== undefined) span.lastOffsets.set(entry.key, entry.record.offset)
       added += weigh(entry.record)
     }
     span.to = to
@@ -71,8 +82,14 @@ export class SpanCache {
 
     for (const oldest of this.#spans) {
       if (this.#weight <= this.#bytesMax) break
-      if (oldest !== span) this.drop(oldest)
+      if (oldest !== span) this.evict(oldest)
     }
+  }
+
+  /** Replaces the span with a summary of its keys. */
+  evict(span: Span): void {
+    this.summaries.add(span.summaries, span, span.lastOffsets.keys())
+    this.drop(span)
   }
 
   drop(span: Span): void {

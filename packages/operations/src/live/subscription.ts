@@ -1,58 +1,65 @@
-// One client's way through a topic. `take` gives the next record or gap, and `cursor` is then the whole state after it.
+// One client's progress in a topic. `take` returns the next record or gap, and `cursor` is then the whole state after it.
 //
 // In a partition where nothing waits for it, a subscription is at the end of the shared reader and stores no position.
 // Otherwise it has one, and takes its records from the cache, which replays fill.
 import type { ConsumerRecord } from '@odradek/client'
 import { sleep } from '@odradek/world'
-import { type KeyFilter, passes } from './key-index.ts'
+import { collectFacts, findStart, type ReadPolicy, type Rejection, type Start } from './facts.ts'
+import type { KeyFilter } from './key-index.ts'
+import {
+  type Cursor,
+  decideResume,
+  findKeyPartitions,
+  type Gap,
+  isSameTopic,
+  LOG_START,
+  listPartitions,
+  type Resumption,
+  type TopicFacts
+} from './resume.ts'
 import type { Listener, SharedReader } from './shared-reader.ts'
 import type { Source, TopicState } from './source.ts'
-import { findEntry, type Position } from './spans.ts'
+import type { Position } from './spans.ts'
 
-export interface Cursor {
-  /** Undefined is the topic that has the name now. */
-  readonly topicId: string | undefined
-  /** A partition without a position was added later, so all its records are new. */
-  readonly positions: ReadonlyMap<number, Position>
-}
-
-export type Start = 'earliest' | 'latest' | { readonly timestamp: number } | { readonly offset: number }
-
-export interface SubscriptionOptions {
+export interface SubscriptionOptions extends ReadPolicy {
   readonly from: Start | Cursor
-  readonly filter?: KeyFilter | undefined
-  readonly partition?: number | undefined
 }
-
-/** Records that cannot be delivered. The partition goes on at `to` in place of `from`; a new topic at its start. */
-export type Gap =
-  | { readonly reason: 'deleted' | 'truncated'; readonly partition: number; readonly from: number; readonly to: number }
-  | { readonly reason: 'recreated' }
 
 export type Taken =
   | { readonly record: ConsumerRecord; readonly gap?: undefined }
   | { readonly gap: Gap; readonly record?: undefined }
 
-const START: Position = { offset: 0, epoch: -1 }
 /** A broker may still describe the topic that another one has replaced. */
 const CONFIRM_MS = 1000
-const RESTART_MS = 100
+const RETRY_MS = 100
 /** A partition that needs a replay gets it after so many records of the others, which may never run out. */
 const TURN_RECORDS = 500
+/** With so many partitions ready, loading another would only evict unread records. */
+const READY_PARTITIONS_MAX = 8
+/** Replays prefer prefetched data, but one in so many goes to the partition that has waited longest. */
+const FAIR_TURN = 16
+/** A replay repeats the resume decision if that is older than this. */
+const RECHECK_MS = 2000
 
 export class Subscription implements Listener, Disposable {
   readonly filter: KeyFilter | undefined
   readonly #source: Source
   readonly #findReader: (state: TopicState) => SharedReader
-  readonly #only: number | undefined
+  readonly #policy: ReadPolicy
+  #state!: TopicState
   #reader!: SharedReader
   #partitionCount = 0
   /** The partitions take turns in this order. */
   readonly #positions = new Map<number, Position>()
-  /** A gap is taken before the position moves, so that no cursor is behind a gap that its client has not got. */
-  #gap: { readonly gap: Gap; readonly pass: () => void } | undefined
-  /** The cursor in the topic that was deleted, until that gap is taken. */
-  #former: Cursor | undefined
+  /** The timestamp of the next matching record at a position. It outlives the cached record, so a merge always advances. */
+  readonly #nextTimestamps = new Map<number, { readonly position: Position; readonly timestamp: number }>()
+  /** The cursor stays before a gap until the client has taken the gap. */
+  #pending: { readonly gap: Gap; readonly cursor: Cursor } | undefined
+  #syncedAtMs: number | undefined
+  #isCompacted = false
+  #isMerging = false
+  #checkedAtMs = 0
+  #replayCount = 0
   #isBusy = false
   #recordsUntilReplay = 0
   #failure: { readonly error: unknown } | undefined
@@ -63,7 +70,7 @@ export class Subscription implements Listener, Disposable {
     this.#source = source
     this.#findReader = findReader
     this.filter = options.filter
-    this.#only = options.partition
+    this.#policy = options
   }
 
   static async open(
@@ -77,13 +84,14 @@ export class Subscription implements Listener, Disposable {
   }
 
   get cursor(): Cursor {
-    if (this.#former !== undefined) return this.#former
+    if (this.#pending !== undefined) return this.#pending.cursor
     const positions = new Map<number, Position>()
     for (let partition = 0; partition < this.#partitionCount; partition++) {
-      if (this.#reads(partition)) positions.set(partition, this.#reader.partitions[partition].end ?? START)
+      if (this.#reads(partition)) positions.set(partition, this.#reader.partitions[partition].end ?? LOG_START)
     }
     for (const [partition, position] of this.#positions) positions.set(partition, position)
-    return { topicId: this.#reader.topicId, positions }
+    const syncedAtMs = this.#isCompacted ? this.#syncedAtMs : undefined
+    return { topicId: this.#reader.topicId, positions, syncedAtMs, isMerging: this.#isMerging }
   }
 
   get partitionCount(): number {
@@ -92,31 +100,34 @@ export class Subscription implements Listener, Disposable {
 
   /** The partitions whose leaders do not respond. */
   get silent(): number[] {
-    return this.#reader.partitions.flatMap(({ isSilent }, partition) =>
-      isSilent && this.#reads(partition) ? partition : []
-    )
+    const { silent } = this.#reader
+    return silent.length === 0 ? [] : this.#listReplayed().filter((partition) => silent.includes(partition))
   }
 
   /** Asks for the ends of the partitions. The result tells whether everything before them has been taken. */
   async markEnds(timeoutMs: number): Promise<() => boolean> {
     const { topicId } = this.#reader
-    const partitions = this.#listPartitions(this.#partitionCount)
+    const partitions = this.#listReplayed()
     const { positions: ends } = await this.#source.list(partitions, 'latest', timeoutMs)
 
     const hasReached = (partition: number): boolean => {
       const shared = this.#reader.partitions[partition]
-      const position = this.#positions.get(partition) ?? shared.end ?? START
+      const position = this.#positions.get(partition) ?? shared.end ?? LOG_START
       return shared.knows(position) && position.offset >= (ends.get(partition)?.offset ?? Number.POSITIVE_INFINITY)
     }
-    return () => this.#gap === undefined && this.#reader.topicId === topicId && partitions.every(hasReached)
+    return () => this.#pending === undefined && this.#reader.topicId === topicId && partitions.every(hasReached)
   }
 
-  /** Undefined when nothing is at hand: wait for `changed` then. Throws what has ended the subscription. */
+  /** True while a merge waits for the shared reader, which does not report the records of other keys. */
+  get #isMergeStalled(): boolean {
+    return this.#isMerging && !this.#isBusy
+  }
+
+  /** Undefined when nothing is ready; the caller then awaits `changed`. Throws what has ended the subscription. */
   take(): Taken | undefined {
-    const pending = this.#gap
+    const pending = this.#pending
     if (pending !== undefined) {
-      this.#gap = undefined
-      pending.pass()
+      this.#pending = undefined
       return { gap: pending.gap }
     }
 
@@ -137,7 +148,8 @@ export class Subscription implements Listener, Disposable {
   /** Resolves when `take` may have something new, after the time, or after `wake`. */
   changed(timeoutMs: number): Promise<void> {
     return new Promise((resolve) => {
-      const timer = this.#source.world.timers.schedule(timeoutMs, () => this.wake())
+      const waitMs = this.#isMergeStalled ? Math.min(timeoutMs, RETRY_MS) : timeoutMs
+      const timer = this.#source.world.timers.schedule(waitMs, () => this.wake())
       this.#wake = () => {
         timer.cancel()
         resolve()
@@ -160,7 +172,9 @@ export class Subscription implements Listener, Disposable {
   onChange(): void {
     for (; this.#partitionCount < this.#reader.partitions.length; this.#partitionCount++) {
       const partition = this.#partitionCount
-      if (this.#reads(partition) && !this.#positions.has(partition)) this.#positions.set(partition, START)
+      if (!this.#reads(partition) || this.#positions.has(partition)) continue
+      this.#positions.set(partition, LOG_START)
+      this.#isMerging = this.filter !== undefined
     }
     this.wake()
   }
@@ -173,97 +187,165 @@ export class Subscription implements Listener, Disposable {
   }
 
   #reads(partition: number): boolean {
-    return this.#only === undefined || this.#only === partition
+    return partition === (this.#policy.partition ?? partition)
   }
 
-  #listPartitions(count: number): number[] {
-    return Array.from({ length: count }, (_, partition) => partition).filter((partition) => this.#reads(partition))
+  #listReplayed(): number[] {
+    const keyPartitions = this.#isMerging ? undefined : findKeyPartitions(this.#partitionCount, this.#policy)
+    return keyPartitions ?? listPartitions(this.#partitionCount, this.#policy)
   }
 
   async #start(from: Start | Cursor): Promise<void> {
-    const source = this.#source
-    const given = typeof from === 'object' && 'positions' in from ? from : undefined
-    const isOf = ({ topicId }: TopicState) => given?.topicId === undefined || given.topicId === topicId
-
+    const [source, policy] = [this.#source, this.#policy]
+    const isResumed = typeof from === 'object' && 'positions' in from
     let state = await source.describe()
-    if (!isOf(state)) state = await sleep(source.world, CONFIRM_MS).then(() => source.describe())
-    const partitions = this.#listPartitions(state.partitionCount)
-    const isRecreated = !isOf(state)
-    const positions = given === undefined ? await findStart(source, partitions, from as Start) : given.positions
+    if (isResumed && !isSameTopic(from, state))
+      state = await sleep(source.world, CONFIRM_MS).then(() => source.describe())
+
+    const syncedAtMs = Math.floor(source.world.clock.now())
+    const cursor: Cursor = isResumed
+      ? from
+      : { topicId: state.topicId, positions: await findStart(source, state, from, policy), syncedAtMs }
+    // A client that starts at the end has no backlog to skip or to limit.
+    const initial = from === 'latest' ? { ...policy, isKeyPartitioned: false, replayOffsetsMax: undefined } : policy
+    const facts = await collectFacts(source, state, { cursor, policy: initial })
     if (this.#isClosed) return
 
+    this.#state = state
     this.#reader = this.#findReader(state)
     this.#reader.add(this)
     this.#partitionCount = 0
     this.#positions.clear()
-    if (isRecreated) {
-      this.#former = given
-      this.#gap = { gap: { reason: 'recreated' }, pass: () => (this.#former = undefined) }
-    } else {
-      // The cursor may know partitions that the broker which was asked has not heard of yet.
-      for (const [partition, position] of inTurn(positions)) {
-        if (this.#reads(partition)) this.#positions.set(partition, position)
-        if (given === undefined) this.#reader.partitions[partition].confirmNamed(position)
-      }
+    this.#nextTimestamps.clear()
+    this.#syncedAtMs = cursor.syncedAtMs
+    // The cursor may include partitions that the responding broker does not know yet.
+    for (const [partition, position] of isSameTopic(cursor, state) ? inTurn(cursor.positions) : []) {
+      if (this.#reads(partition)) this.#positions.set(partition, position)
+      if (!isResumed) this.#reader.partitions[partition].confirmListed(position)
     }
     this.onChange()
+    const current = { ...facts, partitionCount: this.#partitionCount }
+    this.#apply(decideResume(cursor, current, initial), cursor, facts)
+  }
+
+  /** Repeats the decision for an open subscription. */
+  async #recheck(rejection?: Rejection): Promise<void> {
+    const reader = this.#reader
+    const state = { ...this.#state, partitionCount: this.#partitionCount, offline: reader.silent }
+    const rejected = rejection && this.#positions.get(rejection.partition)
+    const facts = await collectFacts(this.#source, state, { cursor: this.cursor, policy: this.#policy, rejection })
+    const hasMoved = rejection !== undefined && this.#positions.get(rejection.partition) !== rejected
+    if (reader.ending !== undefined || hasMoved) return
+
+    // Where the subscription follows the shared reader, it has no backlog that the facts could concern.
+    const partitions = new Map([...facts.partitions].filter(([partition]) => this.#positions.has(partition)))
+    const { cursor } = this
+    this.#apply(decideResume(cursor, { ...facts, partitions }, this.#policy), cursor, facts)
+  }
+
+  #apply({ gap, moves, isMerging }: Resumption, cursor: Cursor, facts: TopicFacts): void {
+    const { clock } = this.#source.world
+    this.#checkedAtMs = clock.monotonicMs()
+    this.#isCompacted = facts.tombstoneHorizonMs !== undefined
+    this.#isMerging = isMerging
+    for (const [partition, position] of moves) {
+      this.#positions.set(partition, position)
+      if (position === facts.partitions.get(partition)?.end) this.#reader.partitions[partition].confirmListed(position)
+    }
+    if (gap === undefined) return
+    this.#pending = { gap, cursor }
+    this.#syncedAtMs = Math.floor(clock.now())
   }
 
   async #restart(): Promise<void> {
-    await sleep(this.#source.world, RESTART_MS)
+    await sleep(this.#source.world, RETRY_MS)
     await this.#start(this.cursor)
   }
 
   #takeRecord(): ConsumerRecord | undefined {
-    for (const [partition, position] of this.#positions) {
-      const record = this.#reader.partitions[partition]?.knows(position) ? this.#scan(partition, position) : undefined
-      if (record !== undefined) return record
-    }
-    return undefined
-  }
-
-  /** Moves through the cache to the next record that passes the filter, and behind it. */
-  #scan(partition: number, start: Position): ConsumerRecord | undefined {
-    const shared = this.#reader.partitions[partition]
-    let position = start
-    for (let span = shared.findSpan(position.offset); span !== undefined; span = shared.findSpan(position.offset)) {
-      for (let at = findEntry(span, position.offset); at < span.entries.length; at++) {
-        const { record, key } = span.entries[at]
-        if (!passes(this.filter, key)) continue
-        const next = { offset: record.offset + 1, epoch: record.leaderEpoch ?? -1 }
-        shared.confirm(next)
-        this.#positions.delete(partition)
-        this.#positions.set(partition, next)
-        return record
-      }
-      position = span.to
-    }
-
-    if (position.offset === shared.end?.offset) this.#positions.delete(partition)
-    else this.#positions.set(partition, position)
-    return undefined
-  }
-
-  /** Starts a replay for the first partition that needs one. */
-  #replay(): Promise<void> | undefined {
-    const reader = this.#reader
-    this.#recordsUntilReplay = TURN_RECORDS
-    for (const [partition, position] of this.#positions) {
-      const shared = reader.partitions[partition]
-      if (shared?.end === undefined || shared.isSilent || shared.serves(position)) continue
-
+    for (const partition of this.#isMerging ? this.#findOldest() : this.#positions.keys()) {
+      const record = this.#peek(partition)
+      if (record === undefined) continue
+      const next = { offset: record.offset + 1, epoch: record.leaderEpoch ?? -1 }
+      this.#reader.partitions[partition].confirm(next)
       this.#positions.delete(partition)
-      this.#positions.set(partition, position)
-      const isWanted = () => !this.#isClosed && this.#positions.get(partition) === position
-      return reader.replay(partition, position, isWanted).then((jump) => {
-        if (jump === undefined || reader.ending !== undefined || !isWanted()) return
-        const { reason, to } = jump
-        const pass = () => void this.#positions.set(partition, to)
-        if (reason === undefined) pass()
-        else this.#gap = { gap: { reason, partition, from: position.offset, to: to.offset }, pass }
-      })
+      this.#positions.set(partition, next)
+      return record
+    }
+
+    if (this.#positions.size === 0) {
+      this.#isMerging = false
+      this.#syncedAtMs = Math.max(this.#syncedAtMs ?? 0, this.#reader.syncedAtMs)
     }
     return undefined
+  }
+
+  /** Skips the cached records of other keys, and returns the next matching record without taking it. */
+  #peek(partition: number): ConsumerRecord | undefined {
+    const shared = this.#reader.partitions[partition]
+    const start = this.#positions.get(partition)
+    if (start === undefined || !shared?.knows(start)) return undefined
+
+    const { position, record } = shared.scan(start, this.filter)
+    if (record === undefined && position.offset === shared.end?.offset) this.#positions.delete(partition)
+    else this.#positions.set(partition, position)
+    if (record !== undefined && this.#isMerging)
+      this.#nextTimestamps.set(partition, { position, timestamp: record.timestamp })
+    return record
+  }
+
+  /** The partition with the oldest matching record. Empty while any partition's next record is unknown. */
+  #findOldest(): number[] {
+    for (const partition of this.#positions.keys()) this.#peek(partition)
+    return this.#listMergeHeads().filter((partition) => this.#findNextTimestamp(partition) !== undefined)
+  }
+
+  /** What a merge waits for: the partitions whose next record is unknown, or else the one with the oldest. */
+  #listMergeHeads(): number[] {
+    const partitions = [...this.#positions.keys()]
+    const unknown = partitions.filter((partition) => this.#findNextTimestamp(partition) === undefined)
+    if (unknown.length > 0) return unknown
+    const timestamp = (partition: number) => this.#findNextTimestamp(partition) ?? 0
+    return partitions.sort((a, b) => timestamp(a) - timestamp(b) || a - b).slice(0, 1)
+  }
+
+  #findNextTimestamp(partition: number): number | undefined {
+    const next = this.#nextTimestamps.get(partition)
+    return next?.position === this.#positions.get(partition) ? next?.timestamp : undefined
+  }
+
+  #chooseReplay(): [number, Position] | undefined {
+    const reader = this.#reader
+    const waiting: [number, Position][] = []
+    let readyCount = 0
+    for (const partition of this.#isMerging ? this.#listMergeHeads() : this.#positions.keys()) {
+      const [shared, position] = [reader.partitions[partition], this.#positions.get(partition)]
+      if (position === undefined || shared?.end === undefined || shared.isSilent) continue
+      if (!shared.serves(position, this.filter)) waiting.push([partition, position])
+      else if (position.offset < shared.end.offset) readyCount++
+    }
+    if (waiting.length === 0 || readyCount >= READY_PARTITIONS_MAX) return undefined
+    if (++this.#replayCount % FAIR_TURN === 0) return waiting[0]
+    return waiting.find(([partition, position]) => reader.isPrefetching(partition, position)) ?? waiting[0]
+  }
+
+  #replay(): Promise<void> | undefined {
+    this.#recordsUntilReplay = TURN_RECORDS
+    const chosen = this.#chooseReplay()
+    if (chosen === undefined) return undefined
+    const [reader, [partition, position], { world }] = [this.#reader, chosen, this.#source]
+    if (world.clock.monotonicMs() - this.#checkedAtMs > RECHECK_MS) return this.#recheck()
+
+    this.#positions.delete(partition)
+    this.#positions.set(partition, position)
+    if (position.offset < 0) return sleep(world, RETRY_MS).then(() => this.#recheck())
+
+    const isCurrent = () => !this.#isClosed && this.#positions.get(partition) === position
+    const isNeeded = () => isCurrent() && !reader.partitions[partition].serves(position, this.filter)
+    return reader.replay(partition, position, isNeeded).then(async (facts) => {
+      if (facts !== undefined && reader.ending === undefined && isCurrent())
+        await this.#recheck({ ...facts, partition })
+    })
   }
 
   #work(work: Promise<void> | undefined): void {
@@ -285,19 +367,4 @@ function inTurn(positions: ReadonlyMap<number, Position>): [number, Position][] 
   const entries = [...positions]
   const first = entries.reduce((sum, [, { offset }]) => (sum + offset) % entries.length, 0)
   return [...entries.slice(first), ...entries.slice(0, first)]
-}
-
-async function findStart(source: Source, partitions: readonly number[], from: Start): Promise<Map<number, Position>> {
-  if (typeof from === 'string') return source.listAll(partitions, from)
-
-  // The ends come first, so that a record which arrives between the two questions is not skipped.
-  const ends = await source.listAll(partitions, 'latest')
-  const found = await source.listAll(partitions, 'timestamp' in from ? from : 'earliest')
-  return new Map(
-    Array.from(ends, ([partition, end]) => {
-      const first = found.get(partition)?.offset ?? -1
-      const offset = 'offset' in from ? Math.max(first, from.offset) : first
-      return [partition, offset < 0 || offset >= end.offset ? end : { offset, epoch: -1 }]
-    })
-  )
 }

@@ -74,7 +74,12 @@ async function subscribe(clients: Clients, query: LiveQuery): Promise<Subscripti
 
   const { topic, partition, isCommittedOnly = false } = query
   try {
-    return await follower.subscribe(topic, { from: parseStart(query), partition, isCommittedOnly })
+    return await follower.subscribe(topic, {
+      from: parseStart(query),
+      partition,
+      isCommittedOnly,
+      hasPlainCursor: true
+    })
   } catch (error) {
     throw errorCode(error) === 'UNKNOWN_TOPIC_OR_PARTITION'
       ? new Refusal('NOT_FOUND', `There is no topic ${topic}`)

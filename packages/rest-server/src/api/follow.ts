@@ -31,8 +31,8 @@ export async function follow(call: Call, readers: Readers): Promise<ServedRespon
   } catch (error) {
     // An EventSource gives up on any response that is not a stream, but reconnects when a stream ends.
     const { status } = describeFailure(error)
-    const isPassing = status === 429 || status > 500
-    if (!isPassing || readHeader(call.request, 'last-event-id') === undefined) throw error
+    const isTransient = status === 429 || status > 500
+    if (!isTransient || readHeader(call.request, 'last-event-id') === undefined) throw error
     return { status: 200, headers: HEADERS, body: endEvent(error) }
   }
 }
@@ -46,10 +46,18 @@ async function* stream(
   const { request, caller, world } = call
   const event = (name: string, data: string) =>
     `id: ${encodeCursor(topic, subscription.cursor)}\n${name}data: ${data}\n\n`
+  let unavailable: readonly number[] = []
+  const positionEvent = (): string => {
+    unavailable = subscription.silent
+    return event(
+      'event: position\n',
+      JSON.stringify({ type: 'position', ...(unavailable.length > 0 && { unavailable }) })
+    )
+  }
   const holdUnread = readers.countUnread(call)
   let heartbeatAtMs = 0
   let checkAtMs = world.clock.monotonicMs() + CHECK_MS
-  let piece = event('event: position\n', '{"type":"position"}')
+  let piece = positionEvent()
 
   try {
     while (!request.signal.aborted) {
@@ -84,8 +92,9 @@ async function* stream(
       if (piece !== '') continue
 
       const idleMs = heartbeatAtMs - world.clock.monotonicMs()
-      if (idleMs > 0) await subscription.changed(Math.min(idleMs, validMs))
-      else piece = event('event: position\n', '{"type":"position"}')
+      if (idleMs > 0 && String(subscription.silent) === String(unavailable))
+        await subscription.changed(Math.min(idleMs, validMs))
+      else piece = positionEvent()
     }
   } catch (error) {
     if (describeFailure(error).status === 500)

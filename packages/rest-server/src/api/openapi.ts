@@ -28,6 +28,7 @@ const range = ({ min, max, byDefault }: typeof LIMIT) => ({
   default: byDefault
 })
 
+const unavailable = { ...listOf({ type: 'integer' }), description: 'The partitions whose leaders do not respond.' }
 const text = { type: 'string' }
 const integer = { type: 'integer' }
 const textOrNull = { type: ['string', 'null'], description: 'UTF-8. Null differs from the empty text.' }
@@ -62,14 +63,15 @@ const schemas = {
   Gap: object(
     {
       type: { const: 'gap' },
-      reason: { enum: ['deleted', 'truncated', 'recreated'] },
+      reason: { enum: ['deleted', 'truncated', 'recreated', 'compacted', 'behind', 'unavailable'] },
+      others: listOf(object({ partition: integer, from: integer, to: integer })),
       partition: integer,
       from: integer,
       to: integer
     },
     ['type', 'reason']
   ),
-  Position: object({ type: { const: 'position' } }),
+  Position: object({ type: { const: 'position' }, unavailable }, ['type']),
   End: object({ type: { const: 'end' }, status: integer, code: text, message: text }),
   Event: { oneOf: ['Record', 'Gap', 'Position', 'End'].map(ref) },
   Error: object(
@@ -94,10 +96,18 @@ const reading = [
     schema: text
   },
   query('token', 'A signed token, for an EventSource, which cannot send headers.'),
-  query('cursor', 'Where to go on. It takes precedence over from.'),
+  query('cursor', 'Where to resume. It takes precedence over from.'),
   query('from', 'latest, earliest, or @ and a time in ms since 1970.', { ...text, default: 'latest' }),
   query('key', 'Only the records with this key.'),
   query('keyPrefix', 'Only the records whose key begins with this.'),
+  query('partitions', "With key, only the key's partition under the default partitioner is replayed.", {
+    enum: ['all', 'key'],
+    default: 'all'
+  }),
+  query('maxReplay', 'The most offsets to replay. Beyond it, and after any other gap, reading continues at the end.', {
+    ...integer,
+    minimum: 0
+  }),
   query('isolation', 'Whether open and aborted transactions are read.', {
     enum: ['read_committed', 'read_uncommitted'],
     default: 'read_committed'
@@ -132,7 +142,15 @@ const paths: Readonly<Record<string, Readonly<Record<string, Operation>>>> = {
       responses: {
         200: json(
           'Records and gaps, and the cursor after them. isAtEnd is false while the topic has more.',
-          object({ events: listOf({ oneOf: [ref('Record'), ref('Gap')] }), cursor: text, isAtEnd: { type: 'boolean' } })
+          object(
+            {
+              events: listOf({ oneOf: [ref('Record'), ref('Gap')] }),
+              cursor: text,
+              isAtEnd: { type: 'boolean' },
+              unavailable
+            },
+            ['events', 'cursor', 'isAtEnd']
+          )
         ),
         default: failure
       }

@@ -11,7 +11,11 @@ export interface ReadQuery {
   readonly from: Start | Cursor
   readonly filter: KeyFilter | undefined
   readonly isCommittedOnly: boolean
+  readonly isKeyPartitioned: boolean
+  readonly replayOffsetsMax: number | undefined
 }
+
+const MAX_REPLAY = { min: 0, max: 10 ** 15 - 1, byDefault: 0 }
 
 export function parseReadQuery(call: Call): ReadQuery {
   const topic = readTopic(call)
@@ -24,7 +28,22 @@ export function parseReadQuery(call: Call): ReadQuery {
   const cursor = readHeader(call.request, 'last-event-id') || (call.query.get('cursor') ?? undefined)
   const start = parseStart(call.query.get('from') ?? 'latest')
   const from = cursor === undefined ? start : parseCursor(topic, cursor)
-  return { topic, from, filter, isCommittedOnly: isolation === 'read_committed' }
+  return {
+    topic,
+    from,
+    filter,
+    isCommittedOnly: isolation === 'read_committed',
+    isKeyPartitioned: isKeyPartitioned(call.query, filter),
+    replayOffsetsMax: call.query.has('maxReplay') ? parseNumber(call.query, 'maxReplay', MAX_REPLAY) : undefined
+  }
+}
+
+function isKeyPartitioned(query: URLSearchParams, filter: KeyFilter | undefined): boolean {
+  const partitions = query.get('partitions') ?? 'all'
+  if (partitions === 'all') return false
+  if (partitions !== 'key') throw new HttpError(400, 'partitions must be all or key')
+  if (filter?.prefixes.length === 0) return true
+  throw new HttpError(400, 'partitions=key requires an exact key: add the key parameter, or use partitions=all')
 }
 
 export function requireParameters(query: URLSearchParams, known: readonly string[]): void {

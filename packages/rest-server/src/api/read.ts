@@ -1,5 +1,5 @@
 // Reads from a cursor. The response has what the topic held at the request, up to the limits; if that is nothing, the
-// request waits for new records. Nothing is kept: the client goes on with the cursor of the response.
+// request waits for new records. Nothing is kept: the client continues with the cursor of the response.
 import type { Subscription } from '@odradek/operations/follower'
 import type { ServedResponse } from '@odradek/world'
 import type { Call } from '../call.ts'
@@ -23,7 +23,9 @@ export async function read(call: Call, readers: Readers): Promise<ServedResponse
   const subscription = await readers.subscribe(call, query)
   const { events, isAtEnd } = await collect(call, readers, subscription, { waitMs, limit })
   const cursor = encodeCursor(query.topic, subscription.cursor)
-  const body = `{"events":[${events.join()}],"cursor":"${cursor}","isAtEnd":${isAtEnd}}`
+  const { silent } = subscription
+  const unavailable = silent.length > 0 ? `,"unavailable":[${silent}]` : ''
+  const body = `{"events":[${events.join()}],"cursor":"${cursor}","isAtEnd":${isAtEnd}${unavailable}}`
   return { status: 200, headers: { 'content-type': 'application/json' }, body }
 }
 

@@ -1,4 +1,4 @@
-// What a signed token leaves of its principal's rights. Other callers are limited by the cluster's ACLs alone.
+// How a signed token narrows its principal's permissions. Other callers are limited by the cluster's ACLs alone.
 import { HttpError } from '@odradek/http'
 import type { Call } from '../call.ts'
 import type { Grant, Verb } from '../tokens.ts'
@@ -11,9 +11,13 @@ export function readTopic({ params }: Call): string {
 }
 
 /** The grants that limit the caller to some keys of the topic. Undefined if it may use all. Throws if it may use none. */
-export function findKeyLimits({ caller }: Call, topic: string, verb: Verb): readonly Grant[] | undefined {
-  const grants = caller.grants?.filter((grant) => grant.topic === topic && grant.verbs.includes(verb))
-  if (grants?.length === 0) throw new HttpError(403, `The token does not allow the verb ${verb} for ${topic}`)
+export function findKeyLimits({ caller, query }: Call, topic: string, verb: Verb): readonly Grant[] | undefined {
+  const matching = caller.grants?.filter((grant) => grant.topic === topic && grant.verbs.includes(verb))
+  if (matching?.length === 0) throw new HttpError(403, `The token does not allow the verb ${verb} for ${topic}`)
+
+  const isUncommitted = query.get('isolation') === 'read_uncommitted'
+  const grants = isUncommitted ? matching?.filter(({ isolation }) => isolation === undefined) : matching
+  if (grants?.length === 0) throw new HttpError(403, `The token allows only isolation=read_committed for ${topic}`)
   return grants?.some(({ key, keyPrefix }) => key === undefined && keyPrefix === undefined) ? undefined : grants
 }
 

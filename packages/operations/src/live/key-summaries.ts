@@ -1,0 +1,102 @@
+// Remembers which keys an evicted span contained, so that one client's scan lets others skip that range unfetched.
+// A summary may wrongly include a key, which costs a fetch. It never omits one.
+import type { KeyFilter } from './key-index.ts'
+
+const KEY_CHARS_MAX = 64
+const OBJECT_BYTES = 400
+
+interface OffsetRange {
+  readonly from: number
+  readonly to: { readonly offset: number; readonly epoch: number }
+}
+
+/** The first index for which `isBefore` is false. */
+export function bisect(length: number, isBefore: (index: number) => boolean): number {
+  let [low, high] = [0, length]
+  while (low < high) {
+    const middle = (low + high) >>> 1
+    if (isBefore(middle)) low = middle + 1
+    else high = middle
+  }
+  return low
+}
+
+export class KeySummary {
+  readonly from: number
+  readonly to: OffsetRange['to']
+  /** The sorted keys in one string, which takes far less memory than a string for each. */
+  readonly #text: string
+  readonly #starts: Uint32Array
+
+  constructor({ from, to }: OffsetRange, keys: Iterable<string>) {
+    this.from = from
+    this.to = to
+    const sorted = Array.from(keys, (key) => key.slice(0, KEY_CHARS_MAX)).sort()
+    // Copy the text, because a slice would keep a long key in memory.
+    this.#text = Buffer.from(sorted.join(''), 'latin1').toString('latin1')
+    this.#starts = new Uint32Array(sorted.length + 1)
+    for (const [index, key] of sorted.entries()) this.#starts[index + 1] = this.#starts[index] + key.length
+  }
+
+  get weight(): number {
+    return OBJECT_BYTES + this.#text.length + this.#starts.byteLength
+  }
+
+  mayMatch({ keys, prefixes }: KeyFilter): boolean {
+    const shorten = (text: string) => text.slice(0, KEY_CHARS_MAX)
+    return (
+      keys.map(shorten).some((key) => this.#findCeiling(key) === key) ||
+      prefixes.map(shorten).some((prefix) => this.#findCeiling(prefix)?.startsWith(prefix))
+    )
+  }
+
+  #findCeiling(key: string): string | undefined {
+    const read = (index: number) => this.#text.slice(this.#starts[index], this.#starts[index + 1])
+    const count = this.#starts.length - 1
+    const index = bisect(count, (each) => read(each) < key)
+    return index < count ? read(index) : undefined
+  }
+}
+
+/** The summaries of a partition are sorted, and none contains another. */
+export function findSummary(summaries: readonly KeySummary[], offset: number): KeySummary | undefined {
+  const summary = summaries[bisect(summaries.length, (index) => summaries[index].from <= offset) - 1]
+  return summary !== undefined && offset < summary.to.offset ? summary : undefined
+}
+
+/** One memory budget for the summaries of all partitions. */
+export class SummaryCache {
+  readonly #bytesMax: number
+  /** Oldest first, each with the list of its partition. */
+  readonly #lists = new Map<KeySummary, KeySummary[]>()
+  #weight = 0
+
+  constructor(bytesMax: number) {
+    this.#bytesMax = bytesMax
+  }
+
+  add(list: KeySummary[], range: OffsetRange, keys: Iterable<string>): void {
+    if ((findSummary(list, range.from)?.to.offset ?? -1) >= range.to.offset) return
+    const at = bisect(list.length, (index) => list[index].from < range.from)
+    while (at < list.length && list[at].to.offset <= range.to.offset) this.#drop(list, at)
+
+    const summary = new KeySummary(range, keys)
+    list.splice(at, 0, summary)
+    this.#lists.set(summary, list)
+    this.#weight += summary.weight
+    for (const [oldest, owner] of this.#lists) {
+      if (this.#weight <= this.#bytesMax) break
+      this.#drop(owner, owner.indexOf(oldest))
+    }
+  }
+
+  clear(list: KeySummary[]): void {
+    while (list.length > 0) this.#drop(list, list.length - 1)
+  }
+
+  #drop(list: KeySummary[], index: number): void {
+    const [summary] = list.splice(index, 1)
+    this.#lists.delete(summary)
+    this.#weight -= summary.weight
+  }
+}

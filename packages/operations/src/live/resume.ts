@@ -1,0 +1,182 @@
+// Decides whether a cursor resumes completely or gets a gap. No other code creates a gap or skips unread offsets.
+//
+// The caller collects the facts: when a subscription starts, when a leader rejects one of its positions, and
+// periodically while it replays. A missing fact, as for a partition without a leader, never causes a gap.
+import { murmur2, toPositive } from '@odradek/base'
+import type { KeyFilter } from './key-index.ts'
+import type { Position } from './spans.ts'
+
+export const LOG_START: Position = { offset: 0, epoch: -1 }
+/** The position in a partition that had no leader when the client started from `latest`. */
+export const UNRESOLVED: Position = { offset: -1, epoch: -1 }
+
+export interface Cursor {
+  /** Undefined means the topic that currently has the name. */
+  readonly topicId: string | undefined
+  /** A partition without a position was added later, so all its records are new. */
+  readonly positions: ReadonlyMap<number, Position>
+  /** When the client started reading or was last up to date. Only for compacted topics. */
+  readonly syncedAtMs?: number | undefined
+  /** The backlog spans an increase of the partition count, so a key may be in several partitions. */
+  readonly isMerging?: boolean | undefined
+}
+
+interface Range {
+  readonly partition: number
+  readonly from: number
+  readonly to: number
+}
+
+export type Gap =
+  | (Range & { readonly reason: 'deleted' | 'truncated'; readonly others?: readonly Range[] })
+  | { readonly reason: 'recreated' | 'compacted' | 'behind' | 'unavailable' }
+
+export interface PartitionFacts {
+  readonly start?: Position | undefined
+  readonly end?: Position | undefined
+  /** The first offset with a timestamp at or after the tombstone horizon, or the end if there is none. */
+  readonly horizonOffset?: number | undefined
+  /** Where the leader's log diverges from the one that the cursor has read. */
+  readonly divergence?: Position
+  /** All in-sync replicas agree that the log has not reached the cursor's offset or epoch. */
+  readonly isCursorAhead?: boolean
+  /** The leader cannot validate the cursor's epoch. */
+  readonly isEpochUnknown?: boolean
+}
+
+export interface TopicFacts {
+  readonly topicId: string
+  readonly partitionCount: number
+  /** Compaction may have removed tombstones written before this time. Undefined without compaction. */
+  readonly tombstoneHorizonMs?: number | undefined
+  readonly partitions: ReadonlyMap<number, PartitionFacts>
+}
+
+export interface ResumePolicy {
+  readonly filter?: KeyFilter | undefined
+  /** Restricts the subscription to one partition. */
+  readonly partition?: number | undefined
+  /** Replays only the partitions that the default partitioner assigns to the filter's keys. */
+  readonly isKeyPartitioned?: boolean | undefined
+  /** The most offsets to replay. Such a client reloads its state after any gap, so it continues at the end. */
+  readonly replayOffsetsMax?: number | undefined
+}
+
+export interface Resumption {
+  readonly gap: Gap | undefined
+  /** The positions that change, once the client has received the gap. */
+  readonly moves: ReadonlyMap<number, Position>
+  readonly isMerging: boolean
+}
+
+interface Backlog extends PartitionFacts {
+  readonly partition: number
+  readonly position: Position
+}
+
+interface Loss {
+  readonly gap: Gap
+  readonly moves: readonly (readonly [number, Position])[]
+}
+
+export function decideResume(cursor: Cursor, topic: TopicFacts, policy: ResumePolicy): Resumption {
+  const isRecreated = !isSameTopic(cursor, topic)
+  const known = isRecreated ? new Map<number, Position>() : cursor.positions
+  const all = listPartitions(topic.partitionCount, policy).map(
+    (partition): Backlog => ({
+      partition,
+      position: known.get(partition) ?? LOG_START,
+      ...topic.partitions.get(partition)
+    })
+  )
+  const hasGrown = cursor.isMerging === true || all.some(({ partition }) => !known.has(partition))
+  const isMerging = hasGrown && !isRecreated && policy.filter !== undefined
+  const keyPartitions = isMerging ? undefined : findKeyPartitions(topic.partitionCount, policy)
+  const isReplayed = ({ partition }: Backlog) => keyPartitions?.includes(partition) ?? true
+
+  const replayed = all.filter(isReplayed)
+  const loss: Loss | undefined = isRecreated
+    ? { gap: { reason: 'recreated' }, moves: [] }
+    : (findTruncation(replayed) ??
+      findDeletion(replayed, policy) ??
+      findUnresolved(replayed) ??
+      findCompaction(replayed, cursor, topic) ??
+      findExcess(replayed, policy))
+
+  const moves = new Map(loss?.moves)
+  const skipsBacklog = loss !== undefined && policy.replayOffsetsMax !== undefined
+  for (const backlog of all) {
+    const { partition, position, end, isEpochUnknown } = backlog
+    if (end !== undefined && (skipsBacklog || !isReplayed(backlog))) {
+      // The end may be from a former leader, or older than the position. Moving back to it would repeat records.
+      const isOutdated = end.offset < position.offset && end.epoch <= position.epoch && !hasDiverged(backlog)
+      if (!isOutdated) moves.set(partition, end)
+    } else if (isEpochUnknown && !moves.has(partition)) {
+      moves.set(partition, { offset: position.offset, epoch: -1 })
+    }
+  }
+  return { gap: loss?.gap, moves, isMerging }
+}
+
+export const isSameTopic = (cursor: Cursor, topic: { readonly topicId: string }): boolean =>
+  cursor.topicId === undefined || cursor.topicId === topic.topicId
+
+/** False if every tombstone that the client needs was written after the horizon. */
+export const predatesHorizon = ({ syncedAtMs }: Cursor, horizonMs: number | undefined): boolean =>
+  horizonMs !== undefined && (syncedAtMs === undefined || syncedAtMs < horizonMs)
+
+export function listPartitions(count: number, { partition }: ResumePolicy): number[] {
+  return Array.from({ length: count }, (_, index) => index).filter((each) => each === (partition ?? each))
+}
+
+/** Undefined if the keys may be in any partition. */
+export function findKeyPartitions(count: number, { filter, isKeyPartitioned }: ResumePolicy): number[] | undefined {
+  if (!isKeyPartitioned || filter === undefined) return undefined
+  return [...new Set(filter.keys.map((key) => toPositive(murmur2(Buffer.from(key, 'latin1'))) % count))]
+}
+
+const hasDiverged = ({ divergence, isCursorAhead = false }: Backlog): boolean =>
+  divergence !== undefined || isCursorAhead
+
+function findTruncation(backlogs: readonly Backlog[]): Loss | undefined {
+  for (const { partition, position, divergence, start } of backlogs.filter(hasDiverged)) {
+    // Without a known point of divergence, the whole log may differ.
+    const to = divergence ?? start
+    if (to === undefined) continue
+    return { gap: { reason: 'truncated', partition, from: position.offset, to: to.offset }, moves: [[partition, to]] }
+  }
+  return undefined
+}
+
+function findDeletion(backlogs: readonly Backlog[], { filter, replayOffsetsMax }: ResumePolicy): Loss | undefined {
+  const deleted = backlogs.flatMap(({ partition, position: { offset }, start }) =>
+    start !== undefined && offset >= 0 && offset < start.offset ? { partition, from: offset, start } : []
+  )
+  if (deleted.length === 0) return undefined
+
+  // A client that reads every record may account for every offset, so it gets each range as a gap of its own.
+  const reported = filter === undefined && replayOffsetsMax === undefined ? deleted.slice(0, 1) : deleted
+  const [first, ...others] = reported.map(({ partition, from, start }) => ({ partition, from, to: start.offset }))
+  return {
+    gap: { reason: 'deleted', ...first, ...(others.length > 0 && { others }) },
+    moves: reported.map(({ partition, start }) => [partition, start])
+  }
+}
+
+function findUnresolved(backlogs: readonly Backlog[]): Loss | undefined {
+  const moves = backlogs.flatMap(({ partition, position, end }) =>
+    position.offset < 0 && end !== undefined ? [[partition, end] as const] : []
+  )
+  return moves.length > 0 ? { gap: { reason: 'unavailable' }, moves } : undefined
+}
+
+function findCompaction(backlogs: readonly Backlog[], cursor: Cursor, topic: TopicFacts): Loss | undefined {
+  const hasOldBacklog = backlogs.some(({ position, horizonOffset = -1 }) => position.offset < horizonOffset)
+  const mayMissTombstone = hasOldBacklog && predatesHorizon(cursor, topic.tombstoneHorizonMs)
+  return mayMissTombstone ? { gap: { reason: 'compacted' }, moves: [] } : undefined
+}
+
+function findExcess(backlogs: readonly Backlog[], { replayOffsetsMax = Infinity }: ResumePolicy): Loss | undefined {
+  const lag = backlogs.reduce((sum, { position, end = position }) => sum + Math.max(0, end.offset - position.offset), 0)
+  return lag > replayOffsetsMax ? { gap: { reason: 'behind' }, moves: [] } : undefined
+}
