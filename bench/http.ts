@@ -1,7 +1,9 @@
-// npm run bench -- --part http [--only follow|send] [--followers N] [--seconds N] [--rounds N]
+// npm run bench -- --part http [--only follow|send|return] [--followers N] [--seconds N] [--rounds N]
+//                              [--users N] [--records N] [--replay QUERY]
 //
-// The HTTP service of a node under two loads, each with signed tokens: many followers of one topic, each with its own
-// key; and single sends, beside a server that only parses the body. The load uses plain sockets, which cost least.
+// The HTTP service of a node under three loads, each with signed tokens: many followers of one topic, each with its own
+// key; single sends, compared with a server that only parses the body; and users who return behind a backlog, while
+// others follow and one sends maximum-size bodies. The load uses plain sockets, which cost least.
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -13,12 +15,15 @@ import { setTimeout } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 import { atMost } from '@odradek/base'
 import { Kafka } from '@odradek/client'
-import { type Grant, generateTokenKeys, signToken } from '../packages/odradek/src/http/index.ts'
+import { type Grant, generateTokenKeys, KafkaHttp, signToken } from '../packages/odradek/src/http/index.ts'
 import { cpuSeconds, median, processTree } from './support.ts'
 
 const RECORDS_PER_SECOND = 1000
 const SEND_CONNECTIONS = 64
 const WARM_UP_SECONDS = 5
+const ONLINE_USERS = 200
+const RETURN_SECONDS = 5
+const BODY_BYTES_MAX = 4 << 20
 const VALUE = 'x'.repeat(100)
 
 const { values: options } = parseArgs({
@@ -26,6 +31,9 @@ const { values: options } = parseArgs({
     only: { type: 'string' },
     followers: { type: 'string', default: '5000' },
     seconds: { type: 'string', default: '60' },
+    users: { type: 'string', default: '1000' },
+    records: { type: 'string', default: '1000000' },
+    replay: { type: 'string', multiple: true, default: ['partitions=key&maxReplay=10000', 'partitions=key'] },
     rounds: { type: 'string', default: '5' }
   }
 })
@@ -60,25 +68,36 @@ function findService(nodePid: number): number {
   return found ?? assert.fail('The service has no process')
 }
 
+const signReader = (key: string) => sign(key, { topic: 'followed', verbs: ['read'], key })
+const readPeakMegabytes = (pid: number) => Math.round(Number(/VmHWM:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1]) / 1024)
+const countReadBytes = (pid: number) => Number(/rchar: (\d+)/.exec(readFileSync(`/proc/${pid}/io`, 'utf8'))?.[1])
+
+function formatLatencies(latenciesMs: readonly number[]): string {
+  const sorted = latenciesMs.toSorted((a, b) => a - b)
+  const [p50, p99, max] = [0.5, 0.99, 1].map((share) => sorted[Math.ceil(share * sorted.length) - 1].toFixed(1))
+  return `p50 ${p50} ms, p99 ${p99} ms, max ${max} ms`
+}
+
+async function follow(port: number, token: string, query: string, onText: (text: string) => void): Promise<Socket> {
+  const socket = connect(port, '127.0.0.1').setEncoding('latin1').on('data', onText)
+  socket.write(`GET /api/topics/followed/events?${query} HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer ${token}\r\n\r\n`)
+  assert.match((await once(socket, 'data'))[0], /^HTTP\/1.1 200/)
+  return socket
+}
+
 async function measureFollowers(kafka: Kafka, nodePid: number, port: number): Promise<void> {
   const [count, seconds] = [Number(options.followers), Number(options.seconds)]
   const latenciesMs: number[] = []
   const sockets: Socket[] = []
 
   await atMost(100, [...Array(count).keys()], async (user) => {
-    const token = await sign(`user-${user}`, { topic: 'followed', verbs: ['read'], key: `user-${user}` })
-    const socket = connect(port, '127.0.0.1').setEncoding('latin1')
-    sockets.push(socket)
-    socket.write(
-      `GET /api/topics/followed/events HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer ${token}\r\n\r\n`
-    )
-    assert.match((await once(socket, 'data'))[0], /^HTTP\/1.1 200/)
-    socket.on('data', (text: string) => {
+    const socket = await follow(port, await signReader(`user-${user}`), '', (text) => {
       for (const [, key, sentAtMs] of text.matchAll(/"key":"user-(\d+)","value":"([\d.]+) /g)) {
         assert.equal(Number(key), user)
         latenciesMs.push(performance.now() - Number(sentAtMs))
       }
     })
+    sockets.push(socket)
   })
 
   const service = findService(nodePid)
@@ -93,14 +112,105 @@ async function measureFollowers(kafka: Kafka, nodePid: number, port: number): Pr
   await setTimeout(2000)
   assert.equal(latenciesMs.length, total)
 
-  const sorted = latenciesMs.slice(WARM_UP_SECONDS * RECORDS_PER_SECOND).sort((a, b) => a - b)
-  const [p50, p99, max] = [0.5, 0.99, 1].map((share) => sorted[Math.ceil(share * sorted.length) - 1].toFixed(1))
-  const peakMegabytes = Number(/VmHWM:\s+(\d+)/.exec(readFileSync(`/proc/${service}/status`, 'utf8'))?.[1]) / 1024
   const cores = (cpuSeconds(service) - cpuBefore) / (WARM_UP_SECONDS + seconds)
   console.log(
-    `${count} followers: p50 ${p50} ms, p99 ${p99} ms, max ${max} ms, peak ${peakMegabytes.toFixed(0)} MB, ${cores.toFixed(2)} cores`
+    `${count} followers: ${formatLatencies(latenciesMs.slice(WARM_UP_SECONDS * RECORDS_PER_SECOND))}, peak ${readPeakMegabytes(service)} MB, ${cores.toFixed(2)} cores`
   )
   for (const socket of sockets) socket.destroy()
+}
+
+/** Sends the bodies that cost most to parse and to store, back to back. */
+async function sendLargeBodies(port: number, signal: AbortSignal): Promise<{ bytes: number; statuses: number[] }> {
+  const token = await sign('bulk', { topic: 'sent', verbs: ['send'] })
+  const headers = { authorization: `Bearer ${token}`, 'content-type': 'application/json' }
+  const bodies = [
+    `{"valueJson":[${'1,'.repeat(BODY_BYTES_MAX / 2 - 10)}1]}`,
+    JSON.stringify({ records: Array(10_000).fill({ value: 'x'.repeat(400) }) })
+  ].map((text) => Buffer.from(text))
+
+  const statuses: number[] = []
+  let bytes = 0
+  while (!signal.aborted) {
+    const body = bodies[statuses.length % bodies.length]
+    const response = await fetch(`http://127.0.0.1:${port}/api/topics/sent/records`, { method: 'POST', headers, body })
+    await response.arrayBuffer()
+    statuses.push(response.status)
+    bytes += body.length
+  }
+  return { bytes, statuses }
+}
+
+/** Connects the online users. The result sends each a record per second until the signal, and returns the latencies. */
+async function followOnline(running: AsyncDisposableStack, kafka: Kafka, port: number) {
+  const latenciesMs: number[] = []
+  await atMost(20, [...Array(ONLINE_USERS).keys()], async (user) => {
+    const socket = await follow(port, await signReader(`online-${user}`), options.replay[0], (text) => {
+      for (const [, dueMs] of text.matchAll(/"value":"([\d.]+)"/g)) latenciesMs.push(performance.now() - Number(dueMs))
+    })
+    running.defer(() => void socket.destroy())
+  })
+
+  const producer = kafka.producer()
+  return async (signal: AbortSignal): Promise<number[]> => {
+    let sent = 0
+    for (let dueMs = performance.now(); !signal.aborted; await setTimeout(1)) {
+      for (; dueMs <= performance.now(); dueMs += 1000 / ONLINE_USERS)
+        void producer.send('followed', { key: `online-${sent++ % ONLINE_USERS}`, value: String(dueMs) })
+    }
+    for (let round = 0; round < 100 && latenciesMs.length < sent; round++) await setTimeout(50)
+    assert.equal(latenciesMs.length, sent)
+    return latenciesMs.splice(0)
+  }
+}
+
+async function measureReturns(running: AsyncDisposableStack, kafka: Kafka, nodePid: number, port: number): Promise<void> {
+  const users = Array.from({ length: Number(options.users) }, (_, user) => `user-${user}`)
+  const tokens = await Promise.all(users.map(signReader))
+  // Readers of another isolation level share nothing, so the measured ones start with a cold cache.
+  const client = new KafkaHttp({ url: `http://127.0.0.1:${port}`, token: tokens[0] })
+  const { cursor } = await client.read('followed', { isolation: 'read_uncommitted' })
+
+  // Each user has one record somewhere in the backlog, and one at its end.
+  const producer = kafka.producer()
+  const share = Math.ceil(Number(options.records) / users.length)
+  let topicBytes = 0
+  for (const [index, user] of users.entries()) {
+    const records = Array.from({ length: share }, (_, at) => ({ key: at === 0 ? user : `other-${(index * share + at) % 100_000}`, value: VALUE }))
+    topicBytes += records.reduce((sum, { key, value }) => sum + key.length + value.length, 0)
+    await producer.sendBatch('followed', records)
+  }
+  await producer.sendBatch('followed', users.map((key) => ({ key, value: 'last' })))
+
+  const sendOnline = await followOnline(running, kafka, port)
+  await sendOnline(AbortSignal.timeout(2000))
+  const service = findService(nodePid)
+  for (const query of options.replay) {
+    const [done, bytesBefore, startMs] = [new AbortController(), countReadBytes(service), performance.now()]
+    const load = Promise.all([sendOnline(done.signal), sendLargeBodies(port, done.signal)])
+    const comeBack = (token: string, index: number) =>
+      setTimeout((index * RETURN_SECONDS * 1000) / users.length).then(() => catchUp(running, port, token, `cursor=${cursor}&${query}`))
+    const gaps = (await Promise.all(tokens.map(comeBack))).filter((outcome) => outcome === 'gap').length
+    const seconds = ((performance.now() - startMs) / 1000).toFixed(1)
+    done.abort()
+
+    const [latenciesMs, { bytes, statuses }] = await load
+    const [read, size] = [countReadBytes(service) - bytesBefore - bytes, topicBytes].map((each) => (each / 1e6).toFixed(0))
+    console.log(`${query}: ${users.length} users returned in ${seconds} s, ${gaps} with a gap`)
+    console.log(`  read ${read} MB for ${size} MB of keys and values, peak ${readPeakMegabytes(service)} MB`)
+    console.log(`  online: ${formatLatencies(latenciesMs)}, beside ${statuses.length} large bodies (${[...new Set(statuses)]})`)
+  }
+}
+
+async function catchUp(running: AsyncDisposableStack, port: number, token: string, query: string): Promise<'gap' | 'complete'> {
+  let received = ''
+  const socket = await follow(port, token, query, (text) => {
+    received += text
+  })
+  running.defer(() => void socket.destroy())
+  while (!/event: (gap|end)|"value":"last"/.test(received)) await once(socket, 'data')
+  if (received.includes('event: gap')) return 'gap'
+  assert.equal(received.match(/"type":"record"/g)?.length, 2, received)
+  return 'complete'
 }
 
 /** Each connection sends its next request when it has the response. Resolves with the number of responses. */
@@ -153,7 +263,7 @@ async function measureSends(running: AsyncDisposableStack, nodePid: number, port
   console.log(`ratio: ${(median(servers[1].rates) / median(servers[0].rates)).toFixed(2)}`)
 }
 
-for (const load of options.only === undefined ? ['follow', 'send'] : [options.only]) {
+for (const load of options.only === undefined ? ['follow', 'send', 'return'] : [options.only]) {
   await using running = new AsyncDisposableStack()
   const data = mkdtempSync(join(tmpdir(), 'odradek-bench-'))
   running.defer(() => rmSync(data, { recursive: true }))
@@ -167,5 +277,6 @@ for (const load of options.only === undefined ? ['follow', 'send'] : [options.on
   const kafka = running.use(new Kafka({ brokers: node.groups[0] }))
   await kafka.admin().createTopics(['followed', 'sent'].map((name) => ({ name, numPartitions: 6 })))
   if (load === 'follow') await measureFollowers(kafka, node.pid, Number(node.groups[1]))
+  else if (load === 'return') await measureReturns(running, kafka, node.pid, Number(node.groups[1]))
   else await measureSends(running, node.pid, Number(node.groups[1]))
 }

@@ -1,4 +1,4 @@
-// The life of a topic behind two instances, through the real routes and the real client. People send, follow, poll and
+// A model-based test of a topic behind two instances, through the real routes and the real client. People send, follow, poll and
 // reload while instances and brokers are killed, connections break, tokens expire, records are deleted, partitions are
 // added, transactions abort, and the topic is created again.
 //
@@ -429,7 +429,10 @@ function check(life: Life, reader: Reader): void {
   let gaps: { partition: number; from: number; to: number }[] = []
   let recreations = 0
 
-  for (const event of reader.events) {
+  const events = reader.events.flatMap((event): Reader['events'] =>
+    'others' in event ? [event, ...(event.others ?? []).map((range) => ({ ...event, ...range }))] : [event]
+  )
+  for (const event of events) {
     if (event.type === 'gap' && event.reason === 'recreated') {
       counts.recreated++
       recreations++
@@ -438,13 +441,14 @@ function check(life: Life, reader: Reader): void {
       continue
     }
 
+    assert.ok(event.type === 'record' || event.reason === 'deleted', `a needless gap: ${JSON.stringify(event)}`)
     const first = event.type === 'gap' ? event.from : event.offset
     assert.ok(first >= (nextOffsets.get(event.partition) ?? 0), `out of order: ${JSON.stringify(event).slice(0, 200)}`)
     nextOffsets.set(event.partition, event.type === 'gap' ? event.to : event.offset + 1)
     if (event.type === 'gap') {
       counts.deleted++
       const isTrue = life.topicIds.some((id) => event.to <= (life.logStarts.get(`${id} ${event.partition}`) ?? 0))
-      assert.ok(event.reason === 'deleted' && isTrue, `a gap names records that exist: ${JSON.stringify(event)}`)
+      assert.ok(isTrue, `a gap names records that exist: ${JSON.stringify(event)}`)
       gaps.push(event)
       continue
     }

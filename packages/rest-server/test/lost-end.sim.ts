@@ -1,4 +1,4 @@
-// The life of a topic whose logs lose acknowledged records at their ends, by power losses and unclean elections. New
+// A model-based test of a topic whose logs lose acknowledged records at their ends, by power losses and unclean elections. New
 // records take their offsets, while people follow and poll with their cursors on either of two instances.
 //
 // The model is a list of records for each partition, and each record remembers the list before it. A reader keeps what it
