@@ -344,7 +344,7 @@ class Embedded implements EmbeddedKafka {
     if (listener === undefined) return undefined
     const { serveNodeRest } = await import('@odradek/server/node-rest')
     const registry = this.brokers[0].schemaRegistry?.access
-    return await serveNodeRest(servers.map(planConsole), { listener, registry, isInProcess: true })
+    return await serveNodeRest(servers.map(planConsole), { listener, registry, isInProcess: true, brokerClock: this.clock })
   }
 
   stop(): Promise<void> {

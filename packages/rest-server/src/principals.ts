@@ -37,6 +37,8 @@ export interface ClientOptions {
   /** Reads the file of `token.key.NAME.location`. */
   readonly readKeyFile?: ((path: string) => Promise<string>) | undefined
   readonly world: World
+  /** The clock by which the brokers expire tombstones, if it is not the world's. */
+  readonly brokerClock?: { now(): number } | undefined
   readonly settings: RestSettings
 }
 

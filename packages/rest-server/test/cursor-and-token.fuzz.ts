@@ -159,5 +159,5 @@ test('the signer refuses a key that JSON would drop', async () => {
   const { privateKey } = await generateTokenKeys()
   const session: { user?: string } = {}
   const allow = [{ topic: 'news', verbs: ['read'], key: session.user }] as const
-  await assert.rejects(signToken(privateKey, { subject: 'ann', allow }), /key of a grant must be a text/)
+  await assert.rejects(signToken(privateKey, { subject: 'ann', allow }), /key of a grant must be a string/)
 })

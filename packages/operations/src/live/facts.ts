@@ -32,7 +32,7 @@ export async function collectFacts(
 ): Promise<TopicFacts> {
   const retentionMs = policy.hasPlainCursor ? undefined : await source.findTombstoneRetentionMs(state)
   const tombstoneHorizonMs =
-    retentionMs === undefined ? undefined : Math.max(0, Math.floor(source.world.clock.now() - retentionMs))
+    retentionMs === undefined ? undefined : Math.max(0, source.brokerTimeMs - retentionMs)
   const isOld = predatesHorizon(cursor, tombstoneHorizonMs)
   const hasUnresolved = cursor.positions.values().some(({ offset }) => offset < 0)
   const maySkip = policy.isKeyPartitioned === true || policy.replayOffsetsMax !== undefined

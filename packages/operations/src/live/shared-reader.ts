@@ -177,8 +177,7 @@ export class SharedReader {
 
   /** Finds the silent partitions, and starts to read those whose end is new. */
   async #askLeaders(): Promise<void> {
-    const { topic, world } = this.#source
-    const atMs = Math.floor(world.clock.now())
+    const { topic, brokerTimeMs: atMs } = this.#source
     const { positions } = await this.#source.list([...this.partitions.keys()], 'latest', SILENCE_MS)
     if (this.ending !== undefined) return
 

@@ -5,7 +5,7 @@ import { ErrorCode } from '@odradek/protocol'
 import type { Clients } from '../cluster/clients.ts'
 import type { Position } from './spans.ts'
 
-export type LiveClients = Pick<Clients, 'admin' | 'openAdmin' | 'openConsumer' | 'world'>
+export type LiveClients = Pick<Clients, 'admin' | 'openAdmin' | 'openConsumer' | 'world'> & { readonly brokerClock?: { now(): number } | undefined }
 
 export interface TopicState {
   readonly topicId: string
@@ -42,6 +42,11 @@ export class Source {
     this.#clients = clients
     this.#isolationLevel = isCommittedOnly ? 'read_committed' : 'read_uncommitted'
   }
+
+  /** The time by which the brokers expire tombstones. */
+  get brokerTimeMs(): number {
+return Math.floor((this.#clients.brokerClock ?? this.world.clock).now())
+}
 
   /** Rejects for a topic that is missing, or that the principal may not read. */
   async describe(timeoutMs?: number): Promise<TopicState> {

@@ -202,7 +202,7 @@ export class Subscription implements Listener, Disposable {
     if (isResumed && !isSameTopic(from, state))
       state = await sleep(source.world, CONFIRM_MS).then(() => source.describe())
 
-    const syncedAtMs = Math.floor(source.world.clock.now())
+    const syncedAtMs = source.brokerTimeMs
     const cursor: Cursor = isResumed
       ? from
       : { topicId: state.topicId, positions: await findStart(source, state, from, policy), syncedAtMs }
@@ -254,7 +254,7 @@ export class Subscription implements Listener, Disposable {
     }
     if (gap === undefined) return
     this.#pending = { gap, cursor }
-    this.#syncedAtMs = Math.floor(clock.now())
+    this.#syncedAtMs = this.#source.brokerTimeMs
   }
 
   async #restart(): Promise<void> {

@@ -37,7 +37,7 @@ const contents = { key: textOrNull, keyBase64: base64, value: textOrNull, valueB
 
 const schemas = {
   Header: object({ key: text, value: textOrNull, valueBase64: base64 }, ['key']),
-  NewRecord: object(
+  NewRecord: { oneOf: ['value', 'valueBase64', 'valueJson'].map((name) => ({ required: [name] })), not: { required: ['key', 'keyBase64'] }, ...object(
     {
       ...contents,
       valueJson: { description: 'In place of value: any JSON, which is stored as text with every digit.' },
@@ -46,7 +46,7 @@ const schemas = {
       timestamp: integer
     },
     []
-  ),
+  ) },
   Stored: object({ stored: { const: 'yes' }, partition: integer, offset: integer, timestamp: integer }),
   NotStored: object({ stored: { enum: ['no', 'unknown'] }, code: text, message: text }),
   Record: object(
@@ -56,7 +56,8 @@ const schemas = {
       offset: integer,
       timestamp: integer,
       ...contents,
-      headers: listOf(ref('Header'))
+      headers: listOf(ref('Header')),
+      sendId: { ...text, description: 'The same for all copies of a record whose send was repeated.' }
     },
     ['type', 'partition', 'offset', 'timestamp', 'headers']
   ),
@@ -87,6 +88,7 @@ const schemas = {
 
 const failure = json('A refusal. A send has stored nothing, unless `records` says otherwise.', ref('Error'))
 const topic = { name: 'topic', in: 'path', required: true, schema: text }
+const sendId = { name: 'Idempotency-Key', in: 'header', description: 'An instance stores a repeated send with this id once.', schema: { ...text, minLength: 1, maxLength: 255 } }
 const reading = [
   topic,
   {
@@ -119,7 +121,7 @@ const paths: Readonly<Record<string, Readonly<Record<string, Operation>>>> = {
     post: {
       operationId: 'send',
       summary: 'Stores a record, or a list of records in their order',
-      parameters: [topic],
+      parameters: [topic, sendId],
       requestBody: {
         ...json('A record or a list.', {
           oneOf: [ref('NewRecord'), object({ records: { ...listOf(ref('NewRecord')), maxItems: RECORDS_MAX } })]
@@ -128,6 +130,8 @@ const paths: Readonly<Record<string, Readonly<Record<string, Operation>>>> = {
       },
       responses: {
         200: json('All records are stored.', { oneOf: [ref('Stored'), object({ records: listOf(ref('Stored')) })] }),
+        422: json('The Idempotency-Key was already used with a different body.', ref('Error')),
+        429: json('The caller has exceeded a limit. Retry-After gives the seconds to wait.', ref('Error')),
         default: failure
       }
     },

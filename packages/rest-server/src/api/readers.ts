@@ -6,7 +6,8 @@ import type { ConsumerRecord } from '@odradek/client'
 import { HttpError } from '@odradek/http'
 import { Follower, FollowerBudget, type Subscription, type Taken } from '@odradek/operations/follower'
 import type { Call } from '../call.ts'
-import type { Principal, Release } from '../principals.ts'
+import type { ClientOptions, Principal, Release } from '../principals.ts'
+import { splitSendId } from '../record-headers.ts'
 import type { RestSettings } from '../settings.ts'
 import type { ReadQuery } from './read-query.ts'
 
@@ -16,6 +17,7 @@ const SMALL_CHARS = 4096
 
 export class Readers {
   readonly #settings: RestSettings
+  readonly #brokerClock: ClientOptions['brokerClock']
   readonly #budget: FollowerBudget
   readonly #followers = new WeakMap<Principal, Follower>()
   readonly #subjects: Shares
@@ -26,7 +28,8 @@ export class Readers {
   #count = 0
   #isClosed = false
 
-  constructor(settings: RestSettings) {
+  constructor(settings: RestSettings, brokerClock: ClientOptions['brokerClock']) {
+this.#brokerClock = brokerClock
     this.#settings = settings
     this.#subjects = new Shares(Number.POSITIVE_INFINITY, settings['streams.per.subject.max'])
     this.#budget = new FollowerBudget({
@@ -88,9 +91,10 @@ export class Readers {
     if (known !== undefined) return known
 
     const { partition, offset, timestamp } = record
-    const headers = record.headers.map(({ key, value }) => ({ key, ...encodeBytes('value', value) }))
+    const { sendId, headers: sent } = splitSendId(record.headers)
+    const headers = sent.map(({ key, value }) => ({ key, ...encodeBytes('value', value) }))
     const contents = { ...encodeBytes('key', record.rawKey), ...encodeBytes('value', record.rawValue), headers }
-    const text = JSON.stringify({ type: 'record', partition, offset, timestamp, ...contents })
+    const text = JSON.stringify({ type: 'record', partition, offset, timestamp, ...contents, sendId })
     this.#texts.set(record, text)
     return text
   }
@@ -126,7 +130,7 @@ export class Readers {
     if (known !== undefined) return known
     const openConsumer = principal.openConsumer.bind(principal)
     const openAdmin = (address: string) => principal.kafka.admin({ 'bootstrap.servers': address })
-    const follower = new Follower({ admin: principal.admin, openAdmin, openConsumer, world }, this.#budget)
+    const follower = new Follower({ admin: principal.admin, openAdmin, openConsumer, world, brokerClock: this.#brokerClock }, this.#budget)
     this.#followers.set(principal, follower)
     return follower
   }

@@ -9,9 +9,9 @@ import { requireParameters } from './read-query.ts'
 import { Readers } from './readers.ts'
 import { Sender } from './send.ts'
 
-export function createOwnApi({ settings, world }: ClientOptions): Api {
+export function createOwnApi({ settings, world, brokerClock }: ClientOptions): Api {
   const sender = new Sender(settings, world.clock)
-  const readers = new Readers(settings)
+  const readers = new Readers(settings, brokerClock)
   const routes: Route[] = [
     { method: 'POST', path: '/api/topics/{topic}/records', handle: (call) => sender.send(call) },
     { method: 'GET', path: '/api/topics/{topic}/records', handle: (call) => read(call, readers) },

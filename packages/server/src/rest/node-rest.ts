@@ -21,15 +21,16 @@ interface NodeRestOptions {
   readonly registry: RegistryAccess | undefined
   /** A service within a user's program starts no process. */
   readonly isInProcess?: boolean
+  readonly brokerClock?: RestServerOptions['brokerClock']
 }
 
 /** `plans` are those of the brokers that one command runs. Rejects when the settings or the address cannot be used. */
 export async function serveNodeRest(
   plans: readonly ConsolePlan[],
-  { listener, registry, isInProcess }: NodeRestOptions
+  { listener, registry, isInProcess, brokerClock }: NodeRestOptions
 ): Promise<NodeConsole> {
   const options = { properties: nodeProperties(plans, listener), registry }
-  const { settings, ...served } = await (isInProcess ? startRest(options) : startInChild(options))
+  const { settings, ...served } = await (isInProcess ? startRest({ ...options, brokerClock }) : startInChild(options))
 
   // The URL has the loopback address for a listener on all addresses.
   const reach = isWildcard(listener.host) ? ' and all other addresses' : ''

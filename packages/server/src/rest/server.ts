@@ -19,6 +19,8 @@ export interface RestServerOptions {
   readonly properties: Properties
   /** The node's registry, used unless the properties configure another. */
   readonly registry?: RegistryAccess | undefined
+  /** The test clock of embedded brokers. Only for a service in their process. */
+  readonly brokerClock?: { now(): number } | undefined
 }
 
 export interface RestServer extends ConnectionTaker {
@@ -27,7 +29,7 @@ export interface RestServer extends ConnectionTaker {
 }
 
 /** Rejects for invalid properties. Nothing connects before the first request. */
-export async function createRestServer({ properties, registry }: RestServerOptions): Promise<RestServer> {
+export async function createRestServer({ properties, registry, brokerClock }: RestServerOptions): Promise<RestServer> {
   const { keySource, ...options } = await readRestProperties(properties)
   const readTls = async () => {
     const pem = await readPem(keySource)
@@ -38,7 +40,7 @@ export async function createRestServer({ properties, registry }: RestServerOptio
   // At WARN, anyone could fill the log with wrong passwords or failed handshakes.
   const logger = createNodeLogger({ level: 'ERROR', write: (lines) => process.stderr.write(lines) })
   const world = createNodeWorld({ logger })
-  const service = new RestService({ ...options, registry: options.registry ?? registry, world })
+  const service = new RestService({ ...options, registry: options.registry ?? registry, world, brokerClock })
   const server = createHttpServer({ ...service.serverOptions, ...tls, logger }, service.handle)
   const { connectionsMax } = service.serverOptions
   const address = { ...options.settings.address, connectionsMax, name: 'HTTP service' }
