@@ -69,7 +69,8 @@ function findService(nodePid: number): number {
 }
 
 const signReader = (key: string) => sign(key, { topic: 'followed', verbs: ['read'], key })
-const readPeakMegabytes = (pid: number) => Math.round(Number(/VmHWM:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1]) / 1024)
+const readPeakMegabytes = (pid: number) =>
+  Math.round(Number(/VmHWM:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1]) / 1024)
 const countReadBytes = (pid: number) => Number(/rchar: (\d+)/.exec(readFileSync(`/proc/${pid}/io`, 'utf8'))?.[1])
 
 function formatLatencies(latenciesMs: readonly number[]): string {
@@ -80,7 +81,9 @@ function formatLatencies(latenciesMs: readonly number[]): string {
 
 async function follow(port: number, token: string, query: string, onText: (text: string) => void): Promise<Socket> {
   const socket = connect(port, '127.0.0.1').setEncoding('latin1').on('data', onText)
-  socket.write(`GET /api/topics/followed/events?${query} HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer ${token}\r\n\r\n`)
+  socket.write(
+    `GET /api/topics/followed/events?${query} HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer ${token}\r\n\r\n`
+  )
   assert.match((await once(socket, 'data'))[0], /^HTTP\/1.1 200/)
   return socket
 }
@@ -163,7 +166,12 @@ async function followOnline(running: AsyncDisposableStack, kafka: Kafka, port: n
   }
 }
 
-async function measureReturns(running: AsyncDisposableStack, kafka: Kafka, nodePid: number, port: number): Promise<void> {
+async function measureReturns(
+  running: AsyncDisposableStack,
+  kafka: Kafka,
+  nodePid: number,
+  port: number
+): Promise<void> {
   const users = Array.from({ length: Number(options.users) }, (_, user) => `user-${user}`)
   const tokens = await Promise.all(users.map(signReader))
   // Readers of another isolation level share nothing, so the measured ones start with a cold cache.
@@ -175,11 +183,17 @@ async function measureReturns(running: AsyncDisposableStack, kafka: Kafka, nodeP
   const share = Math.ceil(Number(options.records) / users.length)
   let topicBytes = 0
   for (const [index, user] of users.entries()) {
-    const records = Array.from({ length: share }, (_, at) => ({ key: at === 0 ? user : `other-${(index * share + at) % 100_000}`, value: VALUE }))
+    const records = Array.from({ length: share }, (_, at) => ({
+      key: at === 0 ? user : `other-${(index * share + at) % 100_000}`,
+      value: VALUE
+    }))
     topicBytes += records.reduce((sum, { key, value }) => sum + key.length + value.length, 0)
     await producer.sendBatch('followed', records)
   }
-  await producer.sendBatch('followed', users.map((key) => ({ key, value: 'last' })))
+  await producer.sendBatch(
+    'followed',
+    users.map((key) => ({ key, value: 'last' }))
+  )
 
   const sendOnline = await followOnline(running, kafka, port)
   await sendOnline(AbortSignal.timeout(2000))
@@ -188,20 +202,31 @@ async function measureReturns(running: AsyncDisposableStack, kafka: Kafka, nodeP
     const [done, bytesBefore, startMs] = [new AbortController(), countReadBytes(service), performance.now()]
     const load = Promise.all([sendOnline(done.signal), sendLargeBodies(port, done.signal)])
     const comeBack = (token: string, index: number) =>
-      setTimeout((index * RETURN_SECONDS * 1000) / users.length).then(() => catchUp(running, port, token, `cursor=${cursor}&${query}`))
+      setTimeout((index * RETURN_SECONDS * 1000) / users.length).then(() =>
+        catchUp(running, port, token, `cursor=${cursor}&${query}`)
+      )
     const gaps = (await Promise.all(tokens.map(comeBack))).filter((outcome) => outcome === 'gap').length
     const seconds = ((performance.now() - startMs) / 1000).toFixed(1)
     done.abort()
 
     const [latenciesMs, { bytes, statuses }] = await load
-    const [read, size] = [countReadBytes(service) - bytesBefore - bytes, topicBytes].map((each) => (each / 1e6).toFixed(0))
+    const [read, size] = [countReadBytes(service) - bytesBefore - bytes, topicBytes].map((each) =>
+      (each / 1e6).toFixed(0)
+    )
     console.log(`${query}: ${users.length} users returned in ${seconds} s, ${gaps} with a gap`)
     console.log(`  read ${read} MB for ${size} MB of keys and values, peak ${readPeakMegabytes(service)} MB`)
-    console.log(`  online: ${formatLatencies(latenciesMs)}, beside ${statuses.length} large bodies (${[...new Set(statuses)]})`)
+    console.log(
+      `  online: ${formatLatencies(latenciesMs)}, beside ${statuses.length} large bodies (${[...new Set(statuses)]})`
+    )
   }
 }
 
-async function catchUp(running: AsyncDisposableStack, port: number, token: string, query: string): Promise<'gap' | 'complete'> {
+async function catchUp(
+  running: AsyncDisposableStack,
+  port: number,
+  token: string,
+  query: string
+): Promise<'gap' | 'complete'> {
   let received = ''
   const socket = await follow(port, token, query, (text) => {
     received += text

@@ -344,7 +344,12 @@ class Embedded implements EmbeddedKafka {
     if (listener === undefined) return undefined
     const { serveNodeRest } = await import('@odradek/server/node-rest')
     const registry = this.brokers[0].schemaRegistry?.access
-    return await serveNodeRest(servers.map(planConsole), { listener, registry, isInProcess: true, brokerClock: this.clock })
+    return await serveNodeRest(servers.map(planConsole), {
+      listener,
+      registry,
+      isInProcess: true,
+      brokerClock: this.clock
+    })
   }
 
   stop(): Promise<void> {

@@ -10,45 +10,65 @@ scenario('a backlog larger than the cache is fetched once for users who return o
   const producer = cluster.kafka.producer()
   // Each of these records fills a fetch.
   for (let count = 0; count < 20; count++) await producer.send('news', { key: 'other', value: 'x'.repeat(270_000) })
-  await producer.sendBatch('news', ['ann', 'bob', 'cy'].map((key) => ({ key, value: key })))
+  await producer.sendBatch(
+    'news',
+    ['ann', 'bob', 'cy'].map((key) => ({ key, value: key }))
+  )
 
   const fetches = cluster.inject('Fetch', {})
   for (const selection of [{ key: 'ann' }, { key: 'bob' }, { keyPrefix: 'cy' }])
-    assert.deepEqual((await client.read('news', { cursor, ...selection })).events.map(summarize), Object.values(selection))
+    assert.deepEqual(
+      (await client.read('news', { cursor, ...selection })).events.map(summarize),
+      Object.values(selection)
+    )
   assert.ok(fetches.count < 30, `${fetches.count} fetches`)
 })
 
-scenario('one read from earliest finds a key among 100 partitions', async (cluster) => {
-  const records = Array.from({ length: 100 }, (_, partition) => ({ partition, key: `${partition}`, value: 'tea' }))
-  await cluster.kafka.producer().sendBatch('news', records)
-  const { events, isAtEnd } = await new Instance(cluster).client().read('news', { from: 'earliest', key: '99' })
-  assert.deepEqual([events.map(summarize), isAtEnd], [['tea'], true])
-}, { topics: { news: 100 } })
+scenario(
+  'one read from earliest finds a key among 100 partitions',
+  async (cluster) => {
+    const records = Array.from({ length: 100 }, (_, partition) => ({ partition, key: `${partition}`, value: 'tea' }))
+    await cluster.kafka.producer().sendBatch('news', records)
+    const { events, isAtEnd } = await new Instance(cluster).client().read('news', { from: 'earliest', key: '99' })
+    assert.deepEqual([events.map(summarize), isAtEnd], [['tea'], true])
+  },
+  { topics: { news: 100 } }
+)
 
-scenario('a stream starts while a partition has no leader, and reports its absence and return', async (cluster) => {
-  await cluster.admin.createTopics([{ name: 'split', replicasAssignments: { 0: [1], 1: [2] } }])
-  await cluster.stopBroker(2)
-  const client = new Instance(cluster).client()
-  const events = client.follow('split')
-  await events.next()
-  await client.send('split', { partition: 0, value: 'healthy' })
-  assert.deepEqual(await take(events, 1), ['healthy'])
-  const { value } = await events.next()
-  assert.deepEqual(value, { type: 'position', unavailable: [1], cursor: value?.cursor })
+scenario(
+  'a stream starts while a partition has no leader, and reports its absence and return',
+  async (cluster) => {
+    await cluster.admin.createTopics([{ name: 'split', replicasAssignments: { 0: [1], 1: [2] } }])
+    await cluster.stopBroker(2)
+    const client = new Instance(cluster).client()
+    const events = client.follow('split')
+    await events.next()
+    await client.send('split', { partition: 0, value: 'healthy' })
+    assert.deepEqual(await take(events, 1), ['healthy'])
+    const { value } = await events.next()
+    assert.deepEqual(value, { type: 'position', unavailable: [1], cursor: value?.cursor })
 
-  await cluster.restartBroker(2)
-  const streams = [events, client.follow('split', { cursor: value?.cursor })]
-  for (const stream of streams) assert.deepEqual(await take(stream, 1), ['unavailable'])
-  await client.send('split', { partition: 1, value: 'back' })
-  for (const stream of streams) assert.deepEqual(await take(stream, 1), ['back'])
-}, { brokerCount: 2 })
+    await cluster.restartBroker(2)
+    const streams = [events, client.follow('split', { cursor: value?.cursor })]
+    for (const stream of streams) assert.deepEqual(await take(stream, 1), ['unavailable'])
+    await client.send('split', { partition: 1, value: 'back' })
+    for (const stream of streams) assert.deepEqual(await take(stream, 1), ['back'])
+  },
+  { brokerCount: 2 }
+)
 
 scenario('a grant can forbid uncommitted reads, and invalid replay options are rejected', async (cluster) => {
   const http = new Instance(cluster, { 'token.key.app': keys.publicKey })
   const token = http.token('ann', [{ topic: 'news', verbs: ['read'], keyPrefix: 'ann', isolation: 'read_committed' }])
   assert.equal((await http.ask(`${RECORDS}?token=${token}&key=ann&partitions=key&maxReplay=0`)).status, 200)
-  const statuses = { 'isolation=read_uncommitted': 403, 'partitions=key': 400, 'partitions=1': 400, 'maxReplay=-1': 400 }
+  const statuses = {
+    'isolation=read_uncommitted': 403,
+    'partitions=key': 400,
+    'partitions=1': 400,
+    'maxReplay=-1': 400
+  }
   for (const [query, status] of Object.entries(statuses)) {
-    for (const path of [RECORDS, EVENTS]) assert.equal((await http.fetch(`${path}?token=${token}&${query}`)).status, status, query)
+    for (const path of [RECORDS, EVENTS])
+      assert.equal((await http.fetch(`${path}?token=${token}&${query}`)).status, status, query)
   }
 })

@@ -441,14 +441,14 @@ function check(life: Life, reader: Reader): void {
       continue
     }
 
-    assert.ok(event.type === 'record' || event.reason === 'deleted', `a needless gap: ${JSON.stringify(event)}`)
+    assert.ok('partition' in event, `a needless gap: ${JSON.stringify(event)}`)
     const first = event.type === 'gap' ? event.from : event.offset
     assert.ok(first >= (nextOffsets.get(event.partition) ?? 0), `out of order: ${JSON.stringify(event).slice(0, 200)}`)
     nextOffsets.set(event.partition, event.type === 'gap' ? event.to : event.offset + 1)
     if (event.type === 'gap') {
       counts.deleted++
       const isTrue = life.topicIds.some((id) => event.to <= (life.logStarts.get(`${id} ${event.partition}`) ?? 0))
-      assert.ok(isTrue, `a gap names records that exist: ${JSON.stringify(event)}`)
+      assert.ok(event.reason === 'deleted' && isTrue, `a gap names records that exist: ${JSON.stringify(event)}`)
       gaps.push(event)
       continue
     }

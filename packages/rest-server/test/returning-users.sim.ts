@@ -6,7 +6,7 @@
 // A visit gets at most one gap, and only for a cause that the model knows. SEEDS=1-2000 is the sweep.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { simulate, testSeeds } from '@odradek/testkit'
+import { sweepSeeds } from '@odradek/testkit'
 import { CALM, SimulatedCluster } from '@odradek/testkit/cluster'
 import type { GapEvent, KafkaHttp, RecordEvent } from 'odradek/http'
 import { type Asked, createClient, Instance, keys } from './instance.ts'
@@ -60,10 +60,19 @@ class Application {
   constructor(cluster: SimulatedCluster) {
     this.cluster = cluster
     this.instances = this.pick([[0], [0], [0, 1]]).map((index) => this.startInstance(index))
-    this.browser = createClient(cluster, { token: () => this.#token, fetch: (url, init) => this.#fetch(url, init as Asked) })
+    this.browser = createClient(cluster, {
+      token: () => this.#token,
+      fetch: (url, init) => this.#fetch(url, init as Asked)
+    })
     this.pages = USERS.map((user) => ({
       user,
-      options: this.pick<Page['options']>([{}, {}, { partitions: 'key' }, { partitions: 'key', maxReplay: 4 }, { maxReplay: 4 }]),
+      options: this.pick<Page['options']>([
+        {},
+        {},
+        { partitions: 'key' },
+        { partitions: 'key', maxReplay: 4 },
+        { maxReplay: 4 }
+      ]),
       shown: new Map(),
       delivered: new Map(),
       seenCount: 0
@@ -143,9 +152,9 @@ async function visit(app: Application, page = app.pick(app.pages)): Promise<void
   app.logIn(page.user)
   const gaps: string[] = []
   const receive = (event: RecordEvent | GapEvent): void => {
-    if (event.type === 'record') return receiveRecord(app, page, event)
-    assert.equal(gaps.push(event.reason), 1, `several gaps: ${gaps}`)
-    receiveGap(app, page, event)
+    if (event.type === 'record') receiveRecord(app, page, event)
+    else if (gaps.push(event.reason) === 1) receiveGap(app, page, event)
+    else assert.fail(`several gaps: ${gaps}`)
   }
 
   // Some visits start with a stream, which is closed after its first event.
@@ -202,7 +211,9 @@ const steps: Record<string, (app: Application) => Promise<void>> = {
     await write(app, user)
   },
   async deleteRecords(app) {
-    await app.cluster.admin.deleteRecords(app.logEnds.map((_, partition) => ({ topic: TOPIC, partition, beforeOffset: -1 })))
+    await app.cluster.admin.deleteRecords(
+      app.logEnds.map((_, partition) => ({ topic: TOPIC, partition, beforeOffset: -1 }))
+    )
     app.deletedCount = app.writes.length
   },
   async killInstance(app) {
@@ -218,20 +229,20 @@ async function run(cluster: SimulatedCluster): Promise<void> {
   await write(app)
   for (let count = 0; count < 8; count++) await app.pick(Object.values(steps))(app)
   for (const page of app.pages) await visit(app, page)
-  assert.deepEqual(app.instances.flatMap(({ machine }) => machine.errors), [])
+  assert.deepEqual(
+    app.instances.flatMap(({ machine }) => machine.errors),
+    []
+  )
 }
 
-test('a returning user gets all their changes in order, or one gap', async (t) => {
-  const options = { brokerCount: 1, settings: { 'log.cleaner.backoff.ms': '500' } }
-  for (const seed of testSeeds(10)) {
-    try {
-      await simulate({ ...CALM, seed }, (sim) => sim.complete(SimulatedCluster.create(sim, options).then(run)))
-    } catch (cause) {
-      throw new Error(`seed ${seed} failed`, { cause })
-    }
-  }
+const CLUSTER = { brokerCount: 1, settings: { 'log.cleaner.backoff.ms': '500' } }
 
-  t.diagnostic(JSON.stringify(counts))
-  if (process.env.SEEDS !== undefined) return
-  assert.deepEqual(Object.entries(counts).filter(([, count]) => count === 0), [], 'a kind of event never happened')
-})
+sweepSeeds('a returning user gets all their changes in order, or one gap', { seeds: 10, simulation: CALM }, (sim) =>
+  sim.complete(SimulatedCluster.create(sim, CLUSTER).then(run))
+)
+
+if (process.env.SEEDS === undefined) {
+  test('the default seeds cover every kind of event', () => {
+    for (const [name, count] of Object.entries(counts)) assert.ok(count > 0, name)
+  })
+}

@@ -31,8 +31,7 @@ export async function collectFacts(
   { cursor, policy, rejection }: { cursor: Cursor; policy: ReadPolicy; rejection?: Rejection | undefined }
 ): Promise<TopicFacts> {
   const retentionMs = policy.hasPlainCursor ? undefined : await source.findTombstoneRetentionMs(state)
-  const tombstoneHorizonMs =
-    retentionMs === undefined ? undefined : Math.max(0, source.brokerTimeMs - retentionMs)
+  const tombstoneHorizonMs = retentionMs === undefined ? undefined : Math.max(0, source.brokerTimeMs - retentionMs)
   const isOld = predatesHorizon(cursor, tombstoneHorizonMs)
   const hasUnresolved = cursor.positions.values().some(({ offset }) => offset < 0)
   const maySkip = policy.isKeyPartitioned === true || policy.replayOffsetsMax !== undefined

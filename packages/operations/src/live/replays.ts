@@ -18,7 +18,7 @@ export const positionKey = (partition: number, { offset, epoch }: Position): str
 
 const IDLE_CONSUMERS_MAX = 16
 /** The wait is short because a prefetch at the end of one partition delays the consumer's next replay. */
-const FETCH_OPTIONS = { 'fetch.max.wait.ms': 2, 'max.partition.fetch.bytes': 256 * 1024 }
+const FETCH_OPTIONS = { 'fetch.max.wait.ms': 10, 'max.partition.fetch.bytes': 256 * 1024 }
 const POLL_MS = 50
 /** A leader that may have been replaced is asked again after this time. */
 const RETRY_MS = 250

@@ -5,7 +5,9 @@ import { ErrorCode } from '@odradek/protocol'
 import type { Clients } from '../cluster/clients.ts'
 import type { Position } from './spans.ts'
 
-export type LiveClients = Pick<Clients, 'admin' | 'openAdmin' | 'openConsumer' | 'world'> & { readonly brokerClock?: { now(): number } | undefined }
+export type LiveClients = Pick<Clients, 'admin' | 'openAdmin' | 'openConsumer' | 'world'> & {
+  readonly brokerClock?: { now(): number } | undefined
+}
 
 export interface TopicState {
   readonly topicId: string
@@ -45,8 +47,8 @@ export class Source {
 
   /** The time by which the brokers expire tombstones. */
   get brokerTimeMs(): number {
-return Math.floor((this.#clients.brokerClock ?? this.world.clock).now())
-}
+    return Math.floor((this.#clients.brokerClock ?? this.world.clock).now())
+  }
 
   /** Rejects for a topic that is missing, or that the principal may not read. */
   async describe(timeoutMs?: number): Promise<TopicState> {

@@ -37,16 +37,20 @@ const contents = { key: textOrNull, keyBase64: base64, value: textOrNull, valueB
 
 const schemas = {
   Header: object({ key: text, value: textOrNull, valueBase64: base64 }, ['key']),
-  NewRecord: { oneOf: ['value', 'valueBase64', 'valueJson'].map((name) => ({ required: [name] })), not: { required: ['key', 'keyBase64'] }, ...object(
-    {
-      ...contents,
-      valueJson: { description: 'In place of value: any JSON, which is stored as text with every digit.' },
-      headers: { oneOf: [listOf(ref('Header')), { type: 'object', additionalProperties: textOrNull }] },
-      partition: integer,
-      timestamp: integer
-    },
-    []
-  ) },
+  NewRecord: {
+    oneOf: ['value', 'valueBase64', 'valueJson'].map((name) => ({ required: [name] })),
+    not: { required: ['key', 'keyBase64'] },
+    ...object(
+      {
+        ...contents,
+        valueJson: { description: 'In place of value: any JSON, which is stored as text with every digit.' },
+        headers: { oneOf: [listOf(ref('Header')), { type: 'object', additionalProperties: textOrNull }] },
+        partition: integer,
+        timestamp: integer
+      },
+      []
+    )
+  },
   Stored: object({ stored: { const: 'yes' }, partition: integer, offset: integer, timestamp: integer }),
   NotStored: object({ stored: { enum: ['no', 'unknown'] }, code: text, message: text }),
   Record: object(
@@ -88,7 +92,12 @@ const schemas = {
 
 const failure = json('A refusal. A send has stored nothing, unless `records` says otherwise.', ref('Error'))
 const topic = { name: 'topic', in: 'path', required: true, schema: text }
-const sendId = { name: 'Idempotency-Key', in: 'header', description: 'An instance stores a repeated send with this id once.', schema: { ...text, minLength: 1, maxLength: 255 } }
+const sendId = {
+  name: 'Idempotency-Key',
+  in: 'header',
+  description: 'An instance stores a repeated send with this id once.',
+  schema: { ...text, minLength: 1, maxLength: 255 }
+}
 const reading = [
   topic,
   {

@@ -29,7 +29,7 @@ export class Readers {
   #isClosed = false
 
   constructor(settings: RestSettings, brokerClock: ClientOptions['brokerClock']) {
-this.#brokerClock = brokerClock
+    this.#brokerClock = brokerClock
     this.#settings = settings
     this.#subjects = new Shares(Number.POSITIVE_INFINITY, settings['streams.per.subject.max'])
     this.#budget = new FollowerBudget({
@@ -130,7 +130,10 @@ this.#brokerClock = brokerClock
     if (known !== undefined) return known
     const openConsumer = principal.openConsumer.bind(principal)
     const openAdmin = (address: string) => principal.kafka.admin({ 'bootstrap.servers': address })
-    const follower = new Follower({ admin: principal.admin, openAdmin, openConsumer, world, brokerClock: this.#brokerClock }, this.#budget)
+    const follower = new Follower(
+      { admin: principal.admin, openAdmin, openConsumer, world, brokerClock: this.#brokerClock },
+      this.#budget
+    )
     this.#followers.set(principal, follower)
     return follower
   }
