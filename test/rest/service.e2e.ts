@@ -7,10 +7,12 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { Kafka } from '@odradek/client'
-import { parseProperties } from '@odradek/config'
+import { loadBrokerConfig, parseProperties } from '@odradek/config'
+import { checkNodeRest } from '@odradek/server/node-rest'
 import { startRest } from '@odradek/server/rest'
 import { freePortWithQuorum } from '@odradek/testkit/ports'
 import { startKafka } from 'odradek'
+import { generateTokenKeys } from 'odradek/http'
 import { eventually } from '../client/eventually.ts'
 import { temporaryDir } from '../interop/support/brokers.ts'
 import { repositoryRoot } from '../interop/support/toolchains.ts'
@@ -69,7 +71,7 @@ const adminLogin = `admin:${/password="(.+)"/.exec(adminSettings['sasl.jaas.conf
 const [ann, root] = ['ann:pw', adminLogin].map((auth) => new ProxyClient(url, { auth, ca }))
 const records = [{ value: 1 }]
 
-test('each caller has its own rights, at the brokers and at the schema registry, and its own instances', async () => {
+test('each caller has its own permissions, at the brokers and at the schema registry, and its own instances', async () => {
   assert.deepEqual(await new ProxyClient(url, { ca }).refusal('GET /topics'), [401, 401])
   assert.deepEqual(await new ProxyClient(url, { ca, auth: 'ann:wrong' }).refusal('GET /topics'), [401, 401])
   await eventually(async () => assert.deepEqual(await ann.call('GET /topics'), ['mine']))
@@ -140,6 +142,28 @@ test('a node refuses wrong settings of the service before it starts, by the name
   const refusal = /set odradek.http.token.key.app.username and odradek.http.token.key.app.password/
   await assert.rejects(start('odradek/bin/odradek.mjs', args, /bootstrap server/), refusal)
   assert.equal(existsSync(join(cwd, 'early/meta.properties')), false)
+})
+
+test('a node warns only if it accepts cluster passwords beside signed tokens by default', async (t) => {
+  const properties = parseProperties(readFileSync(join(cwd, 'data-secure/server.properties')))
+  const { publicKey } = await generateTokenKeys()
+  const key = { 'token.key.app': publicKey, 'token.key.app.username': 'ann', 'token.key.app.password': 'pw' }
+  const rows: [Record<string, string>, string[]][] = [
+    [key, ['WARN']],
+    [{}, []],
+    [{ ...key, 'authentication.method': 'NONE' }, []],
+    [{ ...key, 'authentication.method': 'BASIC' }, []]
+  ]
+  for (const [settings, expected] of rows) {
+    const overrides = new Map(Object.entries(settings).map(([name, value]) => [`odradek.http.${name}`, value]))
+    const { config } = loadBrokerConfig({ properties, overrides })
+    const log = t.mock.fn((_level: string) => {})
+    await checkNodeRest(config, { host: '127.0.0.1', port: 0 }, { isEnabled: () => true, log })
+    assert.deepEqual(
+      log.mock.calls.map((call) => call.arguments[0]),
+      expected
+    )
+  }
 })
 
 test('a setting that could protect something is never ignored', async () => {

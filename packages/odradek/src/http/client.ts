@@ -252,7 +252,9 @@ const createSendId = (): string =>
 
 function encodeQuery({ cursor, from, ...rest }: Omit<ReadOptions, 'signal'>): string {
   if (![rest.key, rest.keyPrefix].every((key) => key === undefined || typeof key === 'string'))
-    throw new TypeError('key and keyPrefix must be strings. To read records with binary or null keys, omit both options.')
+    throw new TypeError(
+      'key and keyPrefix must be strings. To read records with binary or null keys, omit both options.'
+    )
   const all = { ...rest, cursor: cursor ?? undefined, from: from instanceof Date ? `@${from.getTime()}` : from }
   const given = Object.entries(all).filter(([, value]) => value !== undefined)
   return String(new URLSearchParams(given.map(([name, value]): [string, string] => [name, String(value)])))
