@@ -11,6 +11,7 @@ async function embed(json: string, pause = () => undefined): Promise<string> {
 }
 
 const SAMPLES = [
+  '[1,20,-3.0,4e1,5]',
   '{"b":1.0, "10":[],"2":{},"b":-0,"01":1E+400}',
   '{"a":0,"4294967295":1,"4294967294":2}',
   '[true,\tfalse,null,{"__proto__":[[9]]}]',
@@ -31,7 +32,7 @@ test('accepts what JSON.parse accepts and prints the same JSON, after any change
 
 test('offers to pause throughout long and deep values', async () => {
   const members = Array.from({ length: 5000 }, (_, at) => `"k${at}":"${'x'.repeat(at % 300)}"`)
-  for (const json of [`[${Array(5000).fill(1)}]`, `{${members}}`, '['.repeat(5000) + ']'.repeat(5000)]) {
+  for (const json of [`[${Array(200_000).fill(1)}]`, `{${members}}`, '['.repeat(5000) + ']'.repeat(5000)]) {
     let pauses = 0
     assert.equal(await embed(json, () => void pauses++), json)
     assert.ok(pauses >= 10)

@@ -12,6 +12,8 @@ const STEPS_PER_CHECK = 512
 const PARTS_MAX = 1024
 const SHORT_CHARS = 256
 const NUMBER = /-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?/y
+/** Numbers are the densest values, and a compact run of them needs no rewriting. */
+const NUMBER_RUN = new RegExp(`(?:${NUMBER.source},){1,64}`, 'y')
 const UNESCAPED = /[ !#-[\]-\uffff]*/y
 const LITERALS = [true, false, null]
 
@@ -45,6 +47,7 @@ export async function parseJson(text: string, embedded: readonly string[], pause
 
     if (input.skip(',')) {
       if (items instanceof Map) frame.name = input.readName()
+      else if (items instanceof CommaList) input.copyNumbers(items)
       value = undefined
       continue
     }
@@ -136,6 +139,13 @@ class Scanner {
 
   expect(character: string): void {
     if (!this.skip(character)) this.#fail(character || 'the end of the body')
+  }
+
+  copyNumbers(list: CommaList): void {
+    NUMBER_RUN.lastIndex = this.#at
+    if (!NUMBER_RUN.test(this.#text)) return
+    list.add(this.#text.slice(this.#at, NUMBER_RUN.lastIndex - 1))
+    this.#at = NUMBER_RUN.lastIndex
   }
 
   readName(): string {
