@@ -125,7 +125,7 @@ scenario(
 
     const stored = await cluster.read('news')
     assert.deepEqual(
-      stored[0].headers.map(({ value }) => value?.toString('hex')),
+      stored[0].headers.slice(0, -1).map(({ value }) => value?.toString('hex')),
       ['31', undefined, '00ff80', '']
     )
     assert.equal(String(stored[4].rawValue), json)

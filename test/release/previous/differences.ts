@@ -21,6 +21,15 @@ export interface Rewording {
 
 export const DIFFERENCES: readonly Difference[] = [
   {
+    file: 'packages/rest-server/test/records.sim.ts',
+    title: 'values and headers come back whole: null, empty, binary, repeated, large, and with every digit',
+    reason: 'Consumers could not recognize a repeated send. Its records now have the header odradek.send.id.',
+    proof: {
+      file: 'packages/rest-server/test/service.sim.ts',
+      title: 'one instance stores a repeated send once, and another marks its copy with the same header'
+    }
+  },
+  {
     file: 'packages/rest-server/test/following.sim.ts',
     title: 'a stream ends with its token, and the client goes on with a new one',
     reason: "The client cached a token across calls and resumed under any subject, so one user got another's records.",
