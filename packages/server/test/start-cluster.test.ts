@@ -112,16 +112,19 @@ for (const isEphemeral of [false, true])
     assert.equal(children.length, 3)
   })
 
-test('the registry audits through a broker that is up', async (t) => {
+test('the registry audits through a broker that is up, and stops before the brokers', async (t) => {
   const defaultRegistry = { host, port: await freePort() }
   const { children, serve, finish, signal } = await begin(t, { defaultRegistry })
   await serve()
   await children[0].exit()
   connect(defaultRegistry).resume()
   await until(() => children.length === 4)
-  await children.pop()?.report({ event: 'e' })
-  const sent = children.map((child) => child.take())
+  const [registry] = children.splice(3)
+  await registry.report({ event: 'e' })
   signal()
+  await until(() => registry.sent.includes('stop'))
+  const sent = children.map((child) => child.take())
+  await registry.exit(0)
   await finish()
   assert.deepEqual(sent, [[], [{ type: 'audit', event: 'e' }], []])
 })
