@@ -1,9 +1,8 @@
-// Runs the scenarios, which compare two versions of Odradek. options.ts has the usage.
+// Runs the scenarios, which compare two versions of Odradek. scenarios/options.ts has the usage.
 import { execFileSync } from 'node:child_process'
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { cpus } from 'node:os'
 import { join } from 'node:path'
-import { parseOptions, USAGE } from './options.ts'
 import { type Row, rowsOf, tablesOf } from './report.ts'
 import { clusterScenarios } from './scenarios/cluster.ts'
 import { codecScenario } from './scenarios/codecs.ts'
@@ -13,6 +12,7 @@ import { groupScenarios } from './scenarios/group.ts'
 import { idleLeaderScenario } from './scenarios/idle-leader.ts'
 import { newGroupScenarios } from './scenarios/new-groups.ts'
 import { nodeScenarios } from './scenarios/node.ts'
+import { parseOptions, USAGE } from './scenarios/options.ts'
 import { rewriteScenario } from './scenarios/rewrites.ts'
 import { saturationScenario } from './scenarios/saturation.ts'
 import { scrubberScenario } from './scenarios/scrubber.ts'

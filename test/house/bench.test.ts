@@ -1,8 +1,8 @@
 // The command line and the table of the benchmark, without its loads.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { parseOptions } from '../../bench/options.ts'
 import { rowsOf, tablesOf } from '../../bench/report.ts'
+import { parseOptions } from '../../bench/scenarios/options.ts'
 import { linesOf, type Party, table } from '../../bench/warm/report.ts'
 import { LOADS } from '../../bench/warm/rows.ts'
 import type { Pass } from '../../bench/warm/sample.ts'
