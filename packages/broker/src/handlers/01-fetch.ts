@@ -360,9 +360,11 @@ class Fetch {
     for (const read of reads) {
       const { entry, partition } = read
       const hasChanged = noteOutcome(entry, read)
-      if (hasChanged) {
-        included.push(read)
-      } else if (partition !== undefined && hasSeenAll(partition, entry, this.#limits)) {
+      if (hasChanged) included.push(read)
+
+      // New offsets are sent once. An error or a redirection is repeated until the reader acts on it.
+      const isSettled = read.errorCode === ErrorCode.NONE && read.sizeInBytes === 0 && !cannotWait(read)
+      if (isSettled && partition !== undefined && hasSeenAll(partition, entry, this.#limits)) {
         session.partitions.rest(entry, partition)
       }
       if (read.sizeInBytes > 0) session.partitions.rotate(entry)

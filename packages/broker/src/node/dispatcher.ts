@@ -161,9 +161,11 @@ export class Dispatcher<B extends NodeContext> implements FrameHandler {
     const known = this.#parkings.get(connection)
     if (known !== undefined) return known
     const parking: Parking = new Parking((frame) => {
-      // The connection gets a promise, so that its next request does not start inside of the change that has ended the
-      // wait.
-      const response = new Promise<FrameResult>((resolve) => resolve(this.#resume(frame, connection, parking)))
+      // One request usually changes several partitions, and the first change ends the wait. Resuming after the work
+      // that is already queued puts all changes into one response, which saves the reader a second round trip.
+      const response = new Promise<void>((resolve) => this.#world.timers.defer(resolve)).then(() =>
+        connection.isClosed ? 'close' : this.#resume(frame, connection, parking)
+      )
       if (parking.onResponse === undefined) connection.respond(response)
       else parking.onResponse(response)
     })

@@ -559,12 +559,13 @@ export class ReplicaFetcher {
 
   /** Waits until the logs have written the records, but only for a time: a stalled disk must not delay the others. */
   async #whenWritten(taken: readonly FollowedPartition[]): Promise<void> {
-    const unwritten: Promise<void>[] = []
-    for (const { partition, isBusy } of taken) {
-      const { ackOffset, logEndOffset } = partition.log
-      if (isBusy || ackOffset >= logEndOffset) continue
-      unwritten.push(new Promise((resolve) => partition.whenWritten(logEndOffset, () => resolve())))
-    }
+    if (!taken.some(isWriting)) return
+    // The logs have already deferred their writes. Small ones complete synchronously, and then need no timer.
+    await new Promise<void>((resolve) => this.#options.world.timers.defer(resolve))
+
+    const unwritten = taken
+      .filter(isWriting)
+      .map(({ partition }) => new Promise((resolve) => partition.whenWritten(partition.log.logEndOffset, resolve)))
     if (unwritten.length === 0) return
 
     let timer: TimerHandle | undefined
@@ -599,6 +600,10 @@ export class ReplicaFetcher {
  */
 function mayHaveDivergedBelow({ log, isr }: Partition, leaderStartOffset: number, nodeId: number): boolean {
   return log.logEndOffset === leaderStartOffset && log.logStartOffset < leaderStartOffset && !isr.includes(nodeId)
+}
+
+function isWriting({ partition: { log }, isBusy }: FollowedPartition): boolean {
+  return !isBusy && log.ackOffset < log.logEndOffset
 }
 
 /** True when `wanted` still fits the partition. Retention and settings change it without a notice to its fetcher. */

@@ -29,7 +29,7 @@ export class Parking {
   imageBefore: MetadataImage | undefined
   /** Receives the response instead of the connection. */
   onResponse: ((response: Promise<FrameResult>) => void) | undefined
-  /** Ends the wait, and calls the handler again at once. */
+  /** Ends the wait, so that the dispatcher calls the handler again. */
   readonly wake: () => void
   #room: Buffer = NO_BYTES
   #frameBytes = 0

@@ -8,9 +8,12 @@ import {
   FetchRequest,
   FetchResponse,
   JoinGroupRequest,
-  JoinGroupResponse
+  JoinGroupResponse,
+  ProduceRequest,
+  ProduceResponse
 } from '@odradek/protocol'
 import { anonymous } from '@odradek/security'
+import { eventually } from '@odradek/testkit'
 import { partial } from '@odradek/testkit/partial'
 import type { ServerConnection } from '@odradek/transport'
 import { anyone } from '../../src/access/access.ts'
@@ -20,7 +23,7 @@ import { HandlerSlot } from '../../src/node/handler-slot.ts'
 import type { NodeContext } from '../../src/node/node-context.ts'
 import { defineHandler, type Handle, handlerTable } from '../../src/request/handler.ts'
 import type { RequestContext } from '../../src/request/request-context.ts'
-import { createTopic, fetchOne, startBroker } from '../support/test-broker.ts'
+import { batchOf, createTopic, fetchOne, produce, startBroker, valuesOf } from '../support/test-broker.ts'
 import { createWorld, watch } from '../support/virtual-node.ts'
 
 test('a handler that fails gives an error response, and the connection and the node keep working', async () => {
@@ -43,6 +46,24 @@ test('a handler that fails gives an error response, and the connection and the n
   }
   assert.equal(broker.lines.filter((line) => / ERROR .*Fetch version 12/.test(line)).length, 2)
   assert.deepEqual(broker.halted, [])
+})
+
+test('a parked fetch returns the records of all partitions of one Produce request', async () => {
+  await using broker = await startBroker()
+  const [producer, consumer] = [await broker.connect(), await broker.connect()]
+  await createTopic(producer, 'topic', { partitions: 3 })
+  const indexes = [0, 1, 2]
+  for (const partition of indexes) await produce(producer, 'topic', batchOf('creates the file'), { partition })
+
+  const partitions = indexes.map((partition) => ({ partition, fetchOffset: 1, partitionMaxBytes: 1000 }))
+  const request = { maxWaitMs: 60_000, minBytes: 1, topics: [{ topic: 'topic', partitions }] }
+  const fetched = consumer.call(FetchRequest, FetchResponse, 12, request)
+  await eventually(() => assert.equal(broker.server.replicas.waitingFetches, 1))
+  const partitionData = indexes.map((index) => ({ index, records: batchOf(`${index}`) }))
+  await producer.call(ProduceRequest, ProduceResponse, 12, { acks: 1, topicData: [{ name: 'topic', partitionData }] })
+
+  const values = (await fetched).responses[0].partitions.flatMap(({ records }) => valuesOf(records))
+  assert.deepEqual(values, ['0', '1', '2'])
 })
 
 /** A dispatcher whose only handler is that of JoinGroup, and a connection to it. */
