@@ -5,6 +5,7 @@ import { nodeTimers } from './clock.ts'
 import { addresses, canonicalNames, describeMachine, Resolver } from './dns.ts'
 import { hostToBind, listenLazily } from './lazy-listener.ts'
 import { adopt, NodeSocket, ReadBuffers, SCRATCH_BYTES, SOCKET_OPTIONS, securedSocket } from './socket.ts'
+import { readInto } from './tls/tls-streams.ts'
 
 export function createNodeNetwork(logger: Logger): Network {
   const scratch = Buffer.allocUnsafeSlow(SCRATCH_BYTES)
@@ -119,7 +120,8 @@ function open(options: ConnectOptions, { scratch, resolver }: Shared, { secure, 
       if (tls !== undefined && secure !== undefined) {
         secure(socket, host, tls).then((secured) => {
           timer?.cancel()
-          resolve(new NodeSocket(secured.pause().on('data', reads.onData), reads))
+          readInto(secured.pause(), reads)
+          resolve(new NodeSocket(secured, reads))
         }, onError)
         return
       }

@@ -214,7 +214,7 @@ export class NodeSocket implements Socket {
 }
 
 /** Copying this much into Node's pool costs less than a vectored write of its stream. */
-const JOINED_BYTES_MAX = 2048
+const JOINED_BYTES_MAX = Math.min(16 * 1024, Buffer.poolSize / 4)
 
 const addLength = (bytes: number, { length }: Buffer): number => bytes + length
 

@@ -91,7 +91,7 @@ test("TLS reads into its owner's buffer only when no earlier byte waits, and rep
     assert.equal(Reflect.get(stream, next), null)
     Object.assign(reads, {
       isPaused,
-      handlers: { target: () => target, onData: (chunk: Buffer) => received.push(String(chunk)) }
+      handlers: { target: target && (() => target), onData: (chunk: Buffer) => received.push(String(chunk)) }
     })
     Object.defineProperty(stream, 'readableLength', { value: waitingBytes, configurable: true }).emit('data', '')
   }

@@ -7,6 +7,7 @@ import * as net from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, describe, test } from 'node:test'
+import { setImmediate as turn } from 'node:timers/promises'
 import * as tls from 'node:tls'
 import { isTlsError, type Socket, type TlsOptions } from '@odradek/world'
 import { createNodeWorld } from '@odradek/world/node'
@@ -101,6 +102,49 @@ describe('TLS of the node network', () => {
     await listener.close()
     assert.ok(echoed.equals(sent))
     assert.ok(inPlace > sent.length / 4, String(inPlace))
+  })
+
+  test("a client reads into its owner's buffer, even if the owner has none for the first bytes", async () => {
+    const socket = await connect(await echo(), { ca: [cert] })
+    const sent = randomBytes(500_000)
+    const received = Buffer.alloc(sent.length)
+    let [filled, inPlace] = [0, 0]
+    await new Promise((onClose) => {
+      socket.setHandlers({
+        target: () => (filled > 100_000 && filled < sent.length ? received.subarray(filled) : undefined),
+        onData(chunk) {
+          if (chunk.buffer === received.buffer) inPlace += chunk.length
+          filled += chunk.copy(received, filled)
+          if (filled === sent.length) socket.end()
+        },
+        onDrain() {},
+        onEnd() {},
+        onClose
+      })
+      socket.write([sent])
+    })
+    assert.ok(received.equals(sent))
+    assert.ok(inPlace > sent.length / 2, String(inPlace))
+  })
+
+  test('a large write lets the event loop turn even if the kernel accepts every slice at once', async (t) => {
+    const accepted = Promise.withResolvers<Socket>()
+    const options = { cert, key, clientAuth: 'none' } as const
+    const listener = await network.listen({ host: '127.0.0.1', port: 0, tls: () => options }, accepted.resolve)
+    t.after(() => listener.close())
+    const [client, server] = await Promise.all([connect(listener.port, { ca: [cert] }), accepted.promise])
+    t.after(() => [client.destroy(), server.destroy()])
+    await turn()
+
+    // Every slice appears to take 10 ms.
+    let nowMs = performance.now()
+    t.mock.method(performance, 'now', () => (nowMs += 10))
+    const sent = Array.from({ length: 6 }, () => randomBytes(64 * 1024))
+    const received = talk(client, [], 6 * 64 * 1024)
+    server.write(sent)
+    await turn()
+    assert.ok(server.bufferedBytes > 0)
+    assert.ok((await received).equals(Buffer.concat(sent)))
   })
 
   test('refuses untrusted authorities, and wrong host names unless the check is disabled', async () => {

@@ -1,6 +1,8 @@
-// Cheaper reads and writes for accepted TLS connections. By itself node:tls allocates a buffer for every TLS record
+// Cheaper reads and writes for TLS connections. By itself node:tls allocates a buffer for every TLS record
 // that it reads, and joins all buffers of a write into one more before it encrypts them at once.
+import { setImmediate } from 'node:timers'
 import type { TLSSocket } from 'node:tls'
+import { LOOP } from '@odradek/base'
 import type { ReadBuffers, ReadHook } from '../socket.ts'
 
 /** A slice stays in the processor's cache, and the peer decrypts it while the next one is encrypted. */
@@ -10,12 +12,12 @@ const ALONE_BYTES = 64 * 1024
 
 /**
  * node:tls ignores `onread` for accepted connections, so its fields are set here; a runtime without them keeps the
- * events. Bytes that are decrypted already then arrive despite a pause. The switch therefore waits until the owner of
- * the socket offers a buffer.
+ * events. Bytes that are decrypted already then arrive despite a pause. The switch is therefore made only for an owner
+ * with a `target` handler, which must accept them.
  */
 export function readInto(socket: TLSSocket, reads: ReadBuffers): void {
   const onChunk = (): void => {
-    if (reads.handlers?.target?.() === undefined || socket.readableLength > 0 || reads.isPaused) return
+    if (reads.handlers?.target === undefined || socket.readableLength > 0 || reads.isPaused) return
     socket.off('data', onChunk)
     const own = Object.getOwnPropertySymbols(socket)
     const [current, next, callback] = ['kBuffer', 'kBufferGen', 'kBufferCb'].map((name) =>
@@ -29,7 +31,8 @@ export function readInto(socket: TLSSocket, reads: ReadBuffers): void {
     handle.useUserBuffer(hook.buffer())
   }
   socket.on('data', reads.onData)
-  socket.on('data', onChunk)
+  // Bun and Deno imitate some of these private fields, with their own implementation behind them.
+  if (process.versions.bun === undefined && process.versions.deno === undefined) socket.on('data', onChunk)
 }
 
 /**
@@ -79,21 +82,36 @@ class JoinedReads implements ReadHook {
   }
 }
 
+/**
+ * Encrypts a large write in slices, and lets the event loop poll between them. While the kernel accepts the slices,
+ * node:tls runs their callbacks back to back, so a fast reader would block all other sockets for its whole response.
+ */
 export function writeInSlices(socket: TLSSocket): void {
   const writev = socket._writev?.bind(socket)
   if (writev === undefined) return
   socket._writev = (chunks, done) => {
     const slices = sliceBuffers(chunks.map(({ chunk }) => chunk))
-    const next = (error?: Error | null): void => {
+    let yieldAtMs = performance.now() + LOOP.waiterMs
+
+    const writeNext = (error?: Error | null): void => {
       const slice = error || socket.destroyed ? undefined : slices.shift()
-      if (slice === undefined) done(error)
-      else
-        writev(
-          slice.map((chunk) => ({ chunk, encoding: 'buffer' as BufferEncoding })),
-          next
-        )
+      const parts = slice?.map((chunk) => ({ chunk, encoding: 'buffer' as BufferEncoding }))
+      if (parts === undefined) done(error)
+      else writev(parts, onWritten)
     }
-    next()
+    const onWritten = (error?: Error | null): void => {
+      const nowMs = performance.now()
+      if (error || socket.destroyed || slices.length === 0 || nowMs < yieldAtMs) writeNext(error)
+      // This callback runs just before the immediates, so only a second immediate comes after a poll.
+      else setImmediate(() => setImmediate(resume, nowMs))
+    }
+    // The write gets as much time as other work took meanwhile, so that producers cannot starve a follower.
+    const resume = (yieldedMs: number): void => {
+      const nowMs = performance.now()
+      yieldAtMs = nowMs + Math.min(Math.max(nowMs - yieldedMs, LOOP.waiterMs), LOOP.turnMs)
+      writeNext()
+    }
+    writeNext()
   }
 }
 
