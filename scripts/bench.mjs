@@ -15,6 +15,7 @@ const files = {
   company: 'company.ts',
   scale: 'scale.ts',
   soak: 'soak.ts',
+  steady: 'steady.ts',
   streams: 'streams.ts',
   connect: 'connect.ts',
   apply: 'apply.ts',
