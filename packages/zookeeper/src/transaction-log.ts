@@ -38,6 +38,8 @@ import { encodeTransaction, type Transaction } from './transactions.ts'
 import { TreeCapture } from './tree-snapshot.ts'
 
 const LOGGER = 'org.apache.zookeeper.server.persistence.FileTxnSnapLog'
+/** Raft's fetch timeout, after which a follower starts an election. */
+const LEADER_CONTACT_MS = 2_000
 /** Further transactions of one turn are written without waiting for its end. */
 const BATCH_BYTES = 4 * 1024 * 1024
 const SEGMENT_BYTES = 64 * 1024 * 1024
@@ -176,9 +178,9 @@ export class TransactionLog {
     return this.#committedZxid
   }
 
-  /** The id of the leader; -1 without one. */
+  /** The id of a leader that responds, or -1. Raft remembers a lost leader until a majority elects the next one. */
   get leaderId(): number {
-    return this.#raft.leaderId
+    return this.#raft.leaderlessMs < LEADER_CONTACT_MS ? this.#raft.leaderId : -1
   }
 
   /** Takes part in elections from now on. A standalone service leads at once. */

@@ -10,6 +10,7 @@ import '@odradek/transport'
 import { sleep } from '@odradek/world'
 import type { Simulation } from '@odradek/world/sim'
 import { type ClientOptions, CreateFlag, JuteWriter, ZkError, ZooKeeperClient } from '../src/client.ts'
+import { runFourLetterWord } from '../src/four-letter-words.ts'
 import { serviceSettingsFrom, ZooKeeperServer } from '../src/index.ts'
 import { SESSIONS_PER_ADDRESS_MAX } from '../src/limits.ts'
 
@@ -79,6 +80,39 @@ scenario(
     assert.deepEqual((await relayed.getChildren('/')).children, ['zookeeper'])
   }
 )
+
+for (const role of ['leader', 'follower']) {
+  for (const fault of ['killed', 'isolated']) {
+    scenario(`a ${role} stops serving while both other servers are ${fault}`, async (site) => {
+      const { sim, servers, pass, start, connect, ensemble } = site
+      const { leader, others } = await ensemble()
+      const survivor = role === 'leader' ? leader : others[0]
+      const lost = NAMES.filter((name) => name !== survivor)
+      const assertStays = async (expected: RegExp) => {
+        for (let check = 0; check < 50; check++) {
+          assert.match(runFourLetterWord('srvr', servers[survivor]), expected)
+          await pass(100)
+        }
+      }
+      await pass(500)
+      await assertStays(new RegExp(`Mode: ${role}`))
+
+      for (const name of lost) {
+        if (fault === 'killed') sim.node(name).kill()
+        else sim.network.isolate(name)
+      }
+      await pass(4000)
+      await assertStays(/not currently serving/)
+
+      if (fault === 'killed') {
+        sim.node(lost[0]).restart()
+        await start(lost[0])
+      } else sim.network.heal()
+      await pass(10_000)
+      await (await connect(survivor)).create('/again', null)
+    })
+  }
+}
 
 for (const failures of [0, 2, 1000])
   scenario(
