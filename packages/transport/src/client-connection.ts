@@ -57,6 +57,8 @@ export interface ClientConnectionOptions {
   /** Another broker refuses the connection, from Kafka 4.4 on (KIP-1242). */
   readonly expectedBroker?: { readonly clusterId: string; readonly nodeId: number } | undefined
   readonly observer?: ConnectionObserver
+  /** Called with `responseDueAtMs` whenever that may have become earlier. */
+  readonly onResponseDue?: (atMs: number) => void
   readonly signal?: AbortSignal
 }
 
@@ -84,6 +86,8 @@ export interface SendOptions {
   readonly minVersion?: number
   readonly maxVersion?: number
   readonly timeoutMs?: number
+  /** How long a healthy broker may hold the request, as in a long poll. Only affects `responseDueAtMs`. */
+  readonly waitMs?: number
   readonly signal?: AbortSignal
   /** False for Produce with acks=0: resolves to undefined when the socket has accepted the bytes. */
   readonly expectsResponse?: boolean
@@ -106,6 +110,7 @@ interface Pending extends SentRequest {
   readonly isAuthentication: boolean
   sentAtMs: number
   readonly timeoutMs: number
+  readonly waitMs: number
   readonly deadlineMs: number
   /** Does nothing after the caller has given up; the response is still read from the stream. */
   settle: { resolve(value: unknown): void; reject(error: unknown): void } | undefined
@@ -133,6 +138,9 @@ export class ClientConnection {
   readonly #closeListeners = new Set<(error: OdradekError) => void>()
   readonly #sasl: ClientMechanism | undefined
   readonly #observer: ConnectionObserver | undefined
+  readonly #onResponseDue: ClientConnectionOptions['onResponseDue']
+  /** When the oldest request in flight was sent or bytes last arrived, whichever is later. */
+  #awaitedSinceMs = 0
   #apiVersions: BrokerApiVersions | undefined
   #isAuthenticating = false
   /** The next request after this time waits for a new authentication (KIP-368). */
@@ -183,6 +191,7 @@ export class ClientConnection {
     this.#clientId = options.clientId ?? null
     this.#sasl = options.security?.sasl
     this.#observer = options.observer
+    this.#onResponseDue = options.onResponseDue
     this.#requestTimeoutMs = options.requestTimeoutMs ?? 30_000
     this.#idleMs = (options.idleMs ?? 540_000) < 0 ? Infinity : (options.idleMs ?? 540_000)
     this.#inFlightMax = options.inFlightMax ?? 100
@@ -228,6 +237,12 @@ export class ClientConnection {
   /** The number of requests without a response, including those that wait to be sent. */
   get inFlight(): number {
     return this.#inFlight.length + this.#waiting.length
+  }
+
+  /** The monotonic time from which the broker owes a response, or must read a full send buffer; otherwise Infinity. */
+  get responseDueAtMs(): number {
+    if (this.#inFlight.length === 0) return this.#isDraining ? this.#lastActiveMs : Infinity
+    return Math.max(this.#awaitedSinceMs, this.#throttledUntilMs) + this.#inFlight[0].waitMs
   }
 
   get apiVersions(): BrokerApiVersions {
@@ -305,6 +320,11 @@ export class ClientConnection {
   destroy(): void {
     this.close()
     this.#socket.destroy()
+  }
+
+  /** Ends the connection as a failure, and sends nothing more. Its requests fail with a retriable error. */
+  abort(reason: string): void {
+    this.#fail(connectionClosed(this.address, reason))
   }
 
   async #handshake(options: ClientConnectionOptions): Promise<void> {
@@ -403,6 +423,7 @@ export class ClientConnection {
         sentAtMs: 0,
         isAuthentication: request.apiKey === ApiKey.SASL_HANDSHAKE || request.apiKey === ApiKey.SASL_AUTHENTICATE,
         timeoutMs,
+        waitMs: options.waitMs ?? 0,
         deadlineMs,
         settle: { resolve, reject },
         detach: undefined
@@ -429,6 +450,7 @@ export class ClientConnection {
     while (this.#waiting.length > 0 && this.#inFlight.length < this.#inFlightMax) {
       if (this.#isAuthenticating && !this.#waiting[0].isAuthentication) break
       const pending = this.#waiting.shift() as Pending
+      if (this.#inFlight.length === 0) this.#awaitedSinceMs = this.#now()
       if (pending.decode !== undefined) this.#inFlight.push(pending)
       this.#outgoing.push(pending)
     }
@@ -469,6 +491,7 @@ export class ClientConnection {
       this.#observer?.onRequest(pending.apiName, bytes)
     }
     if (!this.#socket.write(buffers)) this.#isDraining = true
+    this.#onResponseDue?.(this.responseDueAtMs)
     for (const pending of sent) {
       if (pending.decode === undefined) this.#resolve(pending, undefined)
     }
@@ -477,6 +500,7 @@ export class ClientConnection {
   #onData(chunk: Buffer): void {
     if (this.#closeError !== undefined) return
     this.#lastActiveMs = this.#now()
+    this.#awaitedSinceMs = this.#lastActiveMs
     this.#reader.push(chunk)
     try {
       for (;;) {
@@ -491,6 +515,7 @@ export class ClientConnection {
         this.#violated('this listener expects TLS; set security.protocol to SSL or SASL_SSL', error)
       else this.#violated(errorText(error), error)
     }
+    this.#onResponseDue?.(this.responseDueAtMs)
     this.#pump()
   }
 

@@ -23,6 +23,9 @@ import type { CallOptions } from '../types.ts'
 import { BackgroundHeartbeat } from './background-heartbeat.ts'
 import { ClassicMember, type Verdict } from './classic-member.ts'
 
+/** The default of group.initial.rebalance.delay.ms. After this, the client checks that the coordinator still exists. */
+const USUAL_JOIN_MS = 3_000
+
 export interface ClassicSessionOptions {
   readonly cluster: Cluster
   readonly groupId: string
@@ -153,7 +156,11 @@ export class ClassicSession {
   async #joinOnce<T>(steps: JoinSteps<T>, signal: AbortSignal): Promise<{ joined: T } | Verdict> {
     const { cluster, groupId, groupInstanceId, protocolType, sessionTimeoutMs, rebalanceTimeoutMs } = this.#options
     const { member, target } = this
-    const bounds = { signal, requestTimeoutMs: Math.max(cluster.requestTimeoutMs, rebalanceTimeoutMs + 5000) }
+    const bounds = {
+      signal,
+      requestTimeoutMs: Math.max(cluster.requestTimeoutMs, rebalanceTimeoutMs + 5000),
+      waitMs: USUAL_JOIN_MS
+    }
     this.stopHeartbeats()
     member.phase = 'joining'
 

@@ -36,3 +36,7 @@ export function parseBrokers(brokers: string | readonly string[]): readonly Endp
 function invalidBrokers(message: string): KafkaError {
   return new KafkaError(ErrorCode.INVALID_CONFIG, { message })
 }
+
+export function isSameAddress(a: Endpoint, b: Endpoint): boolean {
+  return a.host === b.host && a.port === b.port
+}

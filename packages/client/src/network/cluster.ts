@@ -15,7 +15,7 @@ import { NetworkMetrics } from '../metrics/network-metrics.ts'
 import type { SensorOptions } from '../metrics/sensor.ts'
 import type { CallOptions } from '../types.ts'
 import { type Endpoint, type FindBrokers, parseBrokers } from './bootstrap.ts'
-import { ConnectionPool, type PoolOptions, type Purpose } from './connection-pool.ts'
+import { type Broker, ConnectionPool, type PoolOptions, type Purpose } from './connection-pool.ts'
 import { CoordinatorCache, type CoordinatorKind } from './coordinators.ts'
 import { KnownGeneration } from './generation.ts'
 import {
@@ -28,6 +28,7 @@ import {
 } from './metadata.ts'
 import { MetadataLoader, type MetadataQuery } from './metadata-loader.ts'
 import { type Backoff, retrying, unlessAborted } from './retry.ts'
+import { SilenceMonitor } from './silence-monitor.ts'
 
 export interface ClusterOptions {
   readonly world: World
@@ -82,7 +83,7 @@ export type Target =
   | { readonly coordinator: string; readonly type: CoordinatorKind }
 
 export interface AttemptOptions
-  extends Pick<SendOptions, 'minVersion' | 'maxVersion' | 'expectsResponse' | 'onBorrowed' | 'buffers'> {
+  extends Pick<SendOptions, 'minVersion' | 'maxVersion' | 'expectsResponse' | 'onBorrowed' | 'buffers' | 'waitMs'> {
   readonly signal?: AbortSignal
   /** The timeout of one request; default request.timeout.ms. */
   readonly requestTimeoutMs?: number
@@ -138,6 +139,7 @@ export class Cluster {
   readonly #connectionOptions: PoolOptions['connection']
   readonly #pool: ConnectionPool
   readonly #loader: MetadataLoader
+  readonly #monitor: SilenceMonitor
   readonly #coordinators = new CoordinatorCache()
   readonly #closing = new AbortController()
   readonly #staleTopics = new Set<string>()
@@ -186,7 +188,8 @@ export class Cluster {
       metrics: this.networkMetrics,
       generation: options.generation ?? new KnownGeneration(),
       clusterId: () => (checksCluster && this.#metadata.clusterId) || undefined,
-      onFailure: () => this.invalidate()
+      onFailure: () => this.invalidate(),
+      onAwaiting: (silentAtMs) => this.#monitor.checkAt(silentAtMs)
     })
 
     this.#loader = new MetadataLoader({
@@ -207,6 +210,15 @@ export class Cluster {
       onSilence: () => {
         for (const listener of this.#silenceListeners) listener()
       }
+    })
+
+    this.#monitor = new SilenceMonitor({
+      world,
+      pool: this.#pool,
+      usesControllers: this.usesControllers,
+      known: () => this.#metadata,
+      probe: (witness, topics) => this.#loader.probe(witness, { ...nothing, names: new Set(topics) }),
+      onReplaced: (brokers, metadata, witness) => this.#onReplaced(brokers, metadata, witness)
     })
   }
 
@@ -419,13 +431,14 @@ export class Cluster {
       expectsResponse,
       onBorrowed,
       buffers,
+      waitMs,
       requestTimeoutMs: timeoutMs
     } = options
     try {
       const connection = await this.#connect(target, signal)
       const version = connection.versionFor(request, { min: minVersion, max: maxVersion })
       const input = typeof body === 'function' ? (body as (version: number) => Input<Q>)(version) : body
-      const sendOptions = { version, timeoutMs, signal, expectsResponse, onBorrowed, buffers }
+      const sendOptions = { version, timeoutMs, signal, expectsResponse, onBorrowed, buffers, waitMs }
       return await connection.send(request, response, input, sendOptions)
     } catch (error) {
       if (!signal?.aborted) this.noticeError(target, error)
@@ -479,6 +492,7 @@ export class Cluster {
     this.#closing.abort(closedError())
     this.#refreshTimer?.cancel()
     this.#listeners.clear()
+    this.#monitor.close()
     this.#pool.close(isOverdue)
   }
 
@@ -589,6 +603,15 @@ export class Cluster {
       topics: metadata.topics.size
     }))
     for (const listener of this.#listeners) listener(metadata)
+  }
+
+  /** Disconnects first, so that the failed batches are queued again before a producer sends to the new leaders. */
+  #onReplaced(brokers: readonly Broker[], metadata: ClusterMetadata, witness: Node): void {
+    for (const broker of brokers) {
+      this.#coordinators.replace(broker.id, this.#pool.peek(witness, 'probe'))
+      this.#pool.disconnect(broker, `node ${broker.id} does not respond, and the cluster no longer uses it`)
+    }
+    this.#onLoaded(metadata)
   }
 
   #withoutIdle(metadata: ClusterMetadata): ClusterMetadata {

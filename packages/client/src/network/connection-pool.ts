@@ -2,23 +2,28 @@
 // failure it is opened again with an increasing delay. A coordinator gets its own connection: a broker answers the
 // requests of a connection one at a time, and a heartbeat must not wait behind a long fetch.
 // In Apache Kafka: NetworkClient.
-import { ApiKey } from '@odradek/protocol'
+import { ApiKey, ErrorCode } from '@odradek/protocol'
 import { ClientConnection, type ClientConnectionOptions } from '@odradek/transport'
-import type { World } from '@odradek/world'
-import { closedError, toKafkaError } from '../errors.ts'
+import type { TimerHandle, World } from '@odradek/world'
+import { closedError, KafkaError, toKafkaError } from '../errors.ts'
 import type { NetworkMetrics } from '../metrics/network-metrics.ts'
 import type { Endpoint } from './bootstrap.ts'
 import type { KnownGeneration } from './generation.ts'
-import { type Backoff, backoffMs, sleep, unlessAborted } from './retry.ts'
+import { type Backoff, backoffMs, linked, sleep, unlessAborted } from './retry.ts'
 
-const PURPOSES = ['data', 'coordinator', 'longPoll'] as const
+const MONITORED_PURPOSES = ['data', 'coordinator', 'longPoll'] as const
+const PURPOSES = ['data', 'coordinator', 'longPoll', 'probe'] as const
 export type Purpose = (typeof PURPOSES)[number]
+
+export interface Broker extends Endpoint {
+  readonly id: number
+}
 
 export interface PoolOptions {
   readonly world: World
   readonly connection: Omit<
     ClientConnectionOptions,
-    'world' | 'host' | 'port' | 'signal' | 'connectTimeoutMs' | 'observer' | 'expectedBroker'
+    'world' | 'host' | 'port' | 'signal' | 'connectTimeoutMs' | 'observer' | 'expectedBroker' | 'onResponseDue'
   >
   readonly reconnectBackoff: Backoff
   readonly connectTimeout: Backoff
@@ -28,9 +33,16 @@ export interface PoolOptions {
   readonly clusterId: () => string | undefined
   /** A connection that could not be opened, or that closed unexpectedly. */
   readonly onFailure: () => void
+  /** A broker becomes silent at this monotonic time, unless it responds first. */
+  readonly onAwaiting: (silentAtMs: number) => void
 }
 
 interface Slot {
+  readonly purpose: Purpose
+  /** The last broker known at this address; undefined for an address that is only used to bootstrap. */
+  broker?: Broker
+  /** The connection attempt in progress, after its backoff. `silentAtMs` is Infinity until it is overdue. */
+  attempt?: { silentAtMs: number; readonly controller: AbortController; readonly timer: TimerHandle } | undefined
   connection: ClientConnection | undefined
   opening: Promise<ClientConnection> | undefined
   /** The number of failures in a row. */
@@ -42,6 +54,10 @@ interface Slot {
 
 /** The first version of ApiVersions that names the expected broker. */
 const CHECKING_VERSION = 5
+/** A broker is silent once a response is overdue by this long. */
+const RESPONSE_GRACE_MS = 500
+/** The same for a connection attempt, which takes several round trips. */
+const CONNECT_GRACE_MS = 750
 
 export class ConnectionPool {
   readonly #options: PoolOptions
@@ -64,10 +80,11 @@ export class ConnectionPool {
     const key = connectionKey(endpoint, purpose)
     let slot = this.#slots.get(key)
     if (slot === undefined) {
-      slot = { connection: undefined, opening: undefined, failures: 0, retryAtMs: 0 }
+      slot = { purpose, connection: undefined, opening: undefined, failures: 0, retryAtMs: 0 }
       this.#slots.set(key, slot)
     }
     if (slot.connection !== undefined) return Promise.resolve(slot.connection)
+    if (endpoint.id !== undefined) this.#identify(slot, { ...endpoint, id: endpoint.id })
     // Callers with stale metadata must not block a bootstrap connection to the same address.
     if (slot.opening === undefined || endpoint.id === undefined) slot.nodeId = endpoint.id
     slot.opening ??= this.#open(endpoint, slot)
@@ -89,23 +106,51 @@ export class ConnectionPool {
 
   /**
    * Lower is better: first open connections by their requests in flight, then those that can be opened, then those that
-   * have to wait.
+   * have to wait. Silent brokers come after all others.
    */
-  rank(endpoint: Endpoint): number {
-    const slot = this.#slots.get(connectionKey(endpoint, 'data'))
-    if (slot?.connection !== undefined) return slot.connection.inFlight
+  rank(endpoint: Endpoint, purpose: Purpose = 'data'): number {
+    const penalty = MONITORED_PURPOSES.some((each) => this.isSilent(endpoint, each)) ? 3e6 : 0
+    const slot = this.#slots.get(connectionKey(endpoint, purpose))
+    if (slot?.connection !== undefined) return penalty + slot.connection.inFlight
     const isWaiting = slot !== undefined && slot.retryAtMs > this.#options.world.clock.monotonicMs()
-    return isWaiting ? 2e6 + slot.failures : 1e6
+    return penalty + (isWaiting ? 2e6 + slot.failures : 1e6)
+  }
+
+  /** True while a response or a connection attempt is overdue. */
+  isSilent(endpoint: Endpoint, purpose: Purpose): boolean {
+    const slot = this.#slots.get(connectionKey(endpoint, purpose))
+    return slot !== undefined && silenceStartMs(slot) <= this.#options.world.clock.monotonicMs()
+  }
+
+  /** One entry for each connection that waits for its broker, except probes. */
+  awaitedBrokers(): { broker: Broker; silentAtMs: number }[] {
+    return [...this.#slots.values()].flatMap((slot) => {
+      const { broker, purpose } = slot
+      const silentAtMs = silenceStartMs(slot)
+      return broker !== undefined && purpose !== 'probe' && silentAtMs < Infinity ? [{ broker, silentAtMs }] : []
+    })
+  }
+
+  /** Fails all requests and connection attempts to the address with a retriable error. */
+  disconnect(endpoint: Endpoint, reason: string): void {
+    const message = `No connection to ${endpoint.host}:${endpoint.port}: ${reason}`
+    for (const purpose of PURPOSES) {
+      const slot = this.#slots.get(connectionKey(endpoint, purpose))
+      slot?.connection?.abort(reason)
+      slot?.attempt?.controller.abort(new KafkaError(ErrorCode.NETWORK_EXCEPTION, { message }))
+    }
   }
 
   /** Closes connections to addresses that no longer belong to the cluster, when no request is in flight on them. */
-  retain(endpoints: Iterable<Endpoint>): void {
-    const wanted = new Set<string>()
-    for (const endpoint of endpoints) {
-      for (const purpose of PURPOSES) wanted.add(connectionKey(endpoint, purpose))
+  retain(brokers: Iterable<Broker>): void {
+    const wanted = new Map<string, Broker>()
+    for (const broker of brokers) {
+      for (const purpose of PURPOSES) wanted.set(connectionKey(broker, purpose), broker)
     }
     for (const [key, slot] of this.#slots) {
-      if (wanted.has(key) || slot.opening !== undefined || (slot.connection?.inFlight ?? 0) > 0) continue
+      const broker = wanted.get(key)
+      if (broker !== undefined) this.#identify(slot, broker)
+      if (broker !== undefined || slot.opening !== undefined || (slot.connection?.inFlight ?? 0) > 0) continue
       this.#slots.delete(key)
       slot.connection?.close()
       const address = key.slice(key.indexOf('@') + 1)
@@ -123,14 +168,21 @@ export class ConnectionPool {
     this.#slots.clear()
   }
 
+  /** A bootstrap connection is monitored from the moment that its broker is known. */
+  #identify(slot: Slot, broker: Broker): void {
+    slot.broker = broker
+    const silentAtMs = silenceStartMs(slot)
+    if (silentAtMs < Infinity) this.#options.onAwaiting(silentAtMs)
+  }
+
   #expectedBroker({ nodeId }: Slot): ClientConnectionOptions['expectedBroker'] {
     const clusterId = this.#options.clusterId()
     return this.#canCheck && clusterId !== undefined && nodeId !== undefined ? { clusterId, nodeId } : undefined
   }
 
   /** Rejects for a broker from before a recovery. Otherwise the connections to other generations end. */
-  async #changeGeneration(connection: ClientConnection): Promise<void> {
-    await this.#options.generation.adopt(connection, this.#closing.signal)
+  async #changeGeneration(connection: ClientConnection, signal: AbortSignal): Promise<void> {
+    await this.#options.generation.adopt(connection, signal)
 
     for (const slot of this.#slots.values()) {
       if (slot.connection === undefined || !this.#options.generation.differsFrom(slot.connection)) continue
@@ -139,14 +191,26 @@ export class ConnectionPool {
     }
   }
 
+  #beginAttempt(controller: AbortController): Slot['attempt'] {
+    const { world, onAwaiting } = this.#options
+    const onOverdue = (): void => {
+      attempt.silentAtMs = world.clock.monotonicMs()
+      onAwaiting(attempt.silentAtMs)
+    }
+    const attempt = { silentAtMs: Infinity, controller, timer: world.timers.schedule(CONNECT_GRACE_MS, onOverdue) }
+    return attempt
+  }
+
   async #open(endpoint: Endpoint, slot: Slot): Promise<ClientConnection> {
-    const { world, reconnectBackoff, connectTimeout, metrics } = this.#options
+    const { world, reconnectBackoff, connectTimeout, metrics, onAwaiting } = this.#options
     const address = `${endpoint.host}:${endpoint.port}`
-    const { signal } = this.#closing
+    const { controller, unlink } = linked(this.#closing.signal)
+    const { signal } = controller
     try {
       const waitMs = slot.retryAtMs - world.clock.monotonicMs()
       if (waitMs > 0) await sleep(world, waitMs, signal)
 
+      slot.attempt = this.#beginAttempt(controller)
       const connectTimeoutMs = Math.round(backoffMs(connectTimeout, slot.failures, world))
       const { host, port } = endpoint
       const observer = metrics.observer(address)
@@ -158,9 +222,10 @@ export class ConnectionPool {
         signal,
         connectTimeoutMs,
         observer,
+        onResponseDue: (atMs) => onAwaiting(atMs + RESPONSE_GRACE_MS),
         expectedBroker: this.#expectedBroker(slot)
       })
-      if (this.#options.generation.differsFrom(connection)) await this.#changeGeneration(connection)
+      if (this.#options.generation.differsFrom(connection)) await this.#changeGeneration(connection, signal)
       this.#canCheck = (connection.apiVersions.ranges.get(ApiKey.API_VERSIONS)?.max ?? 0) >= CHECKING_VERSION
 
       slot.failures = 0
@@ -173,7 +238,7 @@ export class ConnectionPool {
       metrics.opened(connection)
       return connection
     } catch (error) {
-      if (signal.aborted) throw closedError()
+      if (this.#closing.signal.aborted) throw closedError()
       slot.retryAtMs = world.clock.monotonicMs() + backoffMs(reconnectBackoff, slot.failures, world)
       slot.failures++
       metrics.failed(address, error)
@@ -189,8 +254,15 @@ export class ConnectionPool {
       throw toKafkaError(error)
     } finally {
       slot.opening = undefined
+      slot.attempt?.timer.cancel()
+      slot.attempt = undefined
+      unlink()
     }
   }
+}
+
+function silenceStartMs({ attempt, connection }: Slot): number {
+  return attempt?.silentAtMs ?? (connection?.responseDueAtMs ?? Infinity) + RESPONSE_GRACE_MS
 }
 
 function connectionKey({ host, port }: Endpoint, purpose: Purpose): string {

@@ -27,6 +27,19 @@ export class CoordinatorCache {
     this.#nodes.delete(`${kind}:${key}`)
   }
 
+  /** Forgets a lost coordinator, and looks up its successors on a connection where no fetch is waiting. */
+  replace(nodeId: number, connection: ClientConnection | undefined): void {
+    const lost = [...this.#nodes].filter(([, { id }]) => id === nodeId).map(([entry]) => entry)
+    for (const entry of lost) this.#nodes.delete(entry)
+    if (connection === undefined) return
+
+    for (const kind of Object.keys(keyTypes) as CoordinatorKind[]) {
+      const keys = lost.filter((entry) => entry.startsWith(`${kind}:`)).map((entry) => entry.slice(kind.length + 1))
+      // After a failure, the next request for a key repeats the lookup.
+      if (keys.length > 0) this.find(connection, kind, keys).catch(() => {})
+    }
+  }
+
   /**
    * One request for all keys, or one for each with brokers before 3.0. A key that currently has no coordinator gets an
    * error.

@@ -1,7 +1,7 @@
 // Requests metadata from brokers: one request at a time, shared by all callers that need its topics; other topics are
 // collected for the next one. A round tries every known broker, the least busy first, and then the bootstrap addresses
 // again (KIP-899, KIP-1102), so that a cluster is found even when all its brokers have moved. Rounds are repeated with
-// increasing delays until the deadline.
+// increasing delays until the deadline. While a broker is silent, the next is asked too, and the first response wins.
 
 import type { Uuid } from '@odradek/base'
 import { isError } from '@odradek/base'
@@ -16,10 +16,10 @@ import type { ClientConnection } from '@odradek/transport'
 import type { World } from '@odradek/world'
 import { errorForCode, KafkaError, toKafkaError } from '../errors.ts'
 import { isSecurityFailure } from '../security/security.ts'
-import { type Endpoint, type FindBrokers, parseBrokers } from './bootstrap.ts'
+import { type Endpoint, type FindBrokers, isSameAddress, parseBrokers } from './bootstrap.ts'
 import type { ConnectionPool } from './connection-pool.ts'
 import { type ClusterMetadata, mergeMetadata } from './metadata.ts'
-import { type Backoff, retrying, unlessAborted } from './retry.ts'
+import { type Backoff, endsWithin, linked, retrying, unlessAborted } from './retry.ts'
 
 export interface MetadataQuery {
   readonly isAll: boolean
@@ -59,6 +59,9 @@ export interface LoaderOptions {
 }
 
 const RELIABLE_EPOCHS_FROM = 9
+/** How often a waiting round checks whether its brokers have become silent. */
+const SILENCE_CHECK_MS = 260
+const PARALLEL_ATTEMPTS_MAX = 3
 const TIMER_MAX_MS = 2 ** 31 - 1
 
 /**
@@ -117,6 +120,12 @@ export class MetadataLoader {
     return load.promise
   }
 
+  /** Asks one broker once, on a connection that no long poll can block. The result is not applied. */
+  async probe(endpoint: Endpoint, wants: MetadataQuery): Promise<ClusterMetadata> {
+    const { pool, closing } = this.#options
+    return this.#ask(await pool.get(endpoint, 'probe'), wants, closing)
+  }
+
   #start(wants: MetadataQuery): Promise<void> {
     this.#failedRounds = 0
     const { world, backoff, timeoutMs, closing } = this.#options
@@ -139,28 +148,56 @@ export class MetadataLoader {
     if (this.#options.findBrokers && this.#askedSinceMs !== undefined)
       await this.#findBrokers(this.#options.findBrokers, signal)
     this.#askedSinceMs ??= this.#options.world.clock.monotonicMs()
-    const wasOverdue = this.#isOverdue()
-
-    for (const endpoint of await this.#candidates(failures)) {
-      try {
-        await this.#try(endpoint, wants, signal)
-        return
-      } catch (error) {
-        if (signal.aborted) throw error
-        const failure = toKafkaError(error)
-        // Other brokers accept the same credentials and have similar certificates, so the load fails immediately, as in
-        // the Java client.
-        if (isSecurityFailure(failure)) throw failure
-        failures.push(failure)
-      }
-      // The next round begins with the bootstrap addresses.
-      if (!wasOverdue && this.#isOverdue()) break
-    }
+    if (await this.#tryCandidates(wants, failures, signal)) return
 
     this.lastFailure = this.#verdict(failures)
     this.#failedRounds++
     this.#options.onSilence()
     throw this.lastFailure
+  }
+
+  /** Resolves to true after the first response. Failed attempts are added to `failures`. */
+  async #tryCandidates(wants: MetadataQuery, failures: KafkaError[], signal: AbortSignal): Promise<boolean> {
+    const { world, pool } = this.#options
+    const wasOverdue = this.#isOverdue()
+    const untried = [...(await this.#candidates(failures))]
+    const attempts = new Map<Endpoint, Promise<{ endpoint: Endpoint; failure?: KafkaError }>>()
+    const { controller, unlink } = linked(signal)
+
+    try {
+      while (untried.length > 0 || attempts.size > 0) {
+        const asked = [...attempts.keys()]
+        const nextAt = untried.findIndex((endpoint) => !asked.some((other) => isSameAddress(endpoint, other)))
+        const canAskAnother = nextAt >= 0 && asked.length < PARALLEL_ATTEMPTS_MAX
+        if (canAskAnother && asked.every((endpoint) => pool.isSilent(endpoint, 'data'))) {
+          const [endpoint] = untried.splice(nextAt, 1)
+          const outcome = this.#try(endpoint, wants, controller.signal).then(
+            () => ({ endpoint }),
+            (error) => ({ endpoint, failure: toKafkaError(error) })
+          )
+          attempts.set(endpoint, outcome)
+          continue
+        }
+
+        const first = Promise.race(attempts.values())
+        if (canAskAnother && !(await endsWithin(world, first, SILENCE_CHECK_MS))) continue
+        const { endpoint, failure } = await first
+        attempts.delete(endpoint)
+        if (failure === undefined) return true
+
+        signal.throwIfAborted()
+        // Other brokers accept the same credentials and have similar certificates, so the load fails immediately, as in
+        // the Java client.
+        if (isSecurityFailure(failure)) throw failure
+        failures.push(failure)
+        // The next round begins with the bootstrap addresses.
+        if (!wasOverdue && this.#isOverdue()) break
+      }
+      return false
+    } finally {
+      if (attempts.size > 0) controller.abort()
+      unlink()
+    }
   }
 
   async #findBrokers(find: FindBrokers, signal: AbortSignal): Promise<void> {
@@ -315,7 +352,7 @@ function collect(collected: Collected, wants: MetadataQuery): void {
   for (const id of wants.ids) collected.ids.add(id)
 }
 
-function shuffled<T>(items: readonly T[], world: World): T[] {
+export function shuffled<T>(items: readonly T[], world: World): T[] {
   const result = [...items]
   for (let i = result.length - 1; i > 0; i--) {
     const j = world.random.below(i + 1)

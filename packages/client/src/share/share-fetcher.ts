@@ -92,6 +92,8 @@ interface Leader {
   hasLockRequests: boolean
   /** How long the fetch in flight may wait, or 0 if it cannot be interrupted. */
   interruptibleMs: number
+  /** The partitions of the last fetch. */
+  fetched: readonly Wanted[]
 }
 
 interface Wanted {
@@ -274,7 +276,10 @@ export class ShareFetcher {
 
     const byLeader = this.#wanted(this.#workerPartitions(now))
     for (const leader of this.#leaders.values()) {
-      if (!byLeader.has(leader.id)) leader.hasBacklog = false
+      const wanted = byLeader.get(leader.id)
+      if (wanted === undefined) leader.hasBacklog = false
+      // A long poll does not cover the partitions that its broker has taken over since.
+      else if (leader.interruptibleMs > WAIT_MS_MAX && !includesAll(leader.fetched, wanted)) this.#interrupt(leader)
     }
 
     const loads = Array.from(byLeader, ([id, wanted]) => {
@@ -447,7 +452,8 @@ export class ShareFetcher {
         askedAtMs: 0,
         hasBacklog: false,
         hasLockRequests: false,
-        interruptibleMs: 0
+        interruptibleMs: 0,
+        fetched: []
       }
       this.#leaders.set(id, leader)
     }
@@ -509,6 +515,7 @@ export class ShareFetcher {
     if (!session.isOpen) this.#fail(leader.outbox.takeAll(), lostSession())
     const parcels = leader.outbox.takeAll()
     const { added, forgotten } = session.next(wanted)
+    leader.fetched = wanted
     const topics = toRequestTopics(added, parcels, this.#servesWorker)
     const locks = this.locks.select(leader.id)
     if (leader.hasLockRequests && session.isOpen && locks.requests.length === 0) leader.interruptibleMs = maxWaitMs
@@ -532,6 +539,7 @@ export class ShareFetcher {
     try {
       response = await connection.send(ShareFetchRequest, ShareFetchResponse, body, {
         version: connection.versionFor(ShareFetchRequest),
+        waitMs: maxWaitMs,
         signal: this.#closing.signal
       })
     } catch (error) {
@@ -783,6 +791,10 @@ export class ShareFetcher {
   #now(): number {
     return this.#options.cluster.world.clock.monotonicMs()
   }
+}
+
+function includesAll(partitions: readonly Wanted[], others: readonly Wanted[]): boolean {
+  return new Set(partitions.map(topicIdPartitionKey)).isSupersetOf(new Set(others.map(topicIdPartitionKey)))
 }
 
 function lostSession(): KafkaError {

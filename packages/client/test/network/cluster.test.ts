@@ -97,14 +97,14 @@ describe('finding a cluster', () => {
   )
 
   scenario(
-    'returns to them after metadata.recovery.rebootstrap.trigger.ms, however long a silent broker would take',
+    'returns to them as soon as all known brokers are silent',
     async (application) => {
       const network = application.network({ rebootstrapTriggerMs: 5_000, requestTimeoutMs: 30_000 })
       await knowOnlySecond(application, network)
       application.wire.rewrite(MetadataResponse, (_, { host }) => (host === 'broker-2' ? 'silence' : undefined))
 
       const tookMs = await application.measureMs(network.metadata([], REFRESH))
-      assert.ok(tookMs >= 5_000 && tookMs <= 6_000, `${tookMs} ms`)
+      assert.ok(tookMs >= 500 && tookMs <= 1_000, `${tookMs} ms`)
     },
     TWO_BROKERS
   )
@@ -113,7 +113,7 @@ describe('finding a cluster', () => {
     'tries the known brokers as well when the trigger has passed and no bootstrap address answers',
     async (application) => {
       const { cluster } = application
-      const network = application.network({ rebootstrapTriggerMs: 3_000 })
+      const network = application.network({ rebootstrapTriggerMs: 3_000, connectTimeoutMs: 6_000 })
       await knowOnlySecond(application, network)
       cluster.sim.network.partition('application', 'broker-1')
       const outage = cluster.inject('Metadata', { close: 'before' })

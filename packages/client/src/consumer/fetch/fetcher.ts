@@ -127,6 +127,8 @@ interface FetchPlan {
 }
 
 const SHORTEST_WAIT_MS = 2
+/** The wait of a fetch while its broker validates a position after a leader change, so that partition joins soon. */
+const VALIDATION_WAIT_MS = 50
 /** A broker's timers are not exact enough to tell whether it has waited for less than this. */
 const NOTICEABLE_WAIT_MS = 10
 const IDLE_RESPONSES = 5
@@ -284,9 +286,10 @@ export class Fetcher {
     const byNode = new Map<number, FetchPlan>()
 
     for (const state of this.#options.states()) {
-      if (!(state.canFetch || state.isPaused) || state.retryAtMs > now) continue
+      const isValidating = state.phase === 'validating'
+      if (!(state.canFetch || state.isPaused || isValidating) || state.retryAtMs > now) continue
 
-      const isLeftOut = state.isPaused || state.bufferedBytes >= partitionMaxBytes
+      const isLeftOut = isValidating || state.isPaused || state.bufferedBytes >= partitionMaxBytes
       const leader = cluster.findLeader(state.topic, state.partition)
       if (leader === undefined) {
         if (!isLeftOut) this.#options.refresh(state.topic)
@@ -299,7 +302,9 @@ export class Fetcher {
 
       const plan = byNode.get(nodeId) ?? { states: [], maxWaitMs }
       byNode.set(nodeId, plan)
-      if (isLeftOut) {
+      if (isValidating) {
+        plan.maxWaitMs = Math.min(plan.maxWaitMs, VALIDATION_WAIT_MS)
+      } else if (isLeftOut) {
         const shortWaitMs = Math.max(SHORTEST_WAIT_MS, Math.floor((now - state.arrivedAtMs) / 2))
         plan.maxWaitMs = Math.min(plan.maxWaitMs, shortWaitMs)
       } else {
@@ -408,7 +413,8 @@ export class Fetcher {
       }))
     }
 
-    connection.send(FetchRequest, FetchResponse, body, { version, signal: this.#closing.signal }).then(
+    const options = { version, waitMs: maxWaitMs, signal: this.#closing.signal }
+    connection.send(FetchRequest, FetchResponse, body, options).then(
       (response) => this.#onResponse(node, nodeId, { sent, atMs: now, maxWaitMs }, response),
       (error) => {
         node.session.onFailure()
