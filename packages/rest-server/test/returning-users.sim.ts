@@ -6,7 +6,7 @@
 // A visit gets at most one gap, and only for a cause that the model knows. SEEDS=1-2000 is the sweep.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { sweepSeeds } from '@odradek/testkit'
+import { simulate, testSeeds } from '@odradek/testkit'
 import { CALM, SimulatedCluster } from '@odradek/testkit/cluster'
 import type { GapEvent, KafkaHttp, RecordEvent } from 'odradek/http'
 import { type Asked, createClient, Instance, keys } from './instance.ts'
@@ -237,9 +237,15 @@ async function run(cluster: SimulatedCluster): Promise<void> {
 
 const CLUSTER = { brokerCount: 1, settings: { 'log.cleaner.backoff.ms': '500' } }
 
-sweepSeeds('a returning user gets all their changes in order, or one gap', { seeds: 10, simulation: CALM }, (sim) =>
-  sim.complete(SimulatedCluster.create(sim, CLUSTER).then(run))
-)
+test('a returning user gets all their changes in order, or one gap', async () => {
+  for (const seed of testSeeds(10)) {
+    try {
+      await simulate({ ...CALM, seed }, (sim) => sim.complete(SimulatedCluster.create(sim, CLUSTER).then(run)))
+    } catch (cause) {
+      throw new Error(`seed ${seed} failed`, { cause })
+    }
+  }
+})
 
 if (process.env.SEEDS === undefined) {
   test('the default seeds cover every kind of event', () => {
