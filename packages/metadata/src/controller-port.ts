@@ -179,6 +179,9 @@ export class ControllerPort {
 
   /** Another node leads, or this node's controller has become active: waiting calls check again. */
   onLeaderChanged(): void {
+    // The previous leader may never answer the requests in flight. Closing their connections retries them.
+    const { leaderEndpoint } = this.#options.quorum
+    if (leaderEndpoint !== undefined) this.#useAddress(leaderEndpoint)
     for (const wake of [...this.#waiting]) wake()
   }
 
@@ -266,9 +269,13 @@ export class ControllerPort {
     return codecs.response.decodeAt(responseData, bodyOffset, header.apiVersion).value
   }
 
-  #line(address: PeerAddress, purpose: string): Peer {
+  #useAddress(address: PeerAddress): void {
     if (address.host !== this.#address?.host || address.port !== this.#address.port) this.#closeLines()
     this.#address = address
+  }
+
+  #line(address: PeerAddress, purpose: string): Peer {
+    this.#useAddress(address)
     const line = this.#lines.get(purpose) ?? this.#options.connect(address, purpose)
     this.#lines.set(purpose, line)
     return line

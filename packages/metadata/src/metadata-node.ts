@@ -50,6 +50,8 @@ import { MetadataSnapshots } from './snapshot-writer.ts'
 
 /** The timeout of requests without their own. */
 const CALL_TIMEOUT_MS = 60_000
+/** HostWatch fences a broker at least 1.7 s after its last fetch, whose response may arrive 0.5 s later. */
+const ISOLATED_MS = 1100
 
 export interface MetadataNodeOptions {
   readonly world: World
@@ -329,6 +331,14 @@ export class MetadataNode {
     return this.#controller?.processes
   }
 
+  /**
+   * True when this broker may have been fenced without learning it. Always false with fewer than three voters, where
+   * the failure of one other node looks the same.
+   */
+  get isIsolated(): boolean {
+    return this.membership.voters.length >= 3 && this.#quorum.quorumSilenceMs >= ISOLATED_MS
+  }
+
   get leaderEpoch(): number {
     return this.#quorum.epoch
   }
@@ -410,7 +420,12 @@ export class MetadataNode {
    * Answers another node's request to the member of the quorum: Vote, the begin and end of an epoch, Fetch,
    * FetchSnapshot.
    */
-  handleQuorumRequest(apiKey: number, request: unknown, context: QuorumRequestContext): Promise<object> {
+  handleQuorumRequest(
+    apiKey: number,
+    request: unknown,
+    context: QuorumRequestContext & { readonly clientId?: string }
+  ): Promise<object> {
+    this.#controller?.hosts.onQuorumRequest(context.clientId ?? '')
     return this.#guard.handle(apiKey, request, () => this.#quorum.handle(apiKey, request, context))
   }
 

@@ -32,6 +32,7 @@ const HEAD_BYTES = 4 + 8 + 2
 const HOST_BYTES_MAX = 255
 const BROKERS_MAX = 10_000
 const PROBE_TIMEOUT_MS = 1000
+const SILENT_CODES: ReadonlySet<unknown> = new Set(['ETIMEDOUT', 'EHOSTUNREACH', 'EHOSTDOWN', 'ENETUNREACH'])
 /** The kernel may close a process's connections before its listeners. */
 const RETRIES_MS = [20, 100, 500]
 
@@ -86,6 +87,11 @@ export class ProcessWatch {
     if (watched !== undefined && this.#isSuspect(watched)) void this.#probe(watched, attempt)
   }
 
+  /** The processes with a session whose port has accepted a probe, which shows that no firewall drops probes. */
+  probeable(): BrokerProcess[] {
+    return [...this.#watched.values()].filter((watched) => watched.hasAccepted && this.#owner.hasSession(watched))
+  }
+
   stop(): void {
     for (const { retry } of this.#watched.values()) retry?.cancel()
   }
@@ -99,7 +105,7 @@ export class ProcessWatch {
     if (watched.isProbing) return
     watched.retry?.cancel()
     watched.isProbing = true
-    const outcome = await knock(this.#world, watched)
+    const outcome = await probePort(this.#world, watched)
     watched.isProbing = false
     watched.hasAccepted ||= outcome === 'accepted'
     if (!this.#isSuspect(watched)) return
@@ -109,13 +115,19 @@ export class ProcessWatch {
   }
 }
 
-async function knock({ network }: World, { host, port }: BrokerProcess): Promise<'accepted' | 'refused' | 'silent'> {
+/** `failed` is a local error, such as a lack of file descriptors, and says nothing about the host. */
+export async function probePort(
+  { network }: World,
+  { host, port }: BrokerProcess
+): Promise<'accepted' | 'refused' | 'silent' | 'failed'> {
   try {
     const socket = await network.connect({ host, port, timeoutMs: PROBE_TIMEOUT_MS })
     socket.setHandlers({ onData() {}, onDrain() {}, onClose() {}, onEnd() {} })
     socket.destroy()
     return 'accepted'
   } catch (error) {
-    return (error as { code?: unknown }).code === 'ECONNREFUSED' ? 'refused' : 'silent'
+    const { code } = error as { code?: unknown }
+    if (code === 'ECONNREFUSED') return 'refused'
+    return SILENT_CODES.has(code) ? 'silent' : 'failed'
   }
 }

@@ -34,6 +34,7 @@ import { UncleanRecovery } from './controller/unclean-recovery.ts'
 import { ControllerTasks } from './controller-tasks.ts'
 import { DecisionLog } from './events/decision-log.ts'
 import { supportedFeatures } from './features.ts'
+import { HostWatch } from './host-watch.ts'
 import type { MetadataImages } from './metadata-images.ts'
 import type { MetadataStats } from './metadata-stats.ts'
 import { ProcessWatch } from './process-watch.ts'
@@ -73,6 +74,7 @@ interface Waiter {
 
 export class QuorumController {
   readonly processes: ProcessWatch
+  readonly hosts: HostWatch
   readonly #options: QuorumControllerOptions
   readonly #controllerOptions: ControllerOptions
   readonly #sessions: BrokerSessions
@@ -116,6 +118,12 @@ export class QuorumController {
         options.images.newest.brokers.get(brokerId)?.epoch === brokerEpoch &&
         this.#sessions.hasValidSession(brokerId, world.clock.monotonicMs()),
       onEnded: (process) => this.#propose((state) => fenceEndedBroker(state, process))
+    })
+    this.hosts = new HostWatch(world, {
+      quorum: options.quorum,
+      probeable: () => this.processes.probeable(),
+      state: () => this.#state(),
+      propose: (handle) => this.#propose(handle)
     })
 
     this.#tasks = new ControllerTasks({
@@ -177,6 +185,7 @@ export class QuorumController {
 
   #onHeartbeat(request: ControllerRequest<'brokerHeartbeat'>): void {
     this.processes.check(request.brokerId)
+    this.hosts.onHeartbeat(request.brokerId)
     this.#healing?.healer.onHeartbeat(this.#state(), request)
   }
 
@@ -216,6 +225,7 @@ export class QuorumController {
     this.#healing?.stop()
     this.#healing = undefined
     this.processes.stop()
+    this.hosts.stop()
     this.#options.images.removePublisher(this.#decisions)
     this.#decisions.flush()
     for (const waiter of this.#waiters.splice(0)) waiter.resolve(refusal)
@@ -241,6 +251,8 @@ export class QuorumController {
       alive.map((broker) => broker.id),
       world.clock.monotonicMs()
     )
+    const predecessor = quorum.lastLeaderContact
+    if (predecessor !== undefined) this.#sessions.backdate(predecessor.id, predecessor.atMs)
     this.#recovery.reset()
 
     const records = activationRecords({
@@ -265,6 +277,7 @@ export class QuorumController {
       propose: (handle) => this.#propose(handle)
     })
     for (const { id } of this.#options.images.newest.brokers.values()) this.processes.check(id)
+    this.hosts.start()
     this.#options.onActive()
   }
 

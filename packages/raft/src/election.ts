@@ -33,7 +33,7 @@ export function successionMs(node: NodeKey, successors: readonly NodeKey[], back
 interface Ballot {
   vote: 'open' | 'asked' | 'granted' | 'refused'
   askAtMs: number
-  /** The voter refused the last connection. */
+  /** The voter refused the last connection, or is the silent leader. */
   isDown?: boolean
 }
 
@@ -42,8 +42,10 @@ export class Election {
   readonly #ballots = new Map<number, Ballot>()
   readonly #node: NodeKey
 
-  constructor(node: NodeKey) {
+  /** `silentId` is the leader whose silence caused this election. It counts as down until it responds. */
+  constructor(node: NodeKey, silentId?: number) {
     this.#node = node
+    if (silentId !== undefined) this.#ballotFor(silentId).isDown = true
   }
 
   /** Returns the voters to ask now, and marks them as asked. `nextMs` is the time for the next one. */

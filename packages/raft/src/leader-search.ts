@@ -17,23 +17,26 @@ export class LeaderSearch {
 
   /**
    * `voters` are the other voters, which are asked too: they may have joined after the bootstrap servers were
-   * configured.
+   * configured. The node at `silent` has just failed to respond, and is skipped if there is another one.
    */
-  next(voters: readonly Voter[]): Destination | undefined {
+  next(voters: readonly Voter[], silent: readonly VoterEndpoint[] = []): Destination | undefined {
     const servers = [
       ...this.#bootstrapServers,
       ...voters.filter((voter) => !this.#isBootstrapServer(voter)).map(toDestination)
     ]
     if (servers.length === 0) return undefined
     this.#last = ((this.#last ?? this.#randomBelow(servers.length)) + 1) % servers.length
+    if (shareAddress(servers[this.#last].endpoints, silent)) this.#last = (this.#last + 1) % servers.length
     return servers[this.#last]
   }
 
   #isBootstrapServer({ endpoints }: Voter): boolean {
-    return this.#bootstrapServers.some(({ endpoints: [known] }) =>
-      endpoints.some(({ host, port }) => host === known.host && port === known.port)
-    )
+    return this.#bootstrapServers.some((server) => shareAddress(server.endpoints, endpoints))
   }
+}
+
+function shareAddress(left: readonly VoterEndpoint[], right: readonly VoterEndpoint[]): boolean {
+  return left.some(({ host, port }) => right.some((other) => other.host === host && other.port === port))
 }
 
 export function toDestination({ id, endpoints }: Voter): Destination {

@@ -75,6 +75,18 @@ export class Leadership {
     this.#syncedOffset = log.syncedOffset
   }
 
+  /** The time since the quorum check last succeeded. */
+  quorumSilenceMs(voters: readonly Voter[], now: number): number {
+    return this.#missing(voters) <= 0 ? 0 : now - (this.#quorumUntilMs - this.#quorumCheckMs)
+  }
+
+  lastFetchTimes(): Map<number, number> {
+    const times = new Map<number, number>()
+    for (const { key, lastFetchMs } of this.#replicas.values())
+      times.set(key.id, Math.max(lastFetchMs, times.get(key.id) ?? -1))
+    return times
+  }
+
   isSyncOverdue(now: number): boolean {
     return now >= this.#syncUntilMs
   }

@@ -297,9 +297,9 @@ export class RaftCore {
   }
 
   /** Begins a pre-vote, or the election itself in the next epoch. */
-  #beginElection(name: Nominee['name'], leader: KnownLeader | undefined): boolean {
+  #beginElection(name: Nominee['name'], leader: KnownLeader | undefined, silentId?: number): boolean {
     const { id, directoryId } = this.#node
-    const election = new Election(this.#node)
+    const election = new Election(this.#node, silentId)
     if (name === 'prospective') {
       election.count(id, true)
     } else {
@@ -319,7 +319,7 @@ export class RaftCore {
 
     if (role.election.isWon(voters)) {
       if (role.name === 'candidate') return this.#win(role)
-      return this.#beginElection('candidate', undefined)
+      return this.#beginElection('candidate', undefined, role.leader?.id)
     }
 
     if (role.election.isLost(voters) || this.#isDue(role.untilMs)) {
@@ -691,7 +691,10 @@ export class RaftCore {
   }
 
   #anyServer(): Destination | undefined {
-    return this.#search.next(this.#voters.filter((voter) => !isVoter([voter], this.#node)))
+    return this.#search.next(
+      this.#voters.filter((voter) => !isVoter([voter], this.#node)),
+      this.leader.endpoints
+    )
   }
 
   #onResponse(id: number, response: QuorumResponse): void {

@@ -137,6 +137,7 @@ export class RaftNode {
   #installed: SnapshotId | undefined
   readonly #peerLog: PeerLog
   #lastLedMs: number
+  #lastLeaderContact: RaftNode['lastLeaderContact']
 
   /**
    * Synchronous, so that the owner can create the member in its own constructor. `listener` gets no event before
@@ -277,6 +278,23 @@ export class RaftNode {
   /** The time since this node has led, or a leader has responded to its fetch. */
   get leaderlessMs(): number {
     return this.isLeader ? 0 : this.#world.clock.monotonicMs() - this.#lastLedMs
+  }
+
+  /** The last leader that answered a fetch of this node. Cleared when this node resigns. */
+  get lastLeaderContact(): { readonly id: number; readonly atMs: number } | undefined {
+    return this.#lastLeaderContact
+  }
+
+  /** The time since this leader heard from a majority, or since this follower heard from a leader. */
+  get quorumSilenceMs(): number {
+    const now = this.#world.clock.monotonicMs()
+    const asLeader = this.#core.leadership?.quorumSilenceMs(this.membership.voters, now)
+    return asLeader ?? now - (this.#lastLeaderContact?.atMs ?? -Infinity)
+  }
+
+  /** The monotonic time of each node's last fetch in this epoch. Empty unless this node leads. */
+  lastFetchTimes(): ReadonlyMap<number, number> {
+    return this.#core.leadership?.lastFetchTimes() ?? new Map()
   }
 
   /** -1 without a known leader. */
@@ -438,6 +456,7 @@ export class RaftNode {
       this.#changes.onResigned()
       this.commitTimes.onResigned()
       this.#lastLedMs = this.#world.clock.monotonicMs()
+      this.#lastLeaderContact = undefined
       this.#listener.onResigned(effect.epoch)
     } else if (effect.type === 'leaderChanged') this.#onLeaderChanged(effect)
     else {
@@ -640,6 +659,12 @@ export class RaftNode {
       this.#step({ type: 'failed', id })
       return
     }
+    // A request's own timeout starts only when it has a connection. No leader announces itself to an observer, so an
+    // observer must not wait that long before it asks another node.
+    const { requestTimeoutMs } = this.#options.settings ?? DEFAULT_QUORUM_SETTINGS
+    const deadline = this.#core.isVoter
+      ? undefined
+      : this.#world.timers.schedule(requestTimeoutMs, () => this.#step({ type: 'failed', id }))
     this.#requestsUnderWay++
     this.#peers
       .ask(to, request)
@@ -652,6 +677,7 @@ export class RaftNode {
         }
       )
       .finally(() => {
+        deadline?.cancel()
         this.#requestsUnderWay--
         this.#endWhenQuiet()
       })
@@ -664,7 +690,10 @@ export class RaftNode {
       this.#peerLog.onWrongVoter(name, this.membership.kraftVersion)
     const fetched =
       partition === undefined || response.errorCode !== ErrorCode.NONE ? undefined : this.#compare(partition)
-    if (fetched !== undefined) this.#lastLedMs = this.#world.clock.monotonicMs()
+    if (fetched !== undefined) {
+      this.#lastLedMs = this.#world.clock.monotonicMs()
+      this.#lastLeaderContact = { id: response.leader?.leaderId ?? to.nodeId, atMs: this.#lastLedMs }
+    }
     if (partition !== undefined && response.errorCode === ErrorCode.NONE && fetched === undefined) {
       this.#world.logger.log(
         'ERROR',

@@ -16,4 +16,9 @@ test('voters that are down end an election only after another has refused', () =
   assert.equal(election.isLost(voters), false)
   election.count(2, false)
   assert.equal(election.isLost(voters), true)
+
+  const split = new Election({ id: 1, directoryId }, 3)
+  assert.equal(split.isLost(voters), false)
+  split.count(2, false)
+  assert.equal(split.isLost(voters), true, 'a split vote does not wait for the silent leader')
 })

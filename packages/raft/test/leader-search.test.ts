@@ -17,4 +17,6 @@ test('voters that joined later are asked beside the bootstrap servers, each addr
     Array.from({ length: 6 }, () => search.next(voters)?.endpoints[0].port),
     [2, 3, 1, 2, 3, 1]
   )
+  const withoutSilent = Array.from({ length: 4 }, () => search.next(voters, [at(1)])?.endpoints[0].port)
+  assert.deepEqual(withoutSilent, [2, 3, 2, 3])
 })

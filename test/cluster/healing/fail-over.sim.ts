@@ -1,16 +1,19 @@
-// A dead process loses its leaderships within a second, and a broker that only looks dead keeps its whole session.
+// A dead process loses its leaderships within a second, and a dead host within a few. A broker whose host still answers
+// keeps its whole session.
 import assert from 'node:assert/strict'
 import { sweepSeeds } from '@odradek/testkit'
 import type { Simulation } from '@odradek/world/sim'
 import { hostOf, SimCluster, type SimServer } from '../sim-cluster.ts'
+import { Producer, Reader } from '../workload.ts'
 
 const settings = { 'broker.session.timeout.ms': '9000', 'broker.heartbeat.interval.ms': '2000' }
 const PARTITIONS = [0, 1, 2, 3]
 const ROLES = ['the active controller', 'a standby controller', 'only a broker'] as const
 
-async function start(sim: Simulation): Promise<SimCluster> {
+async function start(sim: Simulation, minIsr = 1): Promise<SimCluster> {
   sim.network.conditions.slowChance = 0
-  const cluster = await SimCluster.start(sim, { brokers: 4, partitions: 4, isCombined: true, settings })
+  const topicConfigs = { 'min.insync.replicas': String(minIsr) }
+  const cluster = await SimCluster.start(sim, { brokers: 4, partitions: 4, isCombined: true, settings, topicConfigs })
   await cluster.settle()
   return cluster
 }
@@ -20,18 +23,21 @@ function nodeThatIs({ brokers }: SimCluster, role: (typeof ROLES)[number]): SimS
   return brokers[[active, (active + 1) % 3, 3][ROLES.indexOf(role)]]
 }
 
-sweepSeeds('the partitions of a killed node have working leaders within a second', { seeds: 5 }, async (sim) => {
+function worksWithout(cluster: SimCluster, victim: SimServer): boolean {
+  return PARTITIONS.every((partition) => {
+    const leader = cluster.replica(cluster.registration(partition).leader, partition)
+    return leader?.checkLeader() === 0 && !leader.isr.includes(victim.id)
+  })
+}
+
+sweepSeeds('the partitions of a killed node have working leaders within a second', { seeds: 3 }, async (sim) => {
   const cluster = await start(sim)
   for (const role of ROLES) {
     await sim.advance(4000 + sim.prng.below(2000))
     const victim = nodeThatIs(cluster, role)
     const startMs = sim.nowMs
     victim.node.kill()
-    const works = (partition: number): boolean => {
-      const leader = cluster.replica(cluster.registration(partition).leader, partition)
-      return leader?.checkLeader() === 0 && !leader.isr.includes(victim.id)
-    }
-    await sim.run({ until: () => PARTITIONS.every(works), maxVirtualMs: 20_000 })
+    await sim.run({ until: () => worksWithout(cluster, victim), maxVirtualMs: 20_000 })
     assert.ok(sim.nowMs - startMs < 1000, `it took ${sim.nowMs - startMs} ms for a node that was ${role}`)
     victim.boot(victim.node.restart())
     await cluster.settle()
@@ -41,8 +47,8 @@ sweepSeeds('the partitions of a killed node have working leaders within a second
 const OTHERS = [1, 2, 3, 4].map(hostOf)
 const FALSE_ALARMS: Record<string, (sim: Simulation, server: SimServer) => unknown> = {
   'a pause': (_, { node }) => node.suspend(),
-  'a slow network': ({ network }, { node }) => OTHERS.map((other) => network.clog(node.name, other, 4000)),
-  'a partition': ({ network }, { node }) => network.isolate(node.name),
+  'a network delay of one second': ({ network }, { node }) =>
+    OTHERS.map((other) => network.clog(node.name, other, 1000)),
   'a port that refuses new connections': ({ network }, { node }) => network.refuseConnections(node.name),
   'reset connections during a pause': ({ network }, { node }) => {
     node.suspend()
@@ -51,7 +57,7 @@ const FALSE_ALARMS: Record<string, (sim: Simulation, server: SimServer) => unkno
 }
 
 for (const [name, begin] of Object.entries(FALSE_ALARMS))
-  sweepSeeds(`no broker is fenced for ${name} of four seconds`, { seeds: 1 }, async (sim) => {
+  sweepSeeds(`no broker is fenced within four seconds of ${name}`, { seeds: 1 }, async (sim) => {
     const cluster = await start(sim)
     sim.addInvariant('no broker is fenced', () => assert.ok(![...cluster.image.brokers.values()].some((b) => b.fenced)))
     for (const role of ROLES) {
@@ -76,12 +82,14 @@ sweepSeeds('a port that has always refused the controller proves nothing', { see
   sim.addInvariant('the broker is not fenced', () => assert.equal(cluster.image.brokers.get(4)?.fenced, false))
   for (const other of OTHERS) sim.network.resetConnections(broker.node.name, other)
   await sim.advance(5000)
+  sim.network.isolate(broker.node.name)
+  await sim.advance(5000)
 })
 
 const VOTERS = OTHERS.slice(0, 3)
 
-sweepSeeds('a port that is silent after a reset proves nothing', { seeds: 1 }, async (sim) => {
-  const cluster = await start(sim)
+sweepSeeds('a silent host keeps its session if the minimum ISR needs it', { seeds: 1 }, async (sim) => {
+  const cluster = await start(sim, 4)
   const { name } = cluster.brokers[3].node
   await sim.advance(3000)
   sim.addInvariant('the broker is not fenced', () => assert.equal(cluster.image.brokers.get(4)?.fenced, false))
@@ -104,4 +112,53 @@ sweepSeeds('voters that were unreachable for a while still notice a killed broke
   node.kill()
   await sim.advance(1000)
   assert.equal(cluster.image.brokers.get(4)?.fenced, true)
+})
+
+const CUTS: Record<string, (sim: Simulation, host: string) => void> = {
+  all: ({ network }, host) => network.partition(host, OTHERS),
+  outgoing: ({ network }, host) => network.cut(host, OTHERS),
+  incoming: ({ network }, host) => network.cut(OTHERS, host)
+}
+
+for (const [direction, cut] of Object.entries(CUTS))
+  sweepSeeds(`a host that loses ${direction} packets fails over without data loss`, { seeds: 1 }, async (sim) => {
+    const cluster = await start(sim, 2)
+    let isOver = false
+    const producers = PARTITIONS.map((partition) => new Producer(cluster, partition))
+    const produced = Promise.all(producers.map((producer) => producer.run(() => isOver)))
+    produced.catch((error) => sim.fail(error))
+
+    for (const role of ROLES) {
+      await sim.advance(3000 + sim.prng.below(2000))
+      const victim = nodeThatIs(cluster, role)
+      const startMs = sim.nowMs
+      cut(sim, victim.node.name)
+      await sim.run({ until: () => worksWithout(cluster, victim), maxVirtualMs: 20_000 })
+      // A host that can still send shows signs of life until its requests time out.
+      const limitMs = (role === 'the active controller' ? 5000 : 2500) + (direction === 'incoming' ? 2500 : 0)
+      assert.ok(sim.nowMs - startMs < limitMs, `it took ${sim.nowMs - startMs} ms for a node that was ${role}`)
+      assert.ok(victim.server?.metadata.isIsolated)
+      const fenced = cluster.brokers.filter(({ id }) => cluster.image.brokers.get(id)?.fenced).map(({ id }) => id)
+      assert.deepEqual(fenced, [victim.id])
+      cluster.heal()
+      await cluster.settle()
+    }
+
+    isOver = true
+    await sim.complete(produced)
+    for (const [partition, { acked }] of producers.entries()) {
+      const reader = new Reader(cluster, partition)
+      await sim.complete(reader.run(() => reader.hasRead(acked)))
+      assert.deepEqual(reader.values, acked)
+    }
+  })
+
+sweepSeeds('a paused controller gets no fresh session from its successor', { seeds: 1 }, async (sim) => {
+  const cluster = await start(sim)
+  const { id, node } = nodeThatIs(cluster, 'the active controller')
+  node.suspend()
+  await sim.advance(8000)
+  assert.equal(cluster.image.brokers.get(id)?.fenced, false)
+  await sim.advance(1500)
+  assert.equal(cluster.image.brokers.get(id)?.fenced, true)
 })

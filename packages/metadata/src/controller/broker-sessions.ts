@@ -38,6 +38,20 @@ export class BrokerSessions {
     this.#sessions.set(brokerId, { brokerId, lastContactMs: now, ...contact, controlledShutdownOffset })
   }
 
+  /**
+   * Counts a new session from an earlier contact. Half of it always remains, because the broker could not send
+   * heartbeats while the quorum had no leader.
+   */
+  backdate(brokerId: number, contactMs: number): void {
+    const session = this.#sessions.get(brokerId)
+    if (session !== undefined) session.lastContactMs = Math.max(contactMs, session.lastContactMs - this.#timeoutMs / 2)
+  }
+
+  markFenced(brokerId: number): void {
+    const session = this.#sessions.get(brokerId)
+    if (session !== undefined) session.isFenced = true
+  }
+
   remove(brokerId: number): void {
     this.#sessions.delete(brokerId)
   }

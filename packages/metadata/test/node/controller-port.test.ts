@@ -244,3 +244,14 @@ test('a controller is doubled, once, after five fetch timeouts of refusals witho
   }
   assert.deepEqual(times, [25_000])
 })
+
+test('connections to a leader close as soon as another one is known', async () => {
+  const { open, quorum, port, register } = prepare({ errorCode: NONE })
+  await register()
+  const openCounts = [undefined, 'two', 'three'].map((host) => {
+    quorum.leaderEndpoint = host === undefined ? undefined : { host, port: 1 }
+    port.onLeaderChanged()
+    return open.length
+  })
+  assert.deepEqual(openCounts, [1, 1, 0])
+})

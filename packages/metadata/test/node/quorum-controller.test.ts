@@ -24,9 +24,9 @@ async function prepare(before?: (earlier: TestController) => void) {
   const earlier = new TestController({ brokers: [1, 2, 3], config })
   earlier.createTopic('t', { assignments: [[2, 3]] })
   before?.(earlier)
-  const state = { isRefusing: false, isCommitting: true, obstacle: 'not yet' as string | undefined, faults: 0 }
+  const state = { connectError: '', isCommitting: true, obstacle: 'not yet' as string | undefined, faults: 0 }
   const connect = async () =>
-    state.isRefusing ? Promise.reject({ code: 'ECONNREFUSED' }) : { setHandlers() {}, destroy() {} }
+    state.connectError ? Promise.reject({ code: state.connectError }) : { setHandlers() {}, destroy() {} }
   const world = Object.assign(new VirtualWorld(), { network: { connect } })
   const images = new MetadataImages({
     loaded: { chain: new ImageChain(earlier.image), endOffset: 0 }
@@ -41,6 +41,7 @@ async function prepare(before?: (earlier: TestController) => void) {
     logEndOffset: earlier.nextOffset,
     highWatermark: earlier.nextOffset,
     membership,
+    lastFetchTimes: () => new Map(),
     kraftVersionObstacle: () => state.obstacle,
     upgradeKRaftVersion: (level: number) => (membership.kraftVersion = level),
     append(_: unknown, count: number): number {
@@ -161,7 +162,7 @@ test('a broker whose process has ended is fenced and replaced at once, but not f
       `${brokerId}`
     )
   await world.settle()
-  state.isRefusing = true
+  state.connectError = 'ECONNREFUSED'
   for (const id of '123') controller.processes.onDisconnected(id)
   await world
     .advance(1)
@@ -171,6 +172,22 @@ test('a broker whose process has ended is fenced and replaced at once, but not f
   await beat(1).then(() => world.advance(1))
   assert.deepEqual(fenced(), [1, 2], 'a heartbeat has outlived its sender')
 })
+
+for (const [connectError, clientIds, expected] of [
+  ['ETIMEDOUT', [], [2]],
+  ['EMFILE', [], []],
+  ['ETIMEDOUT', ['raft-client-1'], []],
+  ['ETIMEDOUT', ['raft-client-1', 'node-1-quorum', 'raft-client-3'], [2]]
+] as const)
+  test(`probes that fail with ${connectError} after requests from [${clientIds}] fence [${expected}]`, async () => {
+    const { world, state, controller, epoch, beat, fenced, restart } = await prepare()
+    for (const clientId of clientIds) controller.hosts.onQuorumRequest(clientId)
+    controller.processes.onLifeline({ brokerId: 2, brokerEpoch: epoch(2), host: 'h', port: 1 }, '2')
+    await world.settle().then(() => beat(2))
+    state.connectError = connectError
+    for (let round = 0; round < 12; round++) await world.advance(200).then(() => world.settle())
+    assert.deepEqual([fenced(), await restart(2)], [expected, ErrorCode.DUPLICATE_BROKER_REGISTRATION])
+  })
 
 test('heartbeats lead to an unclean recovery, with reports of this term only', async () => {
   const { world, images, controller, elect, beat, restart } = await prepare()

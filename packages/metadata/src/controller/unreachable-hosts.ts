@@ -1,0 +1,64 @@
+// Decides whether the brokers of an unreachable host are fenced before their sessions expire.
+// docs/internals/metadata.md lists the invariants.
+import { warning } from '../events/cluster-event.ts'
+import { noteRecord } from '../events/notes.ts'
+import type { BrokerProcess } from '../process-watch.ts'
+import { fenceRecords } from './cluster-control.ts'
+import type { ControllerOutcome, ControllerState } from './controller-state.ts'
+import { type LeadershipView, partitionChange, partitionsWhere } from './leadership.ts'
+
+export const PROBE_INTERVAL_MS = 200
+/** The probes last for this part of a session, so a longer session also tolerates a longer network outage. */
+const SESSION_DIVISOR = 9
+const PROBES_MIN = 5
+/** A single unanswered probe may be a lost packet. */
+const SUSPECT_PROBES = 2
+/** Voters fetch twice in this time. */
+const QUORUM_SILENCE_MS = 1000
+
+export interface HostFacts {
+  /** The unfenced brokers that can be probed, with the number of probes since each one's last sign of life. */
+  readonly brokers: readonly { readonly host: string; readonly unanswered: number }[]
+  readonly sessionTimeoutMs: number
+  readonly quorumSilenceMs: number
+  readonly hasApacheVoter: boolean
+  keepsMinIsrWithout(host: string): boolean
+}
+
+/** `reset` discards the unanswered probes, so that they cannot count against the last host to recover from an outage. */
+export type HostDecision = { readonly type: 'wait' | 'reset' } | { readonly type: 'fence'; readonly host: string }
+
+export function decideHostFencing(facts: HostFacts): HostDecision {
+  const { brokers } = facts
+  const suspects = new Set(brokers.filter(({ unanswered }) => unanswered >= SUSPECT_PROBES).map(({ host }) => host))
+  if (suspects.size === 0) return { type: 'wait' }
+
+  const mayBeOwnFault = suspects.size > 1 || facts.quorumSilenceMs >= QUORUM_SILENCE_MS
+  if (mayBeOwnFault || facts.hasApacheVoter) return { type: 'reset' }
+
+  const [host] = suspects
+  const required = Math.max(PROBES_MIN, facts.sessionTimeoutMs / SESSION_DIVISOR / PROBE_INTERVAL_MS)
+  if (brokers.some((broker) => broker.host === host && broker.unanswered < required)) return { type: 'wait' }
+  return facts.keepsMinIsrWithout(host) ? { type: 'fence', host } : { type: 'reset' }
+}
+
+/** Whether every ISR that contains one of these brokers has `min.insync.replicas` other members. */
+export function keepsMinIsr(view: LeadershipView, brokerIds: readonly number[]): boolean {
+  const isRemoved = (id: number): boolean => brokerIds.includes(id)
+  return partitionsWhere(view.image, ({ isr }) => isr.some(isRemoved)).every(
+    (at) => at.partition.isr.filter((id) => !isRemoved(id)).length >= partitionChange(view, at).minIsr
+  )
+}
+
+/** The process may still be running, so it keeps its session, and no other process can register with its id. */
+export function fenceUnreachableBroker(
+  state: ControllerState,
+  { brokerId, host, port }: BrokerProcess
+): ControllerOutcome<undefined> {
+  const broker = state.image.brokers.get(brokerId)
+  if (broker === undefined || broker.fenced) return { records: [], response: undefined }
+  state.sessions.markFenced(brokerId)
+  const reason = `Broker ${brokerId} is unreachable: it stopped sending requests, and ${host}:${port} does not answer connection attempts`
+  const note = noteRecord(warning('broker-unreachable', reason))
+  return { records: [note, ...fenceRecords(state, broker)], response: undefined }
+}
