@@ -1,9 +1,11 @@
 // A dead process loses its leaderships within a second, and a dead host within a few. A broker whose host still answers
 // keeps its whole session.
 import assert from 'node:assert/strict'
+import { ErrorCode, encodeBatch, ProduceRequest, ProduceResponse } from '@odradek/protocol'
 import { sweepSeeds } from '@odradek/testkit'
+import { SimClient } from '@odradek/testkit/client'
 import type { Simulation } from '@odradek/world/sim'
-import { hostOf, SimCluster, type SimServer } from '../sim-cluster.ts'
+import { hostOf, PORT, SimCluster, type SimServer, TOPIC } from '../sim-cluster.ts'
 import { Producer, Reader } from '../workload.ts'
 
 const settings = { 'broker.session.timeout.ms': '9000', 'broker.heartbeat.interval.ms': '2000' }
@@ -152,6 +154,25 @@ for (const [direction, cut] of Object.entries(CUTS))
       assert.deepEqual(reader.values, acked)
     }
   })
+
+sweepSeeds('without a quorum, a leader acknowledges acks=1 only if its followers fetch', { seeds: 1 }, async (sim) => {
+  const cluster = await start(sim)
+  const index = PARTITIONS.findIndex((partition) => cluster.registration(partition).leader === 4)
+  const client = await sim.complete(SimClient.connect(sim.node('writer').world, hostOf(4), PORT))
+  const write = async (): Promise<number> => {
+    const records = encodeBatch({ timestamp: 0, records: [{ value: 'x' }] })
+    const request = { acks: 1, timeoutMs: 1000, topicData: [{ name: TOPIC, partitionData: [{ index, records }] }] }
+    const { responses } = await sim.complete(client.request(ProduceRequest, ProduceResponse, 9, request))
+    return responses[0].partitionResponses[0].errorCode
+  }
+
+  sim.network.partition(VOTERS, VOTERS)
+  await sim.advance(6000)
+  assert.ok(cluster.brokers[3].server?.metadata.isIsolated)
+  assert.equal(await write(), ErrorCode.NONE)
+  sim.network.partition(hostOf(4), VOTERS)
+  assert.equal(await write(), ErrorCode.REQUEST_TIMED_OUT)
+})
 
 sweepSeeds('a paused controller gets no fresh session from its successor', { seeds: 1 }, async (sim) => {
   const cluster = await start(sim)

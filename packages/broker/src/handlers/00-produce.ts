@@ -355,7 +355,8 @@ function appendPartition(broker: BrokerContext, appends: Appends, append: Partit
   appends.acks.waits.push({
     partition,
     offset: result.lastOffset + 1,
-    isForAll: request.acks === -1,
+    // An isolated leader may have been replaced, so acks=1 also waits for the followers.
+    isForAll: request.acks === -1 || (request.acks === 1 && partition.isr.length > 1 && broker.metadata.isIsolated),
     bytes: records.length,
     onResult: (errorCode) => setAckResult(response, errorCode)
   })
