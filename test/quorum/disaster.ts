@@ -78,6 +78,13 @@ export class Disaster {
     await this.until(`nodes ${ids} run`, () => ids.every((id) => this.server(id).isUp))
   }
 
+  /** Starts crashed nodes that elect leaders without waiting for an absent eligible replica. */
+  async startUnclean(...ids: number[]): Promise<void> {
+    for (const id of ids) this.server(id).properties['unclean.leader.election.enable'] = 'true'
+    await this.start(...ids)
+    for (const id of ids) delete this.server(id).properties['unclean.leader.election.enable']
+  }
+
   /** Resolves to the message with which the node ends. */
   async whenEnded(id: number): Promise<string> {
     let message = ''

@@ -322,7 +322,7 @@ scenario('old voters that run as a second cluster do not get into the backups', 
   await recoverAlone(site, 3)
   await backUpFrom(site, 3)
   site.cluster.sim.network.partition(['broker1', 'broker2'], ['broker3'])
-  await site.start(...lost)
+  await site.startUnclean(...lost)
 
   await assert.rejects(backUpFrom(site, 1), /Backup 1 is from after a recovery of the quorum/)
 })
@@ -332,7 +332,7 @@ scenario('a client that has met the recovered cluster does not write to old vote
   await using kafka = site.connect(1, 2, 3)
   await kafka.admin().describeCluster()
   site.cluster.sim.network.partition(['broker1', 'broker2'], ['broker3'])
-  await site.start(...lost)
+  await site.startUnclean(...lost)
   site.kill(3)
   await site.pass(15_000)
 

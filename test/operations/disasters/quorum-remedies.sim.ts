@@ -17,7 +17,7 @@ async function followRemedy(site: Disaster): Promise<void> {
   await site.recover(3, { lost })
   await site.start(3)
   network.partition(['broker1', 'broker2'], ['broker3'])
-  await site.start(...lost)
+  await site.startUnclean(...lost)
 
   await using old = site.connect(1)
   await using recovered = site.connect(3)
