@@ -322,9 +322,9 @@ scenario('old voters that run as a second cluster do not get into the backups', 
   await recoverAlone(site, 3)
   await backUpFrom(site, 3)
   site.cluster.sim.network.partition(['broker1', 'broker2'], ['broker3'])
-  await site.startUnclean(...lost)
+  await site.start(...lost)
 
-  await assert.rejects(backUpFrom(site, 1), /Backup 1 is from after a recovery of the quorum/)
+  await assert.rejects(backUpFrom(site, 1), /The previous backup was taken after a quorum recovery/)
 })
 
 scenario('a client that has met the recovered cluster does not write to old voters', async (site) => {
