@@ -70,12 +70,12 @@ const rows: Record<string, Row> = {
     cursor: { syncedAtMs: 999 },
     topic: COMPACTED,
     facts: [{ horizonOffset: 11 }],
-    gap: { reason: 'compacted' }
+    gap: { reason: 'compacted', partition: 0, from: 10, to: 10 }
   },
   'a cursor without a time is judged by its backlog': {
     topic: COMPACTED,
     facts: [{ horizonOffset: 11 }],
-    gap: { reason: 'compacted' }
+    gap: { reason: 'compacted', partition: 0, from: 10, to: 10 }
   },
   'an old cursor with a recent backlog resumes': { topic: COMPACTED, facts: [{ horizonOffset: 10 }] },
   'a new reader may page through old records': {
@@ -84,11 +84,15 @@ const rows: Record<string, Row> = {
     facts: [{ horizonOffset: 20 }]
   },
   'a backlog at the bound resumes': { policy: { replayOffsetsMax: 20 } },
-  'a backlog beyond the bound is skipped': { policy: { replayOffsetsMax: 19 }, gap: { reason: 'behind' }, moves: ENDS },
+  'a backlog beyond the bound is skipped': {
+    policy: { replayOffsetsMax: 19 },
+    gap: { reason: 'behind', partition: 0, from: 10, to: 20, others: [{ partition: 1, from: 10, to: 20 }] },
+    moves: ENDS
+  },
   'a stale end never moves a cursor back': {
     facts: [{ end: at(5) }],
     policy: { replayOffsetsMax: 0 },
-    gap: { reason: 'behind' },
+    gap: { reason: 'behind', partition: 1, from: 10, to: 20 },
     moves: { 1: at(20) }
   },
   "only the key's partition counts": {
@@ -103,7 +107,11 @@ const rows: Record<string, Row> = {
   },
   'a merge survives a reconnect': { cursor: { isMerging: true }, policy: { filter }, isMerging: true },
   'a leaderless partition waits': { cursor: unresolved, facts: [{}, { end: undefined }] },
-  'its return is a gap': { cursor: unresolved, gap: { reason: 'unavailable' }, moves: { 1: at(20) } }
+  'its return is a gap': {
+    cursor: unresolved,
+    gap: { reason: 'unavailable', partition: 1, from: -1, to: 20 },
+    moves: { 1: at(20) }
+  }
 }
 
 for (const [title, { cursor, topic, facts = [], policy = {}, gap, moves = {}, isMerging = false }] of Object.entries(

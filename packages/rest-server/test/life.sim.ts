@@ -441,7 +441,6 @@ function check(life: Life, reader: Reader): void {
       continue
     }
 
-    assert.ok('partition' in event, `a needless gap: ${JSON.stringify(event)}`)
     const first = event.type === 'gap' ? event.from : event.offset
     assert.ok(first >= (nextOffsets.get(event.partition) ?? 0), `out of order: ${JSON.stringify(event).slice(0, 200)}`)
     nextOffsets.set(event.partition, event.type === 'gap' ? event.to : event.offset + 1)

@@ -39,7 +39,7 @@ export interface RecordEvent {
   readonly sendId?: string
 }
 
-/** The partition resumes at `to` instead of `from`. */
+/** The partition resumes at `to` instead of `from`, or at its end with `maxReplay`. An unknown `from` is -1. */
 interface SkippedRange {
   readonly partition: number
   readonly from: number
@@ -48,8 +48,11 @@ interface SkippedRange {
 
 /** Records may be missing, so reload any state that depends on them. */
 export type GapEvent = { readonly type: 'gap' } & (
-  | (SkippedRange & { readonly reason: 'deleted' | 'truncated'; readonly others?: readonly SkippedRange[] })
-  | { readonly reason: 'recreated' | 'behind' | 'compacted' | 'unavailable' }
+  | (SkippedRange & {
+      readonly reason: 'deleted' | 'truncated' | 'compacted' | 'behind' | 'unavailable'
+      readonly others?: readonly SkippedRange[]
+    })
+  | { readonly reason: 'recreated' }
 )
 
 /** The first event of each connection, and the heartbeat of an idle one. */

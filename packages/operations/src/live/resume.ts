@@ -28,8 +28,11 @@ interface Range {
 }
 
 export type Gap =
-  | (Range & { readonly reason: 'deleted' | 'truncated'; readonly others?: readonly Range[] })
-  | { readonly reason: 'recreated' | 'compacted' | 'behind' | 'unavailable' }
+  | (Range & {
+      readonly reason: 'deleted' | 'truncated' | 'compacted' | 'behind' | 'unavailable'
+      readonly others?: readonly Range[]
+    })
+  | { readonly reason: 'recreated' }
 
 export interface PartitionFacts {
   readonly start?: Position | undefined
@@ -156,27 +159,40 @@ function findDeletion(backlogs: readonly Backlog[], { filter, replayOffsetsMax }
 
   // A client that reads every record may account for every offset, so it gets each range as a gap of its own.
   const reported = filter === undefined && replayOffsetsMax === undefined ? deleted.slice(0, 1) : deleted
-  const [first, ...others] = reported.map(({ partition, from, start }) => ({ partition, from, to: start.offset }))
+  const ranges = reported.map(({ partition, from, start }) => ({ partition, from, to: start.offset }))
   return {
-    gap: { reason: 'deleted', ...first, ...(others.length > 0 && { others }) },
+    gap: { reason: 'deleted', ...joinRanges(ranges) },
     moves: reported.map(({ partition, start }) => [partition, start])
   }
 }
 
 function findUnresolved(backlogs: readonly Backlog[]): Loss | undefined {
-  const moves = backlogs.flatMap(({ partition, position, end }) =>
-    position.offset < 0 && end !== undefined ? [[partition, end] as const] : []
-  )
-  return moves.length > 0 ? { gap: { reason: 'unavailable' }, moves } : undefined
+  const resolved = backlogs.filter(({ position, end }) => position.offset < 0 && end !== undefined)
+  if (resolved.length === 0) return undefined
+  return {
+    gap: { reason: 'unavailable', ...joinRanges(resolved.map(rangeToEnd)) },
+    moves: resolved.map(({ partition, position, end = position }) => [partition, end])
+  }
 }
 
+/** Compaction leaves records to read, so the ranges are empty: each partition can resume at its position. */
 function findCompaction(backlogs: readonly Backlog[], cursor: Cursor, topic: TopicFacts): Loss | undefined {
-  const hasOldBacklog = backlogs.some(({ position, horizonOffset = -1 }) => position.offset < horizonOffset)
-  const mayMissTombstone = hasOldBacklog && predatesHorizon(cursor, topic.tombstoneHorizonMs)
-  return mayMissTombstone ? { gap: { reason: 'compacted' }, moves: [] } : undefined
+  const old = backlogs.filter(({ position, horizonOffset = -1 }) => position.offset < horizonOffset)
+  if (old.length === 0 || !predatesHorizon(cursor, topic.tombstoneHorizonMs)) return undefined
+  const ranges = old.map(({ partition, position: { offset } }) => ({ partition, from: offset, to: offset }))
+  return { gap: { reason: 'compacted', ...joinRanges(ranges) }, moves: [] }
 }
 
 function findExcess(backlogs: readonly Backlog[], { replayOffsetsMax = Infinity }: ResumePolicy): Loss | undefined {
-  const lag = backlogs.reduce((sum, { position, end = position }) => sum + Math.max(0, end.offset - position.offset), 0)
-  return lag > replayOffsetsMax ? { gap: { reason: 'behind' }, moves: [] } : undefined
+  const unread = backlogs.map(rangeToEnd).filter(({ from, to }) => from < to)
+  const lag = unread.reduce((sum, { from, to }) => sum + to - from, 0)
+  return lag > replayOffsetsMax ? { gap: { reason: 'behind', ...joinRanges(unread) }, moves: [] } : undefined
 }
+
+const rangeToEnd = ({ partition, position, end = position }: Backlog): Range => ({
+  partition,
+  from: position.offset,
+  to: end.offset
+})
+
+const joinRanges = ([first, ...others]: readonly Range[]) => ({ ...first, ...(others.length > 0 && { others }) })
