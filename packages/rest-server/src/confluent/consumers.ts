@@ -27,6 +27,7 @@ type Handler = (instance: ConsumerInstance, call: ProxyCall) => Promise<ServedRe
 
 const INSTANCES_MAX = 200
 const INSTANCES_PER_CALLER_MAX = 100
+const UNCHECKED_PARTITIONS_MAX = 10_000
 const RESPONSE_BYTES_MAX = 2 ** 20
 const WAIT_MS_MAX = 60_000
 const OFFSET = { max: Number.MAX_SAFE_INTEGER - 1 }
@@ -172,7 +173,26 @@ function readSettings(fields: Fields, defaultWaitMs: number): InstanceSettings {
 async function readPartitions(call: ProxyCall): Promise<TopicPartition[]> {
   const request = await readFields(call, ['partitions'])
   const partitions = request.list('partitions') ?? request.refuse('partitions', 'given')
-  return call.work.map(partitions, (each) => new Fields(each, 'A partition', ['topic', 'partition']).topicPartition())
+  const parse = (each: unknown) => new Fields(each, 'A partition', ['topic', 'partition']).topicPartition()
+  return boundByCluster(call, await call.work.map(partitions, parse))
+}
+
+/**
+ * A consumer processes a list without yielding, and accepts partitions that do not exist yet. A long list may therefore
+ * contain only existing partitions, and the last entry for each is kept. The cluster's size then bounds the work.
+ */
+async function boundByCluster<T extends TopicPartition>({ work, principal }: ProxyCall, list: T[]): Promise<T[]> {
+  if (list.length <= UNCHECKED_PARTITIONS_MAX) return list
+  const distinct = new Map<string, T>()
+  await work.map(list, async (entry) => {
+    const key = partitionKey(entry.topic, entry.partition)
+    if (entry.partition >= (await principal.countPartitions(entry.topic, entry.partition + 1))) {
+      const message = `${key} does not exist. A list of more than ${UNCHECKED_PARTITIONS_MAX} entries may contain only existing partitions`
+      throw new ProxyError(ProxyCode.PARTITION_NOT_FOUND, message)
+    }
+    distinct.set(key, entry)
+  })
+  return [...distinct.values()]
 }
 
 const subscribe: Handler = async (instance, call) => {
@@ -185,7 +205,10 @@ const subscribe: Handler = async (instance, call) => {
   if (regex) await instance.subscribe({ regex })
   else if (!topics?.every((each) => typeof each === 'string')) throw unprocessable('topics must be a list of names')
   else if (topics.length === 0) await instance.unsubscribe()
-  else await instance.subscribe(topics)
+  else {
+    const firstPartitions = await call.work.map(topics, (topic) => ({ topic, partition: 0 }))
+    await instance.subscribe(topicNames(await boundByCluster(call, firstPartitions)))
+  }
   return NO_CONTENT
 }
 
@@ -193,11 +216,12 @@ const subscribe: Handler = async (instance, call) => {
 const commit: Handler = async (instance, call) => {
   const request = await readOptionalFields(call, ['offsets'])
   const given = request?.list('offsets')
-  const offsets = await call.work.map(given ?? [], (each) => {
+  const parsed = await call.work.map(given ?? [], (each) => {
     const fields = new Fields(each, 'An offset', ['topic', 'partition', 'offset', 'metadata'])
     const last = fields.integer('offset', { ...OFFSET, min: -1 }) ?? fields.refuse('offset', 'given')
     return { ...fields.topicPartition(), offset: last + 1, metadata: fields.text('metadata') ?? '' }
   })
+  const offsets = await boundByCluster(call, parsed)
 
   if (given === undefined) await instance.commit()
   else if (offsets.length > 0) {
@@ -237,15 +261,16 @@ const seek: Handler = async (instance, call) => {
       request.list(`${name}s`) ?? [],
       (each) => new Fields(each, 'A position', ['topic', 'partition', name, 'metadata'])
     )
-  const seeks = await call.work.map(
+  const byOffset = await call.work.map(
     await listed('offset'),
     (each): Seek => ({ ...each.topicPartition(), to: each.integer('offset', OFFSET) ?? each.refuse('offset', 'given') })
   )
-  const times = await call.work.map(await listed('timestamp'), (each) => ({
+  const byTime = await call.work.map(await listed('timestamp'), (each) => ({
     ...each.topicPartition(),
     timestamp: each.instant('timestamp') ?? each.refuse('timestamp', 'given')
   }))
 
+  const [seeks, times] = [await boundByCluster(call, byOffset), await boundByCluster(call, byTime)]
   const found = times.length === 0 ? undefined : await instance.consumer.offsetsForTimes(times, CALL_LIMITS)
   for (const { topic, partition } of times)
     seeks.push({ topic, partition, to: found?.get(partitionKey(topic, partition))?.offset ?? 'end' })
