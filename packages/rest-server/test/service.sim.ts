@@ -36,6 +36,20 @@ scenario(
   }
 )
 
+scenario('a send id is the same in Content-Type and in Idempotency-Key', async (cluster) => {
+  const http = new Instance(cluster)
+  const post = (headers: Record<string, string>) => http.ask(RECORDS, { body: JSON.stringify(TEA), headers })
+  await post({ 'idempotency-key': 'A/b' })
+  for (const parameters of ['send-id=A%2Fb', 'charset=utf-8;Send-Id="A%2Fb" ; x=y'])
+    assert.equal((await post({ 'content-type': `application/json; ${parameters}` })).body.offset, 0)
+  for (const id of ['', '%', 'a'.repeat(256)])
+    assert.equal((await post({ 'content-type': `application/json; send-id=${id}` })).status, 400)
+
+  const id = '";(%41)=,'
+  for (const _ of [1, 2]) assert.equal((await http.client().send('news', TEA, { id })).offset, 1)
+  assert.equal(String((await cluster.read('news'))[1].headers[0].value).split(':')[0], id)
+})
+
 scenario('a send keeps its own headers, and has no others without an id or with the id header off', async (cluster) => {
   const record = { ...TEA, headers: { own: '1' } }
   const http = new Instance(cluster, TOKENS)

@@ -32,7 +32,7 @@ export const DIFFERENCES: readonly Difference[] = [
   {
     file: 'packages/rest-server/test/following.sim.ts',
     title: 'a stream ends with its token, and the client goes on with a new one',
-    reason: "The client cached a token across calls and resumed under any subject, so one user got another's records.",
+    reason: "It counts calls of the token function. The client cached tokens, so one user got another's records.",
     proof: {
       file: 'packages/odradek/test/http/client.test.ts',
       title: "a token that arrives after the next user's login delivers no event"

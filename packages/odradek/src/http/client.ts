@@ -113,7 +113,13 @@ export class KafkaHttp {
     const send = { id, body: JSON.stringify({ records: records.map(encodeRecord) }) }
 
     try {
-      const response = await this.#request({ topic, path: 'records', login: this.#credentials.forCall(), signal, send })
+      const response = await this.#request({
+        topic,
+        path: 'records',
+        login: this.#credentials.forCall('send'),
+        signal,
+        send
+      })
       return (await readJson<{ records: Stored[] }>(response, 'records', signal)).records
     } catch (error) {
       if (!(error instanceof KafkaHttpError)) throw error
@@ -137,7 +143,7 @@ export class KafkaHttp {
   async read(topic: string, options: ReadOptions = {}): Promise<Page> {
     const { signal, ...query } = requireNames('read()', options, `${SELECTION}, waitMs, limit`)
     const path = `records?${encodeQuery(query)}`
-    const response = await this.#request({ topic, path, login: this.#credentials.forCall(), signal })
+    const response = await this.#request({ topic, path, login: this.#credentials.forCall('read'), signal })
     const page = await readJson<Omit<Page, 'events'> & { events: WireEvent[] }>(response, 'events', signal)
     return { ...page, events: page.events.map(decodeEvent) as Page['events'] }
   }
@@ -145,7 +151,7 @@ export class KafkaHttp {
   /** Yields each record once, in partition order, until the signal aborts. Throws errors that a retry cannot fix. */
   async *follow(topic: string, options: FollowOptions = {}): AsyncGenerator<FollowEvent, void, undefined> {
     const { signal, onRetry, ...query } = requireNames('follow()', options, `${SELECTION}, onRetry`)
-    const login = this.#credentials.forCall()
+    const login = this.#credentials.forCall('read')
     let hasFollowed = false
     let missing = 0
 
@@ -227,9 +233,7 @@ export class KafkaHttp {
     const address = `${url.replace(/\/+$/, '')}/api/topics/${topic}/${path}`
 
     for (let mayRenew = this.#credentials.canRenew; ; mayRenew = false) {
-      const headers: Record<string, string> = send
-        ? { 'content-type': 'application/json', 'idempotency-key': send.id }
-        : {}
+      const headers: Record<string, string> = send ? { 'content-type': contentTypeWithId(send.id) } : {}
       const authorization = await login.authorize(signal)
       if (authorization !== undefined) headers.authorization = authorization
 
@@ -249,6 +253,9 @@ export class KafkaHttp {
 /** `crypto.randomUUID` is missing on pages that are served without TLS. */
 const createSendId = (): string =>
   Array.from(crypto.getRandomValues(new Uint8Array(16)), (byte) => byte.toString(16).padStart(2, '0')).join('')
+
+/** A gateway's CORS header list may reject another header, and a 0.5 service rejects unknown query and body fields. */
+const contentTypeWithId = (id: string): string => `application/json; ${new URLSearchParams({ 'send-id': id })}`
 
 function encodeQuery({ cursor, from, ...rest }: Omit<ReadOptions, 'signal'>): string {
   if (![rest.key, rest.keyPrefix].every((key) => key === undefined || typeof key === 'string'))

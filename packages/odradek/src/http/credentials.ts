@@ -1,5 +1,6 @@
 // Only the application knows who is logged in, so no token is cached or shared: each request calls the token function.
-// A call belongs to the user of its first token. It fails instead of retrying or reconnecting as another user.
+// A call belongs to the user of its first token. It fails instead of retrying or reconnecting as another user,
+// except that a read continues if the new token has identical grants, and therefore selects the same records.
 import { KafkaHttpError } from './error.ts'
 import { fromBase64, toBase64, toBytes } from './records.ts'
 import { untilAborted } from './waiting.ts'
@@ -23,8 +24,12 @@ export interface CallLogin {
   onOutdated(callback: () => void): () => void
 }
 
-/** Null means that nobody is logged in. */
-type User = string | null
+type Verb = 'read' | 'send'
+/** Null means that nobody is logged in. Only a token signed by the application has grants. */
+type User = { readonly subject: string; readonly grants?: string | undefined } | null
+
+const canContinue = (verb: Verb, owner: User, next: User): boolean =>
+  next?.subject === owner?.subject || (verb === 'read' && next?.grants !== undefined && next.grants === owner?.grants)
 
 export class Credentials {
   readonly canRenew: boolean
@@ -40,14 +45,14 @@ export class Credentials {
     this.canRenew = typeof token === 'function'
   }
 
-  forCall(): CallLogin {
+  forCall(verb: Verb): CallLogin {
     const callNumber = this.#calls++
     let owner: User | undefined
     let onChange = (): void => {}
     /** What the newest other call has found since this one last asked for a token. */
     let reported: User | undefined
     const checkOwner = (): void => {
-      if (owner !== undefined && reported !== undefined && reported !== owner) onChange()
+      if (owner !== undefined && reported !== undefined && !canContinue(verb, owner, reported)) onChange()
     }
     const listener = (current: User, reporter: number): void => {
       // Reports only travel to older calls, so two followers cannot keep interrupting each other.
@@ -66,9 +71,11 @@ export class Credentials {
         const token = await untilAborted(resolveToken(source), signal)
         const user = token === null ? null : identifyUser(token)
         for (const notify of this.#listeners) notify(user, callNumber)
-        if (token === null) throw unauthorized('LOGGED_OUT', 'Nobody is logged in: the token function returned null')
-        owner ??= user
-        if (user !== owner) throw unauthorized('LOGIN_CHANGED', 'Another user has logged in since this call started')
+        if (user === null) throw unauthorized('LOGGED_OUT', 'Nobody is logged in: the token function returned null')
+        if (owner !== undefined && !canContinue(verb, owner, user))
+          throw unauthorized('LOGIN_CHANGED', 'Another user has logged in since this call started')
+        // The subject stays the first one, so that a later user cannot switch the call to their own records.
+        if (owner === undefined || owner?.subject === user.subject) owner = user
         // The login may have changed while this token was in transit.
         checkOwner()
         return `Bearer ${token}`
@@ -95,14 +102,16 @@ async function resolveToken(source: NonNullable<CredentialOptions['token']>): Pr
   throw unauthorized('TOKEN_INVALID', 'The token must be a string without whitespace')
 }
 
-/** The issuer and subject of a JSON Web Token. Opaque tokens, which only a gateway can check, all count as one user. */
-function identifyUser(token: string): string {
+/** Reads the claims of a JSON Web Token. Opaque tokens, which only a gateway can check, all count as one user. */
+function identifyUser(token: string): User {
   try {
     const claims = fromBase64(token.split('.')[1].replaceAll('-', '+').replaceAll('_', '/'))
-    const { iss, sub } = JSON.parse(new TextDecoder().decode(claims))
-    return JSON.stringify([iss, sub])
+    const { iss, sub, aud, allow } = JSON.parse(new TextDecoder().decode(claims))
+    const subject = JSON.stringify({ iss, sub })
+    const hasGrants = [aud].flat().includes('odradek-http') && Array.isArray(allow)
+    return { subject, grants: hasGrants ? JSON.stringify({ iss, allow }) : undefined }
   } catch {
-    return ''
+    return { subject: '' }
   }
 }
 

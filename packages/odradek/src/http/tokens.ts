@@ -13,7 +13,7 @@ export interface Grant {
 }
 
 export interface TokenOptions {
-  /** The user's stable id. Limits apply per subject, and a stream ends if its subject changes. */
+  /** The user's stable id. Limits and send ids apply per subject. */
   readonly subject: string
   readonly allow: readonly Grant[]
   /** Default: five minutes. */

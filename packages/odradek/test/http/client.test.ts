@@ -6,19 +6,21 @@ import { setImmediate } from 'node:timers/promises'
 import { generateTokenKeys, KafkaHttp, type KafkaHttpError, signToken } from '../../src/http/index.ts'
 import { retryDelayMs } from '../../src/http/waiting.ts'
 
-const createToken = (sub: string) => `e30.${Buffer.from(JSON.stringify({ sub })).toString('base64url')}.x`
+const createToken = (sub: string, claims = {}) =>
+  `e30.${Buffer.from(JSON.stringify({ sub, ...claims })).toString('base64url')}.x`
 const failure = (status: number, headers = {}) => Response.json({ code: 'FAILED', message: '' }, { status, headers })
 const record = { value: 'tea' }
 
 class Page {
   user: string | null | Promise<string> = 'ann'
+  claims = {}
   readonly requests: { url: string; headers: Headers }[] = []
   readonly failures: Response[] = []
   readonly timers = new Map<() => void, number>()
   stream: ReadableStreamDefaultController | undefined
   readonly kafka = new KafkaHttp({
     url: 'http://localhost',
-    token: async () => (this.user === null ? null : createToken(await this.user)),
+    token: async () => (this.user === null ? null : createToken(await this.user, this.claims)),
     fetch: async (url, { headers }) => {
       this.requests.push({ url, headers: new Headers(headers) })
       return this.failures.shift() ?? this.#respond(url)
@@ -106,6 +108,36 @@ for (const [user, code] of [
   }
 }
 
+const SIGNED = { aud: 'odradek-http', allow: [{ topic: 'news', verbs: ['read', 'send'], key: 'red' }] }
+
+for (const [change, before, after, allowed] of [
+  ['the same grants', SIGNED, SIGNED, ['read', 'follow']],
+  ['other grants', SIGNED, { ...SIGNED, allow: [{ ...SIGNED.allow[0], key: 'blue' }] }, []],
+  ['another issuer', SIGNED, { ...SIGNED, iss: 'other' }, []],
+  ['an OAuth token', { ...SIGNED, aud: 'kafka' }, { ...SIGNED, aud: 'kafka' }, []]
+] as const) {
+  test(`a new subject with ${change} continues ${allowed.join(' and ') || 'no call'}`, async () => {
+    for (const [name, call] of Object.entries(CALLS)) {
+      const page = Object.assign(new Page(), { claims: before })
+      page.failures.push(failure(401))
+      const result = call(page)
+      queueMicrotask(() => Object.assign(page, { user: 'bob', claims: after }))
+      if (allowed.some((each) => each === name)) await result
+      else await assert.rejects(result, { code: 'LOGIN_CHANGED' })
+    }
+  })
+}
+
+test('a send with a new subject and the same grants does not interrupt a stream', async () => {
+  const page = Object.assign(new Page(), { claims: SIGNED })
+  const events = page.kafka.follow('news')
+  await events.next()
+  page.user = 'bob'
+  await CALLS.send(page)
+  page.stream?.enqueue(Buffer.from('id: next\ndata: {"type":"position"}\n\n'))
+  assert.equal((await events.next()).value?.cursor, 'next')
+})
+
 test("a token that arrives after the next user's login delivers no event", async () => {
   const page = new Page()
   const late = Promise.withResolvers<string>()
@@ -125,9 +157,11 @@ test('a send keeps its id through a token renewal and a retry, and the next send
   await page.kafka.send('news', record, { id: error.sendId })
   await CALLS.send(page)
   assert.deepEqual(
-    page.requests.map(({ headers }) => headers.get('idempotency-key') === error.sendId),
+    page.requests.map(({ headers }) => headers.get('content-type') === `application/json; send-id=${error.sendId}`),
     [true, true, true, false]
   )
+  // A gateway's fixed CORS header list would reject any other header.
+  assert.deepEqual([...page.requests[0].headers.keys()], ['authorization', 'content-type'])
   for (const id of ['', 'é', 'a'.repeat(256)]) await assert.rejects(page.kafka.send('news', record, { id }), TypeError)
 })
 

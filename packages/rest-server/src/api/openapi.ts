@@ -95,7 +95,7 @@ const topic = { name: 'topic', in: 'path', required: true, schema: text }
 const sendId = {
   name: 'Idempotency-Key',
   in: 'header',
-  description: 'An instance stores a repeated send with this id once.',
+  description: 'An instance stores a repeated send with this id once. Content-Type can carry it as send-id instead.',
   schema: { ...text, minLength: 1, maxLength: 255 }
 }
 const reading = [
@@ -139,7 +139,7 @@ const paths: Readonly<Record<string, Readonly<Record<string, Operation>>>> = {
       },
       responses: {
         200: json('All records are stored.', { oneOf: [ref('Stored'), object({ records: listOf(ref('Stored')) })] }),
-        422: json('The Idempotency-Key was already used with a different body.', ref('Error')),
+        422: json('The send id was already used with a different body.', ref('Error')),
         429: json('The caller has exceeded a limit. Retry-After gives the seconds to wait.', ref('Error')),
         default: failure
       }

@@ -51,7 +51,7 @@ export class SendIds {
     const key = JSON.stringify([caller, topic, id])
     const [running, finished] = [this.#running.get(key), this.#finished.get(key)]
     if (((running ?? finished)?.digest ?? digest) !== digest) {
-      const message = 'This Idempotency-Key was already used with a different body. Give each send its own key'
+      const message = 'This send id was already used with a different body. Give each send its own id'
       throw new Refused({ status: 422, code: 'SEND_ID_REUSED', message })
     }
     if (running !== undefined) return running.outcomes

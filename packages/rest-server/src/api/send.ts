@@ -4,7 +4,7 @@ import { createHash } from 'node:crypto'
 import type { RecordMetadata } from '@odradek/client'
 import { isAfterRetry } from '@odradek/client/world'
 import { HttpError, readHeader } from '@odradek/http'
-import type { Clock, ServedResponse } from '@odradek/world'
+import type { Clock, ServedRequest, ServedResponse } from '@odradek/world'
 import { type Call, jsonResponse } from '../call.ts'
 import { describeFailure, Refused } from '../failure.ts'
 import { SendWindows } from '../limits/send-windows.ts'
@@ -92,15 +92,26 @@ export class Sender {
   }
 }
 
+/** The client's parameter takes precedence, because a gateway may add its own Idempotency-Key to each request. */
+function readSendId(request: ServedRequest): string | undefined {
+  const encoded = /;\s*send-id="?([^\s";]*)/i.exec(readHeader(request, 'content-type') ?? '')?.[1]
+  if (encoded === undefined) return readHeader(request, 'idempotency-key')
+  try {
+    return decodeURIComponent(encoded)
+  } catch {
+    throw new HttpError(400, 'The send-id parameter of Content-Type has invalid percent-encoding')
+  }
+}
+
 /** The digest covers the caller and the body, so only true repeats have the same record header. */
 function identifySend(
   { request, caller }: Call,
   { topic, body }: { topic: string; body: string }
 ): SendIdentity | undefined {
-  const id = readHeader(request, 'idempotency-key')
+  const id = readSendId(request)
   if (id === undefined) return undefined
   if (id === '' || id.length > ID_CHARS_MAX)
-    throw new HttpError(400, `Idempotency-Key must have 1 to ${ID_CHARS_MAX} characters`)
+    throw new HttpError(400, `A send id must have 1 to ${ID_CHARS_MAX} characters`)
   const hash = createHash('sha256')
     .update(JSON.stringify([caller.name, topic, id]))
     .update(body)
