@@ -50,7 +50,7 @@ scenario(
 
     await cluster.restartBroker(2)
     const streams = [events, client.follow('split', { cursor: value?.cursor })]
-    for (const stream of streams) assert.deepEqual(await take(stream, 1), ['unavailable'])
+    for (const stream of streams) assert.deepEqual(await take(stream, 1), ['unavailable -1 0'])
     await client.send('split', { partition: 1, value: 'back' })
     for (const stream of streams) assert.deepEqual(await take(stream, 1), ['back'])
   },

@@ -267,12 +267,7 @@ scenario('a stream ends with its token, and the client goes on with a new one', 
   assert.equal(Math.round((cluster.sim.nowMs - startMs) / 1000), 5)
 
   let tokens = 0
-  const client = http.client({
-    token: () => {
-      tokens++
-      return http.token('ann', ALL, 5000)
-    }
-  })
+  const client = http.client({ token: () => http.token(`ann ${tokens++}`, ALL, 5000) })
   const sent = Array.from({ length: 20 }, (_, index) => String(index))
   const taking = take(client.follow('news', { from: 'earliest' }), sent.length)
   for (const value of sent) await cluster.sleep(1000).then(() => client.send('news', { value }))
