@@ -70,9 +70,7 @@ export class Model {
     const last = findIndex(timeMs)
     const first = findIndex(next.timeMs) > last ? findIndex(previous.timeMs) : last
     const offsets = [undefined, ...this.commits.map(({ offset }) => offset)].slice(first, last + 1)
-    // Any record that compaction removed could have been the group's first commit, so it starts at the beginning.
-    const isFirstInDoubt = first === 0 && findIndex(next.timeMs) > last && next.timeMs - previous.timeMs > ROLL_MS
-    return isFirstInDoubt ? [0, ...offsets] : offsets
+    return first === 0 && this.mayLackCommits(timeMs) ? [0, ...offsets] : offsets
   }
 
   /** Whether compaction can have removed the first commit since the previous backup, before the next one saved it. */
@@ -80,7 +78,10 @@ export class Model {
     const { previous, next } = this.#findBackups(timeMs)
     const unsaved = this.commits.filter((commit) => previous.timeMs < commit.timeMs && commit.timeMs <= next.timeMs)
     const isReplaced = unsaved.length > 1 && unsaved.some((commit) => commit.timeMs > timeMs)
-    return isReplaced && next.timeMs - unsaved[0].timeMs > ROLL_MS
+    if (isReplaced && next.timeMs - unsaved[0].timeMs > ROLL_MS) return true
+
+    // Before a group's first saved commit, any record that compaction removed could have been an earlier one.
+    return unsaved[0] === this.commits[0] && unsaved[0]?.timeMs > timeMs && next.timeMs - previous.timeMs > ROLL_MS
   }
 
   /** Returns the numbers of the removed backups. */
