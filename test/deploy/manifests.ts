@@ -13,6 +13,7 @@ export interface Service extends ContainerSpec {
   /** The name that it has together with others. */
   readonly sharedName?: string
   readonly probeCommand?: readonly string[]
+  readonly stopCommand?: readonly string[]
   readonly httpProbe?: { readonly path: string; readonly port: number }
 }
 
@@ -56,7 +57,7 @@ export function fromChart(values: string, folder: string, secrets: Secrets = {},
     Array.from({ length: spec.replicas ?? 1 }, (_, ordinal): Service => {
       const hostname = `${metadata.name}-${ordinal}`
       const pod = spec.template.spec
-      const [{ command, args, env = [], volumeMounts, readinessProbe }] = pod.containers
+      const [{ command, args, env = [], volumeMounts, readinessProbe, lifecycle }] = pod.containers
       const variables: Record<string, string> = {}
       const expand = (value: string) => value.replace(/\$\((\w+)\)/g, (whole, name) => variables[name] ?? whole)
       for (const { name, value, valueFrom } of env)
@@ -77,6 +78,7 @@ export function fromChart(values: string, folder: string, secrets: Secrets = {},
         command: [...command, ...args].map(expand),
         variables,
         volumes,
+        stopCommand: lifecycle?.preStop.exec.command,
         httpProbe: readinessProbe?.httpGet
       }
     })

@@ -104,9 +104,10 @@ describe('on separate hosts', { skip: missingForHosts(), concurrency: 2 }, () =>
   }, async () => {
     await using network = await TestNetwork.create()
     const host = await network.addHost('pod')
-    const [{ hostname, stopCommand = [] }] = fromChart('replicas=1', network.folder)
+    const [{ hostname, stopCommand = [] }] = fromChart('replicas=1', network.folder).filter((pod) => pod.stopCommand)
     await serve(host, 'odradek start')
-    const asking = shell(host, `HOSTNAME=${hostname}; ${stopCommand[2]}`)
+    // This host has neither the pod's DNS name nor its client settings.
+    const asking = shell(host, `HOSTNAME=${hostname}; ${stopCommand[2].replace(/ -b .*/, '')}`)
     await assert.rejects(asking.result(), /Exit code 2:\nNode 1 should not stop now/)
   })
 

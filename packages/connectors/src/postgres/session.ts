@@ -22,7 +22,14 @@ export interface Source extends Access {
 export interface Session extends Source {
   /** The only connection that reads tables. A second one could queue behind DDL that waits for a snapshot. */
   readonly database: Database
-  readonly guard: { arm(): Promise<void>; disarm(): Promise<void> }
+  /** Implemented by snapshots/lock-guard.ts. */
+  readonly guard: {
+    readonly backoffMs: number
+    losesProgress: boolean
+    arm(): Promise<void>
+    disarm(): Promise<void>
+    onFinished(): void
+  }
   /** As 150004 for 15.4. */
   readonly serverVersion: number
 }
