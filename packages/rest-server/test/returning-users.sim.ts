@@ -6,7 +6,7 @@
 // A visit gets at most one gap, and only for a cause that the model knows. SEEDS=1-2000 is the sweep.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { simulate, testSeeds } from '@odradek/testkit'
+import { sweepSeeds } from '@odradek/testkit'
 import { CALM, SimulatedCluster } from '@odradek/testkit/cluster'
 import type { GapEvent, KafkaHttp, RecordEvent } from 'odradek/http'
 import { type Asked, createClient, Instance, keys } from './instance.ts'
@@ -115,7 +115,9 @@ async function write(app: Application, user = app.pick(USERS)): Promise<void> {
   app.logIn(user)
   const atMs = app.cluster.sim.nowMs
   const records = listKeys(user).map((key) => ({ key, value: app.pick([null, `v${app.writes.length}`]) }))
-  for (const [index, { partition, offset }] of (await app.browser.sendBatch(TOPIC, records)).entries()) {
+  // The default id is random, which would make a seed unrepeatable.
+  const results = await app.browser.sendBatch(TOPIC, records, { id: `send-${app.writes.length}` })
+  for (const [index, { partition, offset }] of results.entries()) {
     assert.equal(offset, app.logEnds[partition]++, 'a send was stored twice')
     app.writes.push({ ...records[index], partition, offset, atMs })
   }
@@ -237,15 +239,9 @@ async function run(cluster: SimulatedCluster): Promise<void> {
 
 const CLUSTER = { brokerCount: 1, settings: { 'log.cleaner.backoff.ms': '500' } }
 
-test('a returning user gets all their changes in order, or one gap', async () => {
-  for (const seed of testSeeds(10)) {
-    try {
-      await simulate({ ...CALM, seed }, (sim) => sim.complete(SimulatedCluster.create(sim, CLUSTER).then(run)))
-    } catch (cause) {
-      throw new Error(`seed ${seed} failed`, { cause })
-    }
-  }
-})
+sweepSeeds('a returning user gets all their changes in order, or one gap', { seeds: 10, simulation: CALM }, (sim) =>
+  sim.complete(SimulatedCluster.create(sim, CLUSTER).then(run))
+)
 
 if (process.env.SEEDS === undefined) {
   test('the default seeds cover every kind of event', () => {
