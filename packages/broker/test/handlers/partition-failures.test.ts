@@ -47,7 +47,10 @@ async function openBroker(placement: Placement = {}) {
   const node = await VirtualNode.open({ 'log.dirs': '/data,/second' })
   const partition = await node.addReplica({ records: 2, replicas: [1, 2], ...placement })
   const moving: Partition[] = []
-  const broker = Object.assign(node, { onLogMoving: (one: Partition) => moving.push(one) })
+  const broker = Object.assign(node, {
+    metadata: { isIsolated: false },
+    onLogMoving: (one: Partition) => moving.push(one)
+  })
   const follow = (fetchOffset: number, logStartOffset = 0) =>
     partition.onFollowerFetch({ replicaId: 2, brokerEpoch: 200, fetchOffset, logStartOffset })
   return { broker, world: node.world, partition, log: partition.log, moving, follow }
