@@ -122,7 +122,7 @@ describe('requests', () => {
       const [response] = await once(sent.end(body), 'response')
       return `${response.statusCode} ${Buffer.concat(await response.toArray())}`
     }
-    assert.match(await ask('/connectors', '{', { 'content-length': String(2 ** 30) }), /^413 .*at most 10485760 bytes/)
+    assert.match(await ask('/connectors', '{', { 'content-length': String(2 ** 30) }), /^413 .*limit of 10485760 bytes/)
     assert.match(await ask('/connectors', '['.repeat(100_000) + ']'.repeat(100_000)), /^400 .*at most 32 levels/)
     assert.match(await ask('/connectors', '{}', { 'content-length': '2', 'transfer-encoding': 'chunked' }), /^400/)
     assert.match(await ask('/connectors', '{}', { 'content-type': 'text/plain' }), /^415/)

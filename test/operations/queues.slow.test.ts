@@ -235,4 +235,7 @@ test('failed jobs change neither the exit code nor the findings of the doctor', 
   assert.match(await succeeds('odradek doctor -o text --ignore jobs-failed', healthy), /^No problems found/)
   const { findings, notices } = JSON.parse((await succeeds('GET /api/checkup', healthy)).slice('200 '.length))
   assert.deepEqual([findings, notices[0].examples], [[], ['mail']])
+
+  await succeeds('odradek queue discard mail --all', healthy)
+  assert.match(await succeeds('odradek doctor -o text', healthy), /^No problems found/)
 })
