@@ -129,7 +129,8 @@ for (const groupProtocol of ['classic', 'consumer'] as const) {
 for (const [title, idleMs, coordinators, limitMs] of [
   ['an active worker gets jobs from the new leader', 0, [1, 2], 1000],
   ['an idle worker interrupts its long poll on the new leader', 23_000, [3, 2, 1], 1000],
-  ['an idle worker notices the loss when its long poll is overdue', 12_000, [1, 2], 7500]
+  // The poll is overdue after 10.5 s, of which at least 1.2 s pass before the host is fenced.
+  ['an idle worker notices the loss when its long poll is overdue', 12_000, [1, 2], 9300]
 ] as const) {
   scenario(
     title,
