@@ -81,6 +81,11 @@ export const DIFFERENCES: readonly Difference[] = [
 ]
 
 export const REWORDINGS: readonly Rewording[] = [
+  ...[
+    { from: 'go neither', to: 'cannot be combined' },
+    { from: 'Name the place', to: 'Specify the table location' },
+    { from: 'stay as they are', to: 'it already exists' }
+  ].map((rewording) => ({ file: 'packages/odradek/test/job-commands.slow.test.ts', ...rewording })),
   { file: 'packages/odradek/test/http/client.slow.test.ts', from: 'must be texts', to: 'must be strings' },
   { file: 'test/queue/rights.sim.ts', from: 'no right on mail', to: 'no permissions on mail' },
   { file: 'test/queue/rights.sim.ts', from: 'right Read on', to: 'permission Read on' }
