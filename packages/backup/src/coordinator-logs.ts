@@ -21,7 +21,7 @@ export interface TransactionChange {
   readonly offset: number
   /** The same for all changes of one transactional id. */
   readonly key: string
-  /** Set when the change is the decision to commit, which the markers follow. */
+  /** Set if the change is the decision to commit. The markers are written afterwards. */
   readonly commit: TransactionLogValue | undefined
 }
 

@@ -5,7 +5,7 @@ import type { Lease } from './archive/leases.ts'
 import type { NextBackup } from './catalog/history.ts'
 import type { Reporter } from './steps.ts'
 
-/** What a backup or a restore works with. Closing the cluster and aborting the archive's signal cancels it. */
+/** The dependencies of a backup or restore. To cancel the job, close the cluster and abort the archive's signal. */
 export interface Job {
   readonly cluster: Cluster
   readonly admin: Admin
@@ -15,9 +15,11 @@ export interface Job {
 
 export interface BackupJob extends Job {
   readonly next: NextBackup
-  /** A dry run has none. */
+  /** Undefined in a dry run. */
   readonly lease: Lease | undefined
   readonly isFull: boolean
-  /** For the responses of fetches. A new buffer for each would cause a full garbage collection every few chunks. */
+  /**
+   * Buffers for fetch responses. Allocating one per response would cause a full garbage collection every few chunks.
+   */
   readonly buffers: BufferPool
 }

@@ -19,7 +19,7 @@ import type { SavedLog } from './archive/manifest.ts'
 
 export type LogName = Pick<SavedLog, 'topic' | 'topicId' | 'partition'>
 
-/** With its header, a response fits the largest buffer of a pool. */
+/** Leaves room for the response header in the pool's largest buffer. */
 const FETCH_BYTES = 4 * 1024 * 1024 - 4096
 
 function atLeader<T>(
@@ -47,14 +47,14 @@ function check(errorCode: number, subject: string, reason?: string | null): void
 
 interface FetchOptions {
   readonly buffers: BufferPool
-  /** Gets the function that returns the batches' buffer to the pool. */
+  /** Receives the function that returns the batches' buffer to the pool. */
   readonly onBorrowed: (giveBack: () => void) => void
   readonly maxBytes?: number
   /** A response without batches is not retried, unless a quota or the high watermark explains it. */
   readonly mayBeEmpty?: boolean
 }
 
-/** At least one batch, for an offset below the high watermark. The batches lie side by side in one buffer. */
+/** Fetches at least one batch from an offset below the high watermark. The batches are contiguous in one buffer. */
 export function fetchBatches(
   cluster: Cluster,
   log: LogName,

@@ -2,9 +2,9 @@ import { atMost } from '@odradek/base'
 import { describeFinding, type Finding, hasSeverity } from './findings/findings.ts'
 
 export interface Reporter {
-  /** Something that the user should know, and that does not stop the work. */
+  /** Reports a problem that does not stop the command. */
   warn(message: string, finding?: Finding): void
-  /** A fact about the result that needs no action. */
+  /** Reports information about the result that needs no action. */
   note?(message: string, finding: Finding): void
   /** `done` and `total` count offsets. */
   progress(step: string, counts: { readonly done: number; readonly total: number }): void
@@ -44,7 +44,7 @@ export async function runStep<T>(
   })
 }
 
-/** For a promise that is awaited after other work, which may fail first. */
+/** Suppresses the unhandled rejection of a promise that is awaited only after other work, which may fail first. */
 export function awaitedLater<T>(promise: Promise<T>): Promise<T> {
   promise.catch(() => undefined)
   return promise

@@ -1,7 +1,8 @@
 // The manifests and chunks of all backups in one location (docs/reference/backup-format.md).
 //
-// Neither is ever changed, and each has its checksum in its name. A torn write is therefore harmless:
-// a manifest counts once its empty `.done` object exists, and a reader takes any intact chunk that has its offset.
+// Manifests and chunks are immutable, and their names contain their checksums. A torn write is therefore harmless: a
+// manifest is valid only once its empty `.done` object exists, and a reader can use any intact chunk that contains the
+// wanted offset.
 import { createHash } from 'node:crypto'
 import { crc32 } from 'node:zlib'
 import { errorText, OdradekError } from '@odradek/base'
@@ -19,7 +20,7 @@ export interface Chunk {
   readonly endOffset: number
   readonly timeMs: number
   readonly crc: number
-  /** A verification or a backup has found that it does not match its checksum. */
+  /** A verification or a backup found that the chunk does not match its checksum. */
   readonly isDamaged: boolean
 }
 
@@ -28,9 +29,9 @@ type Series = Pick<SavedLog, 'topicId' | 'partition' | 'series'>
 export interface ListedBackup {
   readonly number: number
   readonly sha256: string
-  /** It has records that the cluster has lost, and is not pruned. */
+  /** The backup contains records that the cluster has lost, so it is not pruned. */
   readonly isHeld?: boolean
-  /** The operator has released it, so only the count and the age of --keep retain it. */
+  /** The operator has released the hold, so only the count and age limits of --keep retain the backup. */
   readonly isReleased?: boolean
 }
 
@@ -45,7 +46,7 @@ export const seriesFolder = ({ topicId, partition, series }: Series): string =>
 function reusedBuffer(): Allocate {
   let buffer = Buffer.alloc(0)
   return (length) => {
-    // The chunks of a partition differ a little in size.
+    // Allocate some headroom, because the chunks of a partition vary slightly in size.
     if (buffer.length < length) buffer = Buffer.allocUnsafeSlow(Math.ceil(length * 1.1))
     return buffer.subarray(0, length)
   }
@@ -73,9 +74,9 @@ export class Archive {
     return new Archive(this.world, this.objects, spool)
   }
 
-  /** Keeps all backups from being pruned until the result is disposed. A reader calls it before it lists them. */
+  /** Takes a read lease, which prevents pruning until it is disposed. Call this before listing the backups. */
   async protect(warn: (message: string) => void): Promise<AsyncDisposable | undefined> {
-    // A mistyped location is not created.
+    // Writing a lease would create a mistyped location.
     if ((await this.list()).finished.length === 0) return undefined
 
     try {
@@ -89,7 +90,7 @@ export class Archive {
     }
   }
 
-  /** The finished backups, oldest first, and the number of a later one that has only begun. */
+  /** The finished backups, oldest first, and the number of a newer unfinished backup, if there is one. */
   async list(): Promise<{ finished: ListedBackup[]; unfinished: number | undefined }> {
     const names = await this.objects.list('backups')
     const all = new Set(names)
@@ -106,7 +107,7 @@ export class Archive {
     return { finished, unfinished: newest > (finished.at(-1)?.number ?? 0) ? newest : undefined }
   }
 
-  /** At least one finished backup. */
+  /** Lists the finished backups, and throws if there are none. */
   async requireBackups(warn: (message: string) => void): Promise<ListedBackup[]> {
     const { finished, unfinished } = await this.list()
     if (unfinished !== undefined)
@@ -192,7 +193,7 @@ export class Archive {
     return chunks.sort((a, b) => a.timeMs - b.timeMs)
   }
 
-  /** The batches of a chunk. A damaged one has none, and is marked so that no further backup relies on it. */
+  /** Reads and verifies a chunk. A corrupt chunk returns undefined, and is flagged so that no later backup uses it. */
   async checkChunk(chunk: Chunk): Promise<RecordBatch[] | undefined> {
     const bytes = await this.objects.get(chunk.key)
     if (bytes === undefined) return undefined
@@ -202,7 +203,7 @@ export class Archive {
     return undefined
   }
 
-  /** An intact chunk that has the offset, or the reason why there is none. */
+  /** Reads an intact chunk that contains the offset, or reports why there is none. */
   async readChunk(
     chunks: readonly Chunk[],
     offset: number,
@@ -226,19 +227,20 @@ export class Archive {
     return problem
   }
 
-  /** The batches of a partition, a chunk at a time. The caller may change their bytes. */
+  /** Yields the batches of a partition, one chunk at a time. The caller may modify their bytes. */
   read(log: SavedLog, advance?: Advance): AsyncGenerator<RecordBatch[]> {
     return this.#read(log, advance, [])
   }
 
   /**
-   * Like `read`, but batches are valid only until the next are asked for. New buffers cause full garbage collections.
+   * Like `read`, but reuses its buffers, so batches are valid only until the next iteration. Allocating a buffer for
+   * each chunk would cause full garbage collections.
    */
   borrow(log: SavedLog, advance?: Advance): AsyncGenerator<RecordBatch[]> {
     return this.#read(log, advance, [reusedBuffer(), reusedBuffer()])
   }
 
-  /** A batch is valid only during its visit. */
+  /** A batch is valid only during the call to `visit`. */
   async scan(log: SavedLog, advance: Advance, visit: (batch: RecordBatch) => void): Promise<void> {
     for await (const batches of this.borrow(log, advance)) {
       for (const batch of batches) visit(batch)

@@ -12,13 +12,13 @@ import { isDiskFull, type Objects } from './objects.ts'
 type Kind = 'write' | 'read'
 
 const RENEW_MS: Record<Kind, number> = { write: 1500, read: 60_000 }
-/** A writer relies on a renewal for this long. It is well below SILENT_MS. */
+/** How long a writer trusts its lease after a renewal. Must be well below SILENT_MS. */
 const TRUSTED_MS = 3000
 /** A writer whose lease stays unchanged for this long is considered dead. */
 const SILENT_MS = 6000
 const WATCH_MS = 250
 const WATCHED_MS_MAX = 60_000
-/** Compared across machines, so it leaves room for clocks that differ. */
+/** This timeout is compared across machines, so it allows for clock skew. */
 const READ_LEASE_MS = 30 * 60_000
 const ENDED_KEPT_MS = 30 * 86_400_000
 const RELEASE_MS = 3000
@@ -52,7 +52,7 @@ export class Lease {
   readonly #name: string
   #state: 'waiting' | 'holding' | 'ended' = 'waiting'
   #renewals = 0
-  /** The empty leases by which a reader on a full disk has last renewed this one, oldest first. */
+  /** The empty leases that a reader wrote to renew this lease on a full disk, oldest first. */
   readonly #substitutes: string[] = []
   #trustedUntilMs = -Infinity
   #renewing: Promise<void> | undefined
@@ -82,15 +82,15 @@ export class Lease {
     this.#name = this.#createName()
   }
 
-  /** Throws unless the lease still holds. It costs no request while the regular renewals succeed. */
+  /** Throws unless the lease is still held. Sends no request as long as the periodic renewals succeed. */
   async confirm(): Promise<void> {
     const isTrusted = () => this.#state !== 'ended' && this.#world.clock.monotonicMs() < this.#trustedUntilMs
-    // A renewal in flight may have begun before a pause of this process.
+    // A renewal in flight may have started before this process was paused.
     if (!isTrusted()) await this.#renewing
     if (!isTrusted()) await this.renew()
   }
 
-  /** Rewrites the lease, and throws if another backup has ended it. */
+  /** Rewrites the lease, and throws if another backup has revoked it. */
   renew(): Promise<void> {
     this.#renewing ??= this.#rewrite().finally(() => {
       this.#renewing = undefined
@@ -108,7 +108,7 @@ export class Lease {
     }
   }
 
-  /** Releases the lease, even after Ctrl-C. It never throws, because a lease that stays behind expires. */
+  /** Releases the lease, even after Ctrl-C. Never throws, because a leftover lease expires. */
   async [Symbol.asyncDispose](): Promise<void> {
     this.#state = 'ended'
     this.#timer?.cancel()
@@ -118,7 +118,7 @@ export class Lease {
     const objects = this.#objects.withSignal(limit.signal)
     const key = `leases/${this.#name}`
     await unlessAborted(Promise.resolve(this.#renewing), limit.signal).catch(() => undefined)
-    // A user who may only add objects ends the lease by adding one.
+    // A user without delete permission releases the lease by adding an `.ended` object.
     await objects
       .delete(key)
       .catch(() => objects.put(`${key}.ended`))
@@ -144,12 +144,12 @@ export class Lease {
     this.#trustedUntilMs = startMs + TRUSTED_MS
   }
 
-  /** An empty lease has its time only in its name, so a reader adds a new one. */
+  /** An empty lease stores its timestamp only in its name, so a reader renews it by creating a new lease. */
   async #renewWithoutSpace(): Promise<void> {
     const key = `leases/${this.#kind === 'write' ? this.#name : this.#createName()}`
     await this.#objects.put(key)
     if (this.#kind === 'read') this.#substitutes.push(key)
-    // The previous one remains for a writer that has just listed the leases.
+    // Keep the previous lease, because a writer may have just listed it.
     if (this.#substitutes.length > 2) await this.#objects.delete(this.#substitutes.shift()!)
   }
 
@@ -159,13 +159,14 @@ export class Lease {
 
   #renewRegularly(): void {
     if (this.#state === 'ended') return
-    // A failure that lasts is reported by the next `confirm`.
+    // A persistent failure is reported by the next `confirm`.
     const again = () => this.#renewRegularly()
     this.#timer = this.#world.timers.schedule(RENEW_MS[this.#kind], () => void this.renew().then(again, again))
   }
 
   /**
-   * Waits until another writer has left or has fallen silent. Of two that wait, the one with the lower name wins.
+   * Waits until another writer releases its lease or stops renewing it. If both writers are waiting, the one with the
+   * lower lease name wins.
    */
   async #outlast(rival: string): Promise<void> {
     const { clock } = this.#world
@@ -188,7 +189,7 @@ export class Lease {
     if (seen === undefined) return
 
     await this.#objects.put(`leases/${rival}.ended`)
-    // The rival trusts its last renewal for a while. It may have renewed just now, or invisibly on a full disk.
+    // The rival trusts its last renewal for TRUSTED_MS. It may have renewed just now, or undetectably on a full disk.
     if (seen === '' || (await this.#read(rival)) !== seen) await sleep(this.#world, SILENT_MS, this.#objects.signal)
   }
 

@@ -1,4 +1,4 @@
-// The description of one backup, as it is stored (docs/reference/backup-format.md). Every later release reads it.
+// The stored description of one backup (docs/reference/backup-format.md). Every later release must be able to read it.
 // Optional fields are absent in version 1, unless their comment says otherwise.
 import { GROUP_METADATA_TOPIC, SHARE_STATE_TOPIC, TRANSACTION_STATE_TOPIC, type Uuid } from '@odradek/base'
 import type { AclBinding, ClientQuota, ConfigResource } from '@odradek/client'
@@ -8,17 +8,17 @@ export const FORMAT_VERSION = 2
 export type Configs = Readonly<Record<string, string>>
 
 export interface SavedPartition {
-  /** Increases when the partition has to be copied from its start again. */
+  /** Increases whenever the partition has to be copied from the beginning again. */
   readonly series: number
   readonly startOffset: number
   /** A transaction that was decided below this offset has its markers below `endOffset` in all partitions. */
   readonly cutOffset: number
   readonly endOffset: number
-  /** Of the batch that ends at `endOffset`, or -1. */
+  /** The leader epoch of the batch that ends at `endOffset`, or -1. */
   readonly leaderEpoch: number
-  /** The last batches, by which the next backup recognizes the log. Absent when there are none. */
+  /** A fingerprint of the last batches, which the next backup uses to recognize the log. Absent if there are none. */
   readonly tail?: Tail
-  /** The number of the oldest backup whose copy this one is proven to continue, or its own. */
+  /** The number of the oldest backup whose copy this copy provably continues, or else this backup's number. */
   readonly provenSince?: number
   /** The newest backup that found the log truncated or rewritten. Release 0.5 did not record it. */
   readonly divergedAt?: number
@@ -43,7 +43,7 @@ export interface SavedTopic {
   /** Every partition had its replicas on at least this many machines. */
   readonly machines?: number
   readonly configs: Configs
-  /** The values that the topic had from the brokers' settings. Kafka's own defaults are not among them. */
+  /** The values that the topic inherited from the broker settings, excluding Kafka's built-in defaults. */
   readonly inherited?: Configs
   readonly partitions: readonly SavedPartition[]
 }
@@ -60,7 +60,7 @@ export interface SavedSettings {
   readonly configs: readonly (ConfigResource & { readonly configs: Configs })[]
   readonly acls: readonly AclBinding[]
   readonly quotas: readonly ClientQuota[]
-  /** What the cluster has and does not reveal. */
+  /** The secrets that exist in the cluster but cannot be read from it. */
   readonly secrets: readonly string[]
   /** One broker's `default.replication.factor`, `offsets.topic.replication.factor` and `odradek.durability`. */
   readonly defaults?: Configs
@@ -70,18 +70,18 @@ export interface LeftOutTopic {
   readonly name: string
   /** Absent when the user may not see the topic. */
   readonly topicId?: Uuid
-  /** A coordinator's topic with `noRight` may not even exist: Kafka does not reveal that. */
+  /** An internal topic with `noRight` may not even exist, because Kafka does not reveal that without permission. */
   readonly reason: 'notSelected' | 'excluded' | 'beingRestored' | 'noRight'
 }
 
-/** What the cluster had and the backup lacks, beside the partitions that have a `failure`. */
+/** What the backup omits from the cluster, in addition to the partitions that have a `failure`. */
 export interface LeftOut {
-  /** The names after --topic. Absent when all topics were wanted. */
+  /** The values of --topic. Absent if all topics were selected. */
   readonly selection?: readonly string[]
-  /** The patterns after --exclude. */
+  /** The values of --exclude. */
   readonly exclusions: readonly string[]
   readonly topics: readonly LeftOutTopic[]
-  /** Whether ACLs hid wanted topics. With `some` they are among `topics`; with `unknown` the cluster names none. */
+  /** Whether ACLs hid selected topics. With `some`, they are listed in `topics`. With `unknown`, they are not known. */
   readonly hiddenTopics: 'none' | 'some' | 'unknown'
   /** Groups whose offsets could not be read. Without `group`, the list of groups was incomplete. */
   readonly groups: readonly { readonly group?: string; readonly reason: string }[]
@@ -102,10 +102,10 @@ export interface Manifest {
   readonly timeMs: number
   readonly topics: readonly SavedTopic[]
   readonly sharePositions: readonly Position[]
-  /** The committed offsets of the other groups just before the cut. Present only when __consumer_offsets is left out. */
+  /** The committed offsets of the other groups just before the cut. Present only if __consumer_offsets is omitted. */
   readonly groupPositions?: readonly Position[]
   readonly settings: SavedSettings
-  /** Version 1 does not say whether it has all topics. */
+  /** Absent in version 1, which does not record whether the backup contains all topics. */
   readonly leftOut?: LeftOut
 }
 
@@ -116,7 +116,7 @@ export interface SavedLog extends SavedPartition {
   readonly partition: number
 }
 
-/** A restore reads these for positions and for the order of commits, and does not write them. */
+/** A restore reads these topics for committed offsets and for the order of commits, but does not write them. */
 export const COORDINATOR_TOPICS: readonly string[] = [GROUP_METADATA_TOPIC, SHARE_STATE_TOPIC, TRANSACTION_STATE_TOPIC]
 
 export const savedLogs = ({ name, topicId, partitions }: SavedTopic): SavedLog[] =>
@@ -125,7 +125,7 @@ export const savedLogs = ({ name, topicId, partitions }: SavedTopic): SavedLog[]
 export const findTopic = (manifest: Manifest | undefined, name: string): SavedTopic | undefined =>
   manifest?.topics.find((topic) => topic.name === name)
 
-/** For a topic that a backup does not have: false when the backup shows that the cluster had none of that name. */
+/** For a topic that is not in a backup: false if the backup proves that the cluster had no topic with that name. */
 export function mayLackTopic(leftOut: LeftOut | undefined, name: string): boolean {
   if (leftOut === undefined || leftOut.hiddenTopics === 'unknown') return true
   return leftOut.topics.some((topic) => topic.name === name)

@@ -46,8 +46,8 @@ export function openObjects(world: World, location: string, signal: AbortSignal)
 }
 
 /**
- * A location stays as readable for its group as its manifests are. A new one is shared if its folder admits the group
- * and nobody else; the usual mode 755 is no such decision.
+ * Whether files should be group-readable. An existing location follows the mode of its manifests. A new location is
+ * shared if its folder grants access to the group but not to others; the default mode 755 does not show that intent.
  */
 async function isSharedWithGroup(disk: Disk, location: string): Promise<boolean> {
   if (disk.makePrivate === undefined) return false
@@ -98,7 +98,7 @@ export class Objects {
     return (await this.#store.list(this.#prefix + folder, this.signal)).sort()
   }
 
-  /** The keys of the folders in a folder whose names match. */
+  /** The keys of the subfolders whose names match `pattern`. */
   async listFolders(folder: string, pattern: RegExp): Promise<string[]> {
     const store = this.#store
     const listing = store instanceof S3Store ? store.listFolders(this.#prefix + folder, this.signal) : this.list(folder)

@@ -1,4 +1,4 @@
-// Ranges of offsets: those that backups need, and those that chunks have.
+// Offset ranges: the ranges that backups need, and the ranges that chunks cover.
 import { type Chunk, seriesFolder } from './archive.ts'
 import { type Manifest, offsetCount, type SavedLog, savedLogs } from './manifest.ts'
 
@@ -25,7 +25,9 @@ export function findMissingRanges(chunks: readonly Chunk[], range: OffsetRange):
   return holes
 }
 
-/** The offsets that some backups need. They share most of their chunks, so ranges that touch are joined. */
+/**
+ * The offsets that a set of backups needs. Backups share most chunks, so overlapping and adjacent ranges are merged.
+ */
 export class NeededRanges {
   readonly #byFolder = new Map<string, SavedLog[]>()
 

@@ -1,7 +1,8 @@
-// Local copies of downloaded chunks, so that a restore, which verifies all before it writes, downloads them once.
+// A local cache of downloaded chunks. A restore verifies all chunks before it writes, and would otherwise download each
+// chunk twice.
 //
-// They lie in one private file that loses its name at once, so nothing stays behind after a kill. The spool only saves
-// work: when it is full or its disk fails, chunks are downloaded again.
+// The cache is one private file that is unlinked immediately, so nothing is left behind if the process is killed. The
+// spool is only an optimization: if it is full or its disk fails, chunks are downloaded again.
 import type { DiskFile, World } from '@odradek/world'
 import type { Allocate } from './objects.ts'
 

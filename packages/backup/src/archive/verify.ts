@@ -7,7 +7,7 @@ import { NeededRanges, overlaps } from './ranges.ts'
 
 type Stored = Pick<Job, 'archive' | 'reporter'>
 
-/** Only the first damage of a range of offsets is reported. */
+/** Reports only the first damaged chunk of each offset range. */
 export async function verify(stored: Stored): Promise<{ backups: number; bytes: number; problems: string[] }> {
   const { archive, reporter } = stored
   await using _lease = await archive.protect(reporter.warn)

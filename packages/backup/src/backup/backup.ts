@@ -34,7 +34,7 @@ interface BackupResult {
   readonly topics: readonly TopicSummary[]
   /** The bytes that this run has copied. */
   readonly bytes: number
-  /** What the backup should have and lacks. Any problem makes it partial. */
+  /** Descriptions of data that is missing from the backup. Any problem makes the backup partial. */
   readonly problems: readonly string[]
   /** The numbers of the backups that were removed, or that a dry run would remove. */
   readonly pruned: readonly number[]
@@ -77,7 +77,7 @@ async function attempt(given: Job, options: BackupOptions): Promise<BackupResult
   const content = isDryRun ? await copy.preview() : await copy.run()
   const manifest: Manifest = { version: FORMAT_VERSION, clusterId, ...next.manifestFields(), ...content, settings }
   const { outcomes } = copy
-  // The queues only suppress a note, so a failure to list them must not fail the backup.
+  // The queue list only suppresses a finding, so a failure to list the queues must not fail the backup.
   const queues = outcomes.some((at) => at.missedOffsets > 0) ? await listQueueNames(admin).catch(() => []) : []
   const queueTopics = queues.map(queueLayout).flatMap(({ topic, failedTopic }) => [topic, failedTopic])
 
@@ -85,8 +85,8 @@ async function attempt(given: Job, options: BackupOptions): Promise<BackupResult
   report(reporter, findings)
 
   if (lease !== undefined) {
-    // The timestamp and the holds precede the manifest. Otherwise, after a crash, the next backup would mistake the
-    // missing timestamp for a rollback, or compare the cluster with this backup and see no loss.
+    // Store the timestamp and the holds before the manifest. Otherwise, after a crash, the next backup would mistake
+    // the missing timestamp for a rollback, or compare the cluster with this backup and detect no loss.
     const hasTimestamp = await addTimestamp(job, manifest.timeMs)
     await lease.renew()
     for (const { backup, topics } of holds) await archive.hold(backup, topics)

@@ -1,5 +1,5 @@
-// Copies all wanted partitions up to one cut. When the cluster changes under the cut, it takes another one and copies
-// only what is new since then.
+// Copies all selected partitions up to one cut (see cut.ts). If the cluster changes in a way that invalidates the cut,
+// the backup takes a new cut and copies only the additional records.
 import { TRANSACTION_STATE_TOPIC } from '@odradek/base'
 import type { LeftOut, Manifest } from '../archive/manifest.ts'
 import type { TopicChoice } from '../catalog/coverage.ts'
@@ -22,13 +22,13 @@ export interface TopicSummary {
 type Content = Pick<Manifest, 'timeMs' | 'topics' | 'sharePositions' | 'groupPositions'> & { leftOut: LeftOut }
 
 const ATTEMPTS_MAX = 5
-/** A partition that has no leader when the backup begins gets this long for an election. */
+/** How long to wait for an election if a partition has no leader when the backup starts. */
 const LEADERLESS_MS = 5000
 
 export class ClusterCopy {
   readonly #job: BackupJob
   readonly #choice: TopicChoice
-  /** By topic id, for all attempts. */
+  /** Keyed by topic id, and kept across attempts. */
   readonly #copies = new Map<string, PartitionCopy[]>()
   /** The topics of the current attempt. */
   #topics: readonly SourceTopic[] = []
@@ -62,7 +62,7 @@ export class ClusterCopy {
     })
   }
 
-  /** Finds what a backup would have and lack, without reading records. */
+  /** Determines what a backup would contain and omit, without reading records. */
   async preview(): Promise<Content> {
     const found = await this.#prepare()
     for (const copy of withoutFailed(this.#all)) await copy.preview()
@@ -85,17 +85,18 @@ export class ClusterCopy {
     const copies = this.#all
     await job.archive.begin(job.next.number)
 
-    // These logs drop a record when a later one replaces it, so little of them may be left to copy at the cut.
+    // These logs remove a record once a later record replaces it. Copy them early, so that little remains after the
+    // cut.
     const rewritten = copies.filter(({ source }) => source.isCompacted || source.traits.movesRecords)
     await this.#copy('Copying compacted topics', rewritten)
 
     const groups = await readGroups(job, found)
     const mayReadTransactions = !found.leftOut.topics.some(({ name }) => name === TRANSACTION_STATE_TOPIC)
     const timeMs = await takeCut(job, copies, { mayReadTransactions })
-    // A transaction before the cut may have written to a partition that is new.
+    // A transaction before the cut may have written to a newly created partition.
     if ((await this.#findChange()) !== undefined) return undefined
 
-    // Their rest, up to the listed end, is copied first. A record that is gone by then was replaced after the cut.
+    // Copy the rest of these logs first. A record that has been removed by now was replaced after the cut.
     await this.#copy('Copying compacted topics', rewritten)
     const overtaken = withoutFailed(rewritten).filter(({ wasOvertaken }) => wasOvertaken)
     if (overtaken.length > 0 && !isLast) return undefined
@@ -106,7 +107,7 @@ export class ClusterCopy {
     return this.#content(found, groups, timeMs)
   }
 
-  /** Finds the topics, gives each partition its copy, and lists its offsets. */
+  /** Finds the topics, creates a `PartitionCopy` for each partition, and lists the partitions' offsets. */
   async #prepare(): Promise<FoundTopics> {
     const job = this.#job
     const found = await findTopics(job, this.#choice)

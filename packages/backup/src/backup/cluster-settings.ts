@@ -35,7 +35,7 @@ function pick(entries: ConfigEntries, isWanted: (entry: ConfigEntry) => boolean)
 
 export const topicSettings = (entries: ConfigEntries): Pick<SavedTopic, 'configs' | 'inherited'> => ({
   configs: pick(entries, ({ source }) => source === 'DYNAMIC_TOPIC_CONFIG'),
-  // Values are compared, because Kafka calls a retention.ms that comes from log.retention.hours a default.
+  // Compare values instead of sources, because Kafka reports a retention.ms from log.retention.hours as a default.
   inherited: pick(
     entries,
     ({ name, value, source }) => source !== 'DYNAMIC_TOPIC_CONFIG' && value !== TOPIC_DEFAULTS[name]
@@ -78,7 +78,7 @@ export async function readSettings(job: Job): Promise<{ settings: SavedSettings;
   return { status, settings: { configs, acls, quotas, secrets, defaults: await readDefaults(job) } }
 }
 
-/** From the first broker that responds. */
+/** Reads the defaults from the first broker that responds. */
 async function readDefaults({ admin }: Job): Promise<Configs> {
   let failure: unknown
   for (const { id } of (await admin.describeCluster()).nodes) {

@@ -25,7 +25,7 @@ const TIMESTAMPS_MAX = 100
 /** Tiered storage and the schema registry create these topics even in an unused cluster. */
 export const SERVICE_TOPICS = [REMOTE_LOG_METADATA_TOPIC, SCHEMAS_TOPIC]
 
-/** False if the cluster does not store it. */
+/** Returns false if the cluster did not store the timestamp. */
 export function addTimestamp({ admin }: Job, timeMs: number): Promise<boolean> {
   return recordBackup(admin, { name: BACKUP_MARKS, op: 'APPEND', value: String(timeMs) }, TIMEOUT).catch(() => false)
 }
@@ -39,7 +39,7 @@ export async function publishStatus(
   const { backupTimestamps, holds, lastBackupMs = timeMs } = status
   const surplus = backupTimestamps.toSorted((a, b) => a - b).slice(0, -TIMESTAMPS_MAX)
   const outdated = backupTimestamps.filter((each) => each === next.previousTimestamp || surplus.includes(each))
-  // The earlier time counts: a schedule may write to two locations in a row, or to a new location each time.
+  // Use the earlier time, because a schedule may write to two locations in a row, or to a new location each time.
   const intervalMs = timeMs - Math.min(next.previous?.timeMs ?? timeMs, lastBackupMs)
   // A restore must not mistake the cluster for a new one after all its topics are deleted.
   const isUsed = topics.some(({ name }) => !isInternalTopic(name) && !SERVICE_TOPICS.includes(name))

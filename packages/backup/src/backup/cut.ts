@@ -1,7 +1,8 @@
 // Determines the offsets of a backup.
 //
-// No request lists all offsets at one instant. So the backup lists the ends twice: the first list, the cut, decides
-// which transactions belong to it. The second follows when those have written all their markers, and is copied.
+// No request lists all offsets atomically, so the backup lists the end offsets twice. The first listing, called the
+// cut, decides which transactions belong to the backup. The second listing follows once those transactions have written
+// all their markers, and determines how far each log is copied.
 import { GROUP_METADATA_TOPIC, SHARE_STATE_TOPIC, TRANSACTION_STATE_TOPIC } from '@odradek/base'
 import { partitionKey } from '@odradek/client/admin'
 import type { TransactionLogValue } from '@odradek/protocol'
@@ -12,13 +13,13 @@ import type { PartitionCopy } from './partition-copy.ts'
 
 type Copies = readonly PartitionCopy[]
 
-/** A partition that does not respond for this long is left out. It outlasts the election after a broker's death. */
+/** A partition that is unavailable for this long is omitted. This exceeds the time to fail over from a dead broker. */
 export const UNAVAILABLE_MS = 15_000
 const POLL_MS = 50
 
 export const withoutFailed = (copies: Copies): Copies => copies.filter(({ failure }) => failure === undefined)
 
-/** The offsets of the partitions that respond. The others fail. */
+/** Returns the offsets of the partitions that respond, and marks the other partitions as failed. */
 export async function askOffsets(
   { admin }: Job,
   copies: Copies,
@@ -38,19 +39,19 @@ export async function askOffsets(
     }
 
     offsets.set(copy, listed.offset)
-    // Only the latest offset comes with the present epoch.
+    // Only the latest offset is returned with the current leader epoch.
     if (spec === 'latest') copy.source.noteEpoch(listed.leaderEpoch)
   }
   return offsets
 }
 
-/** Asks for one offset of each partition, and stores it in `source.listed`. */
+/** Lists one offset for each partition, and stores it in `source.listed`. */
 export async function updateListed(job: Job, copies: Copies, which: 'start' | 'cut' | 'end'): Promise<void> {
   const offsets = await askOffsets(job, copies, which === 'start' ? 'earliest' : 'latest')
   for (const [{ source }, offset] of offsets) source.listed[which] = offset
 }
 
-/** Lists the start, the cut and the end of each partition, and returns the time of the cut. */
+/** Lists the start, cut and end offsets of each partition, and returns the time of the cut. */
 export async function takeCut(job: Job, copies: Copies, { mayReadTransactions = true }): Promise<number> {
   const only = (...topics: string[]) => copies.filter(({ source }) => topics.includes(source.name.topic))
   const without = (...topics: string[]) => copies.filter(({ source }) => !topics.includes(source.name.topic))
@@ -58,7 +59,7 @@ export async function takeCut(job: Job, copies: Copies, { mayReadTransactions = 
   const otherLogs = without(TRANSACTION_STATE_TOPIC)
   const timeMs = Math.floor(job.cluster.world.clock.now())
 
-  // The starts are listed before the ends: delayed records are moved to the end before the start passes them.
+  // List start offsets before end offsets: the broker moves delayed records to the log end before it deletes them.
   await updateListed(job, copies, 'start')
   // Committed offsets come first, so that no group is ahead of the records.
   await updateListed(job, only(GROUP_METADATA_TOPIC, SHARE_STATE_TOPIC), 'cut')
@@ -69,13 +70,13 @@ export async function takeCut(job: Job, copies: Copies, { mayReadTransactions = 
   const knowsAllCommits = mayReadTransactions && withoutFailed(transactionLogs).length === transactionLogs.length
   if (!knowsAllCommits) await awaitOpenTransactions(job, otherLogs)
 
-  // The coordinators come last, so that the backup has the decision for each of its markers.
+  // List the transaction logs last, so that the backup contains the decision for each marker that it contains.
   await updateListed(job, otherLogs, 'end')
   await updateListed(job, transactionLogs, 'end')
   return timeMs
 }
 
-/** Waits for the markers of the commits that are decided. Open transactions hold nothing up. */
+/** Waits for the markers of transactions that have decided to commit. Does not wait for open transactions. */
 async function awaitCommits(job: Job, transactionLogs: Copies, otherLogs: Copies): Promise<void> {
   const deadlineMs = job.cluster.world.clock.monotonicMs() + UNAVAILABLE_MS
   for (const log of withoutFailed(transactionLogs)) {
@@ -85,7 +86,7 @@ async function awaitCommits(job: Job, transactionLogs: Copies, otherLogs: Copies
   }
 }
 
-/** Follows a coordinator's log until the commits below its listed end are complete. Returns those that are stuck. */
+/** Follows a coordinator's log until the commits below its listed end offset complete. Returns the stuck commits. */
 async function followCommits({ cluster: { world } }: Job, { source, continued }: PartitionCopy, deadlineMs: number) {
   const committing = new Map<string, TransactionLogValue>()
   let range = { startOffset: Math.max(source.listed.start, continued?.cutOffset ?? 0), endOffset: source.listed.end }
@@ -104,7 +105,7 @@ async function followCommits({ cluster: { world } }: Job, { source, continued }:
   }
 }
 
-/** Fails the partitions that still lack the marker of a commit: a restore would leave out their part of it. */
+/** Fails the partitions that still have no marker for a commit, because a restore would omit their part of it. */
 async function failUnmarked({ admin }: Job, commit: TransactionLogValue, copies: Copies): Promise<void> {
   const keys = commit.transactionPartitions?.flatMap((at) => at.partitionIds.map((id) => partitionKey(at.topic, id)))
   const written = withoutFailed(copies).filter(({ source }) => keys?.includes(source.key))
@@ -120,8 +121,8 @@ async function failUnmarked({ admin }: Job, commit: TransactionLogValue, copies:
 }
 
 /**
- * Without the coordinators' logs, a commit in progress looks like any open transaction. So this waits for all that are
- * open now, and treats one that stays open as undecided.
+ * Without the coordinators' logs, a commit in progress looks like any open transaction. This function therefore waits
+ * for all currently open transactions, and treats a transaction that stays open as undecided.
  */
 async function awaitOpenTransactions(job: Job, copies: Copies): Promise<void> {
   const { world } = job.cluster

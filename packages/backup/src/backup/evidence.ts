@@ -1,9 +1,9 @@
-// Evidence that saved chunks are still the beginning of the cluster's log.
+// Checks that saved chunks are still a prefix of the cluster's log.
 //
-// Offsets and leader epochs prove nothing: both repeat after a rollback of the data directory. Nor do
-// settings, because they may have been different between two backups. Only records count:
-//  - The tail: the last saved batches are still there, unchanged. It costs one small fetch.
-//  - A comparison of all records. Compaction may have removed some, but no key without a tombstone that the backup has.
+// Offsets and leader epochs prove nothing, because both repeat after a rollback of the data directory. Settings prove
+// nothing either, because they may have changed between two backups. Only records are evidence, in two ways:
+//  - The tail check: the last saved batches are still in the log, unchanged. This costs one small fetch.
+//  - A full comparison: compaction may have removed records, but a key may vanish only with a saved tombstone.
 import { createHash } from 'node:crypto'
 import { decodeControlRecords, decodeRecords, type RecordBatch } from '@odradek/protocol'
 import type { Tail } from '../archive/manifest.ts'
@@ -20,14 +20,14 @@ export type Comparison =
   | {
       readonly verdict: 'same'
       readonly tail: Tail | undefined
-      /** The cluster has a record of the last saved batch up to `baseEndOffset`. */
+      /** The cluster still has a record from the last saved batch before `baseEndOffset`. */
       readonly sharesEndOfBase: boolean
       readonly kept: number
       readonly removed: number
     }
 
 const TAIL_BYTES = 64 * 1024
-/** The memory for keys in one comparison. A partition that needs more is copied again. */
+/** The memory limit for keys in one comparison. A partition that exceeds it is copied again. */
 const KEY_BYTES_MAX = 64 * 1024 * 1024
 const KEY_OVERHEAD_BYTES = 64
 
@@ -36,7 +36,7 @@ function hashBatches(batches: readonly RecordBatch[]): string {
   return createHash('sha256').update(text).digest('hex').slice(0, 32)
 }
 
-/** The last batch, and those before it that fit into one small fetch with it. */
+/** Fingerprints the last batch, together with as many preceding batches as fit into one small fetch. */
 export function takeTail(batches: readonly RecordBatch[]): Tail | undefined {
   const last = batches.at(-1)
   if (last === undefined) return undefined
@@ -52,10 +52,12 @@ export async function hasTail(source: SourceLog, { startOffset, hash }: Tail, en
 }
 
 /**
- * Reads the saved batches of a range beside the cluster's. Compaction keeps a batch's last offset, which pairs them.
+ * Compares the saved batches of a range with the cluster's batches. They are paired by their last offset, which
+ * compaction preserves.
  *
- * At a seam, a copy was continued without its tail. The batches that are gone just before it may be of another history.
- * A value among them is harmless when a later record replaces it, but a tombstone could delete a key that exists.
+ * A seam is an offset at which a series was extended without a matching tail. Removed batches just before a seam may
+ * belong to a different history. A value in those batches is harmless if a later record replaces it, but a tombstone
+ * could delete a live key.
  */
 export async function compare(
   source: SourceLog,
@@ -117,7 +119,7 @@ const sameBytes = (a: Buffer | null, b: Buffer | null): boolean => (a === null |
 const sameRecord = (a: LogRecord, b: LogRecord): boolean =>
   a.timestamp === b.timestamp && sameBytes(a.key, b.key) && sameBytes(a.value, b.value)
 
-/** The offsets of the saved records that the cluster's batch lacks. Undefined when it has other records. */
+/** The offsets of saved records that are missing from the cluster's batch. Undefined if any record differs. */
 function findRemoved(saved: RecordBatch, present: RecordBatch | undefined): ReadonlySet<number> | undefined {
   if (present?.crc === saved.crc) return NO_OFFSETS
 
@@ -139,9 +141,9 @@ interface KeyChange {
 }
 
 /**
- * The keys whose last committed record is a value that the cluster has removed. A restore would bring them back.
- * A removed tombstone counts too if its own marker may be missing: it may be aborted, and a later commit would cover
- * it.
+ * Tracks the keys whose last committed record is a value that the cluster has removed. A restore would resurrect them.
+ * A removed tombstone also counts if its transaction marker may be missing: the transaction may have aborted, and a
+ * later commit marker would then appear to commit the tombstone.
  */
 class LostKeys {
   readonly #offsets = new Map<string, number>()
@@ -158,7 +160,9 @@ class LostKeys {
     this.#baseEndOffset = baseEndOffset
   }
 
-  /** The base ends within a transaction whose marker may be gone, and a restore could take a later commit for it. */
+  /**
+   * The base ends inside a transaction whose marker may be gone, so a restore could apply a later commit marker to it.
+   */
   get mayCommitAborted(): boolean {
     return (
       this.#hasDoubtfulCommit || [...this.#uncommitted.values()].flat().some((change) => this.#mayLackMarker(change))
@@ -184,7 +188,7 @@ class LostKeys {
     }
 
     for (const { key, value, offset } of decodeRecords(batch)) {
-      // No record replaces one without a key.
+      // A record without a key is never replaced.
       const name = key === null ? `@${offset}` : `=${key.toString('latin1')}`
       const change = {
         key: name,
@@ -215,7 +219,7 @@ class LostKeys {
       this.#bytes -= change.key.length + KEY_OVERHEAD_BYTES
       if (!isCommit) continue
 
-      // With a new epoch for each transaction, a restore tells them apart by itself.
+      // If each transaction has its own producer epoch, a restore can distinguish the transactions.
       const sharesEpoch = change.producerEpoch === marker.producerEpoch
       this.#hasDoubtfulCommit ||= sharesEpoch && this.#mayLackMarker(change)
       this.#apply(change)

@@ -1,4 +1,5 @@
-// Asks the coordinators for the offsets of share groups, and of all groups when __consumer_offsets may not be read.
+// Fetches committed offsets from the coordinators: for share groups, and for all groups if the user may not read
+// __consumer_offsets.
 import { GROUP_METADATA_TOPIC } from '@odradek/base'
 import { KafkaError } from '@odradek/client'
 import { findGroupGap } from '@odradek/operations/whole-lists'
@@ -21,7 +22,7 @@ export async function readGroups({ admin }: Job, { topics, leftOut }: FoundTopic
     failures.push({ reason: error.message })
     return []
   })
-  // With the log, a coordinator that is down shows as a partition that fails.
+  // If __consumer_offsets is copied, an unavailable coordinator already shows up as a failed partition.
   const gap = lacksOffsetsLog ? await findGroupGap(admin) : undefined
   if (gap !== undefined) failures.push({ reason: gap.why })
 

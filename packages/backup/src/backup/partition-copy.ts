@@ -1,4 +1,5 @@
-// One partition of a backup: it continues the series of the last backup, begins another one, or fails by itself.
+// Copies one partition. The copy extends the previous backup's series, starts a new series, or fails without affecting
+// other partitions.
 import { KafkaError } from '@odradek/client'
 import type { SavedPartition } from '../archive/manifest.ts'
 import { type Base, findEpochToCheck } from '../catalog/history.ts'
@@ -15,7 +16,7 @@ export class PartitionCopy {
   readonly source: SourceLog
   /** Why the partition cannot be read. The backup continues without it. */
   failure: string | undefined
-  /** Records were removed before the last `run` had read them, and those that replace them may lie after the cut. */
+  /** Records were removed before the last `run` read them, and their replacements may be after the cut. */
   wasOvertaken = false
   readonly #job: BackupJob
   readonly #base: Base | undefined
@@ -32,12 +33,12 @@ export class PartitionCopy {
     this.#series = new Series(job, source, base?.saved.series ?? 0, base?.saved)
   }
 
-  /** What this run has written. */
+  /** The bytes written in this run. */
   get bytes(): number {
     return this.#abandoned.reduce((sum, { series }) => sum + series.bytes, this.#series.bytes)
   }
 
-  /** What the last backup had, unless the partition is copied from its start again. */
+  /** The previous backup's copy, or undefined if the partition is being copied from the beginning again. */
   get continued(): SavedPartition | undefined {
     const saved = this.#base?.saved
     return saved?.series === this.#series.number && !this.#job.isFull ? saved : undefined
@@ -86,13 +87,13 @@ export class PartitionCopy {
     await this.unlessUnavailable(() => this.#readEpochEnd())
   }
 
-  /** Copies up to the listed end. */
+  /** Copies up to the listed end offset. */
   async run(advance: Advance): Promise<void> {
     this.wasOvertaken = false
     await this.unlessUnavailable(async () => {
       await this.#readEpochEnd()
 
-      // The loop ends: a new series has no flaw until it is written to, and only a few written ones are abandoned.
+      // The loop terminates: an empty series has no flaw, and at most WASTED_COPIES_MAX written series are abandoned.
       while (this.failure === undefined) {
         const flaw = await this.#update(advance)
         if (flaw === undefined) return
@@ -101,7 +102,7 @@ export class PartitionCopy {
     })
   }
 
-  /** An error of the cluster fails this partition. Any other error, such as a failed write, fails the backup. */
+  /** A cluster error fails only this partition. Any other error, such as a failed write, fails the backup. */
   async unlessUnavailable(work: () => Promise<void>): Promise<void> {
     try {
       await work()
@@ -116,13 +117,13 @@ export class PartitionCopy {
     const epoch = this.#base && findEpochToCheck(this.#base, this.source.epoch.first)
     if (epoch === undefined) return
 
-    // Retention raises the reported offset, so the lowest response counts.
+    // Retention raises the reported offset, so keep the lowest value.
     const endOffset = await findEndOfEpoch(this.#job.cluster, this.source.name, epoch)
     const isLower = endOffset >= 0 && endOffset < this.#epochEndOffset
     if (this.#epochEndOffset < 0 || isLower) this.#epochEndOffset = endOffset
   }
 
-  /** Updates the series, and follows the log's start while retention moves it towards the listed end. */
+  /** Updates the series, and follows the log start offset while retention advances it towards the listed end offset. */
   async #update(advance: Advance): Promise<Flaw | undefined> {
     const { listed, traits, isCompacted } = this.source
     const gapsBefore = this.#series.gaps

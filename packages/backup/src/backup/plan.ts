@@ -55,7 +55,7 @@ export function planBackup(catalog: Catalog, { manifest, outcomes, queueTopics }
 
 /** Compares the new backup with the last complete copy of each topic, and with its last partial copy after that. */
 function planHolds(catalog: Catalog, current: Manifest): Hold[] {
-  // A later backup judges the topics that this one omits.
+  // Topics that this backup omits are checked by a later backup.
   const judged = new Set(current.leftOut?.topics.map(({ name }) => name))
   const unreadableIds = new Set<string>()
   const newer: Manifest[] = []

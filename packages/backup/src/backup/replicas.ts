@@ -1,5 +1,5 @@
-// How many replicas a topic has, and on how many machines. The metadata of a partition that moves lists its old
-// replicas beside its new ones, and only the controller tells them apart.
+// Counts a topic's replicas, and the machines that host them. During a reassignment, partition metadata lists both the
+// old and the new replicas, and only the controller can distinguish them.
 import { errorText } from '@odradek/base'
 import { KafkaError, type PartitionReassignment, type TopicDescription } from '@odradek/client'
 import { partitionKey } from '@odradek/client/admin'
@@ -8,12 +8,12 @@ import type { SavedTopic } from '../archive/manifest.ts'
 import type { Job } from '../job.ts'
 import { report } from '../steps.ts'
 
-/** By the key of each partition. */
+/** Keyed by `partitionKey`. */
 export type Moves = ReadonlyMap<string, PartitionReassignment>
 
 const CONTROLLER_TIMEOUT_MS = 5000
 
-/** Asks for the moves before and after `describe`, so that one that begins or ends meanwhile is among them. */
+/** Lists reassignments before and after `describe`, to include any that start or finish in between. */
 export async function withMoves<T>(job: Job, describe: () => Promise<T>): Promise<{ described: T; moves: Moves }> {
   const before = await listMoves(job)
   const described = await describe()
@@ -21,7 +21,7 @@ export async function withMoves<T>(job: Job, describe: () => Promise<T>): Promis
   return { described, moves: new Map([...(before ?? []), ...(after ?? [])]) }
 }
 
-/** Undefined without a response: a cluster that has lost its controller needs a backup most. */
+/** Undefined if the controller does not respond. A cluster that has lost its controller must still be backed up. */
 async function listMoves({ admin, reporter }: Job): Promise<Moves | undefined> {
   try {
     return await admin.listPartitionReassignments(undefined, { timeoutMs: CONTROLLER_TIMEOUT_MS })
@@ -33,7 +33,7 @@ async function listMoves({ admin, reporter }: Job): Promise<Moves | undefined> {
   }
 }
 
-/** The least of all partitions, as they will be after their moves. */
+/** The minimum over all partitions, once their reassignments have completed. */
 export function countReplicas(
   { name, partitions }: TopicDescription,
   moves: Moves

@@ -1,7 +1,8 @@
-// A series is one folder of chunks with one history of a partition. Its base is what the last backup had of it.
+// A series is a folder of chunks that share one history of a partition. Its base is the part that the previous backup
+// contains.
 //
-// A series is continued only with evidence (evidence.ts). Without it `update` returns a flaw, and the partition is
-// copied into the next series. Earlier backups keep theirs.
+// A series is extended only with evidence that the log is unchanged (evidence.ts). Otherwise `update` returns a flaw,
+// and the partition is copied into a new series. Earlier backups keep their series.
 import type { Chunk } from '../archive/archive.ts'
 import type { SavedLog, SavedPartition, Tail } from '../archive/manifest.ts'
 import { findMissingRanges, type OffsetRange } from '../archive/ranges.ts'
@@ -13,25 +14,25 @@ import { hasGaps, type Piece, recordCount, type SourceLog } from './source-log.t
 export type Flaw =
   /** The cluster has different records at the saved offsets. */
   | 'diverged'
-  /** Chunks are missing or damaged, and the cluster no longer has just what they had. */
+  /** Chunks are missing or damaged, and the cluster no longer has exactly the same records. */
   | 'damaged'
-  /** The evidence is lacking, for example because a key has vanished without a tombstone. */
+  /** There is not enough evidence, for example because a key has vanished without a tombstone. */
   | 'unproven'
   /** Compaction has removed most of the saved records, which a restore would have to write. */
   | 'outgrown'
 
 /** A series with fewer removed records is not worth a new copy. */
 const OUTGROWN_RECORDS_MIN = 10_000
-/** After such a pause between two fetches, the leader may have been restarted with a rolled-back log. */
+/** After a pause this long between two fetches, the leader may have been restarted with a rolled-back log. */
 const PAUSE_MS = 250
 
 export class Series {
   readonly number: number
-  /** What this run has written. */
+  /** The bytes written in this run. */
   bytes = 0
-  /** Counts the fetches of this run that had offsets without a record. */
+  /** The number of fetches in this run that contained offsets without a record. */
   gaps = 0
-  /** The offsets that the cluster deleted before this series had them. */
+  /** The number of offsets that the cluster deleted before they were copied into this series. */
   missedOffsets = 0
   wasRefilled = false
   /** The cluster still has the last batch of the base, which proves that both have the same history. */
@@ -39,15 +40,15 @@ export class Series {
   readonly #job: BackupJob
   readonly #source: SourceLog
   readonly #base: SavedPartition | undefined
-  /** The chunks have all offsets from `#startOffset` to `#endOffset`. */
+  /** The chunks cover all offsets from `#startOffset` to `#endOffset`. */
   #startOffset: number
   #endOffset: number
   #leaderEpoch: number
   #tail: Tail | undefined
-  /** When the next periodic comparison is due. Only the series of a compacted log has one. */
+  /** The offset at which the next periodic comparison is due. Set only for a compacted log. */
   #compareAtOffset: number | undefined
   #needsComparison = false
-  /** The offsets at which the series was continued although compaction had changed the batches before them. */
+  /** The offsets at which the series was extended although compaction had changed the preceding batches. */
   readonly #seams = new Set<number>()
   #isOpen = false
   #lastFetchMs = -Infinity
@@ -84,11 +85,11 @@ export class Series {
     return this.#startOffset === this.#endOffset
   }
 
-  /** Brings the series to the listed offsets. It can be called again, even after it has thrown. */
+  /** Extends the series to the listed offsets. Safe to call again, even after it has thrown. */
   async update(advance: Advance): Promise<Flaw | undefined> {
     const { listed, isCompacted } = this.#source
     if (this.#endOffset > Math.max(listed.start, listed.end)) return 'diverged'
-    // Deleted records are back, as after a rollback of the data directory.
+    // Deleted records have reappeared, for example after a rollback of the data directory.
     if (listed.start < this.#startOffset) return await this.#abandon()
 
     this.skipDeleted()
@@ -113,12 +114,12 @@ export class Series {
     this.#tail = undefined
   }
 
-  /** Checks the chunks that the series has already, once in a run. */
+  /** Checks the existing chunks of the series, once per run. */
   async #open(): Promise<Flaw | undefined> {
     if (this.#isOpen) return undefined
 
     const chunks = await this.#job.archive.listChunks(this.#log)
-    // Nothing would remove the replaced values of a series whose topic is no longer compacted.
+    // If the topic is no longer compacted, nothing would remove the superseded values of this series after a restore.
     const hasEndedCompaction = this.#compareAtOffset !== undefined && !this.#source.isCompacted
     const isUnwanted = this.#job.isFull || hasEndedCompaction
     if (isUnwanted && (chunks.length > 0 || !this.#isEmpty)) return await this.#abandon()
@@ -130,8 +131,8 @@ export class Series {
   }
 
   /**
-   * Ends a series that cannot be continued. Its history is still checked, since it may be the last copy of lost
-   * records.
+   * Abandons a series that cannot be extended. Its history is still checked, because the series may be the last copy of
+   * lost records.
    */
   async #abandon(): Promise<Flaw> {
     const flaw = await this.#checkHistory()
@@ -141,7 +142,7 @@ export class Series {
   async #checkHistory(): Promise<Flaw | undefined> {
     if (this.#isEmpty) return undefined
 
-    // A backup of version 1 has no tail, and retention may have deleted a part of it.
+    // A version 1 backup has no tail, and retention may have deleted part of a saved tail.
     const tail = this.#tail !== undefined && this.#tail.startOffset >= this.#startOffset ? this.#tail : undefined
     const isSame = tail !== undefined && (await hasTail(this.#source, tail, this.#endOffset))
     this.#lastFetchMs = this.#job.cluster.world.clock.monotonicMs()
@@ -151,13 +152,15 @@ export class Series {
     }
     if (!this.#source.isCompacted) return tail === undefined ? await this.#compare() : 'diverged'
 
-    // Compaction changes tails too. The comparison needs the new records, so it follows their copy.
+    // Compaction also changes tails. The comparison needs the new records, so it runs after they are copied.
     this.#needsComparison = true
     this.#seams.add(this.#endOffset)
     return undefined
   }
 
-  /** Copies lost chunks again. Earlier backups read them too, so they must get exactly the records that they had. */
+  /**
+   * Copies lost chunks again. Earlier backups share these chunks, so the records must be exactly the same as before.
+   */
   async #refill(missing: readonly OffsetRange[]): Promise<Flaw | undefined> {
     for (const range of missing) {
       if (this.#needsComparison) return 'damaged'
@@ -178,7 +181,7 @@ export class Series {
       const batches = await this.#job.archive.checkChunk(chunk)
       if (batches === undefined) continue
 
-      // A chunk that does not continue the others may have another history, and a reader would take it later.
+      // A non-contiguous chunk may belong to a different history, and a reader would use it later.
       const continues = this.#isEmpty ? chunk.startOffset <= this.#endOffset : chunk.startOffset === this.#endOffset
       if (!continues) return 'unproven'
       if (chunk.endOffset > this.#source.listed.end) return 'diverged'
@@ -189,7 +192,7 @@ export class Series {
     }
     if (this.#endOffset === baseEndOffset) return undefined
 
-    // Without their tail, these chunks could give a time before this backup the records of another history.
+    // If their tail does not match, these chunks could give a point-in-time restore the records of a different history.
     const flaw = await this.#checkHistory()
     return flaw ?? (this.#seams.has(this.#endOffset) ? 'unproven' : undefined)
   }
@@ -197,13 +200,13 @@ export class Series {
   async #copyNew(advance: Advance): Promise<Flaw | undefined> {
     const { clock } = this.#job.cluster.world
     const { listed, traits, isCompacted } = this.#source
-    // Kafka keeps a tombstone for a reader that gets from the log's start to its end within delete.retention.ms.
+    // A reader sees every tombstone if it reads the log from start to end within delete.retention.ms.
     const seesTombstonesUntilMs = this.#isEmpty ? clock.monotonicMs() + (traits.tombstoneMs ?? Infinity) : -Infinity
     let records = 0
     let writing: Promise<void> | undefined
     try {
       for await (const piece of this.#source.read({ startOffset: this.#endOffset, endOffset: listed.end })) {
-        // Compaction never joins batches, so no batch of the same history reaches across the end of a saved one.
+        // Compaction never merges batches, so within one history no batch can span the end of a saved batch.
         const followsBatch = !this.#isEmpty || this.#tail !== undefined
         if (followsBatch && piece.batches[0]?.baseOffset < piece.startOffset) return 'diverged'
 
@@ -234,8 +237,8 @@ export class Series {
   }
 
   /**
-   * Whether compaction may have left the piece's gaps, under today's policy or an earlier one. A topic with records
-   * for `deliverAt` has gaps of its own, and cannot be compacted.
+   * Whether the gaps in `piece` may come from compaction, under the current or an earlier cleanup policy. A topic with
+   * delayed records (`deliverAt`) has gaps for other reasons, and cannot be compacted.
    */
   #mayLackTombstones(piece: Piece): boolean {
     const { traits, isCompacted } = this.#source
@@ -281,7 +284,10 @@ export class Series {
     }
   }
 
-  /** A series that is always copied before compaction shows no gaps, and would grow for ever without a comparison. */
+  /**
+   * A series that is always copied before compaction shows no gaps, and would grow forever without periodic
+   * comparisons.
+   */
   #planComparison(records: number): void {
     this.#compareAtOffset = this.#endOffset + Math.max(records, OUTGROWN_RECORDS_MIN)
   }

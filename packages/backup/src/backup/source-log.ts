@@ -1,4 +1,4 @@
-// One partition as the cluster has it.
+// Reads one partition from the cluster.
 import { partitionKey } from '@odradek/client/admin'
 import type { RecordBatch } from '@odradek/protocol'
 import type { OffsetRange } from '../archive/ranges.ts'
@@ -8,13 +8,15 @@ import { fetchBatches, type LogName } from '../leaders.ts'
 export interface LogTraits {
   /** delete.retention.ms of a compacted topic. */
   readonly tombstoneMs: number | undefined
-  /** The broker writes what it still needs to the log's end before it deletes the start: delayed records, snapshots. */
+  /**
+   * The broker copies live data (delayed records, snapshots) to the log end before it advances the log start offset.
+   */
   readonly movesRecords: boolean
-  /** Gaps in the offsets are no sign of an earlier compaction. */
+  /** Offset gaps in this log do not indicate an earlier compaction. */
   readonly hasOwnGaps: boolean
 }
 
-/** All batches that the log has in a range. They lie side by side in one buffer. */
+/** All batches of the log in an offset range. They are contiguous in one buffer. */
 export interface Piece extends OffsetRange {
   readonly batches: readonly RecordBatch[]
   /** Lets a later fetch overwrite the buffer. */
@@ -29,7 +31,7 @@ export class SourceLog {
   readonly traits: LogTraits
   /** The backup sets these offsets as it lists them. */
   readonly listed = { start: 0, cut: 0, end: 0 }
-  /** The leader epoch with the first listed offset, and whether a later one came with another. */
+  /** The leader epoch of the first offset listing, and whether a later listing returned a different epoch. */
   readonly epoch: { first?: number; hasChanged?: boolean } = {}
   readonly #job: BackupJob
 
@@ -39,7 +41,7 @@ export class SourceLog {
     this.traits = traits
   }
 
-  /** As `orders-0`. */
+  /** For example, `orders-0`. */
   get key(): string {
     return partitionKey(this.name.topic, this.name.partition)
   }

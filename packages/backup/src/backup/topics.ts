@@ -106,7 +106,7 @@ function toSourceTopic(topic: TopicDescription, entries: ConfigEntries, moves: M
   const hasOwnGaps = name === SHARE_STATE_TOPIC || delays?.value === 'true'
   const traits = {
     tombstoneMs: value('cleanup.policy').includes('compact') ? Number(value('delete.retention.ms')) : undefined,
-    // A topic whose delays were turned off still moves the records that wait.
+    // A topic on which delayed delivery was turned off still moves its pending records.
     movesRecords: hasOwnGaps || delays?.source === 'DYNAMIC_TOPIC_CONFIG',
     hasOwnGaps
   }

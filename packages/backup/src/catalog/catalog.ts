@@ -79,7 +79,7 @@ export class Catalog {
     return isProven ? 'continues' : 'unknown'
   }
 
-  /** The same question for the cluster's metadata, which diverges in a rollback or a quorum recovery. */
+  /** Like `lineage`, for the cluster's metadata, which diverges in a rollback or a quorum recovery. */
   metadataLineage(earlier: Manifest, later: Manifest): Lineage {
     if ((later.metadataSince ?? 0) > earlier.number) return 'diverged'
     return this.includesMetadata(earlier, later) ? 'continues' : 'unknown'
@@ -90,13 +90,13 @@ export class Catalog {
     return (later.continuesSince ?? Infinity) <= earlier.number
   }
 
-  /** False if `later` has its own copy of the offsets that both backups have, so that the two can be compared. */
+  /** False if `later` has an independent copy of the common offsets, in which case the two copies can be compared. */
   sharesChunks(partition: PartitionId, earlier: Manifest, later: Manifest): boolean {
     const old = this.#findPartition(earlier, partition)
     return old !== undefined && old.series === this.#findPartition(later, partition)?.series
   }
 
-  /** The topics of `old` that none of the `later` backups has or proves to be deleted. They may have been lost. */
+  /** The topics of `old` that no `later` backup contains or proves to be deleted. They may have been lost. */
   findVanished(old: Manifest, later: readonly Manifest[]): string[] {
     const accountsFor = (manifest: Manifest, { name, topicId }: SavedTopic): boolean => {
       if (this.findTopic(manifest, topicId) !== undefined) return true

@@ -52,7 +52,7 @@ export function replaces(later: Manifest, old: Manifest): boolean {
   })
 }
 
-/** What the backup should have and lacks. Any gap makes it partial. */
+/** The data that is missing from the backup. Any gap makes the backup partial. */
 export function findGaps({ topics, leftOut }: Manifest): Finding[] {
   const gaps: Finding[] = []
   for (const { name: topic, partitions } of topics) {

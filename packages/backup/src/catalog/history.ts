@@ -2,7 +2,7 @@
 import type { Manifest, SavedPartition } from '../archive/manifest.ts'
 import type { Catalog, Lineage, PartitionId } from './catalog.ts'
 
-/** What the cluster's metadata says about its own past. */
+/** The parts of the cluster's metadata that reveal a rollback or a quorum recovery. */
 export interface ClusterHistory {
   /** Increases with each quorum recovery. Undefined if the brokers do not report it. */
   readonly generation: number | undefined
@@ -96,7 +96,7 @@ export function findEpochToCheck({ saved }: Base, leaderEpoch: number | undefine
   return saved.leaderEpoch < 0 || saved.listedEpoch === leaderEpoch ? undefined : saved.leaderEpoch
 }
 
-/** Records decide first. If retention or compaction has removed them, leader epochs decide. */
+/** Uses the records as evidence, and falls back to leader epochs if retention or compaction has removed them. */
 function judgeLog({ saved, hasUniqueEpochs }: Base, evidence: LogEvidence): Lineage {
   const { records, epochEndOffset, leaderEpoch } = evidence
   if (records === 'diverged' || (epochEndOffset >= 0 && epochEndOffset < saved.endOffset)) return 'diverged'

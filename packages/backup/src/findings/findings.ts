@@ -21,7 +21,7 @@ export function describeFinding<Code extends keyof Data>(finding: Finding<Code>)
   return RULES[finding.code].message(finding)
 }
 
-/** The options with which a finding no longer stops the command. */
+/** The options that resolve the finding, so that it no longer stops the command. */
 export function findFix<Code extends keyof Data>(finding: Finding<Code>): Fix | undefined {
   return RULES[finding.code].fix?.(finding)
 }

@@ -16,7 +16,7 @@ export interface Rule<Data> {
   /** For the reference: the option or action that resolves the finding. */
   readonly override?: string
   readonly message: (data: Data) => string
-  /** The options with which the finding no longer stops a restore. Undefined if there are none. */
+  /** The options that resolve the finding, so that it no longer stops a restore. Undefined if there are none. */
   readonly fix?: (data: Data) => Fix | undefined
 }
 

@@ -26,7 +26,7 @@ export type KeepReason =
   | 'other-job'
   /** It has records that the cluster has lost. */
   | 'held'
-  /** It has something that every newer backup omits, or a missing topic whose deletion is unproven. */
+  /** It contains data that every newer backup omits, or a missing topic whose deletion is unproven. */
   | 'last-copy'
 
 export interface PruneDecision {

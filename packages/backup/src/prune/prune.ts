@@ -17,9 +17,9 @@ import { checkKeep, type Keep, type Policy, type PruneDecision, planPrune } from
 type Location = Pick<Job, 'archive' | 'reporter'>
 
 interface PruneJob extends Location {
-  /** A dry run has none. */
+  /** Undefined in a dry run. */
   readonly lease: Lease | undefined
-  /** Until the cluster has been told of a release, the `.hold` object of a removed backup must remain. */
+  /** Until a release has been published to the cluster, the `.hold` object of a removed backup must remain. */
   readonly hasPublishedHolds?: boolean
 }
 
@@ -73,7 +73,7 @@ async function freeSpaceForLease(archive: Archive, policy: Policy): Promise<Prun
 export async function applyPolicy(job: PruneJob, catalog: Catalog, policy: Policy): Promise<PruneResult> {
   const { archive, reporter, lease } = job
   const { location } = archive
-  // Nobody knows which chunks a damaged manifest refers to, and the operator may have a copy of it.
+  // The chunks that a damaged manifest refers to are unknown, and the operator may have an intact copy of the manifest.
   const damaged = catalog.damaged.find(({ isReleased }) => !isReleased)
   if (damaged) {
     throw backupRefusal({ code: 'PRUNE_NEEDS_MANIFEST', location, backup: damaged.number, problem: damaged.problem })

@@ -11,7 +11,7 @@ export function findObstacles(findings: readonly Finding[], { isPartial }: Resto
   return findings.filter((finding) => hasSeverity(finding, 'error') || (hasSeverity(finding, 'gap') && !isPartial))
 }
 
-/** An option can uncover another obstacle, so this plans again with the proposed options until nothing stops them. */
+/** An option can uncover another obstacle, so this replans with the proposed options until no obstacle remains. */
 export async function createRefusal(
   first: readonly Finding[],
   options: RestoreOptions,

@@ -23,7 +23,7 @@ interface RestoreResult {
     partitions: number
     offsets: number
     backup: number
-    /** The time reached. */
+    /** The point in time that the topic was restored to. */
     timeMs: number
     groups: string[]
   }[]
@@ -38,7 +38,7 @@ export async function restore(given: Job, options: RestoreOptions = {}): Promise
   const { isDryRun, spoolFolder } = options
   checkOptions(options)
 
-  // The lease prevents pruning of what the plan needs.
+  // The lease prevents pruning of the backups that the plan needs.
   await using _lease = isDryRun ? undefined : await archive.protect(reporter.warn)
   await using spool = isDryRun || spoolFolder === undefined ? undefined : await Spool.open(cluster.world, spoolFolder)
   const job = { ...given, archive: archive.withSpool(spool) }

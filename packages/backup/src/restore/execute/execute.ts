@@ -31,7 +31,7 @@ import { addSchemas } from './schemas.ts'
 type TopicIds = ReadonlyMap<string, Uuid>
 
 export async function execute(job: Job, { topics, schemas, isNewCluster, settings, queueGroups }: Actions) {
-  // A restored _schemas accepts further schemas only once it is released.
+  // A restored _schemas topic accepts more schemas only after its sentinel has been removed.
   const registry = topics.find(({ name }) => name === SCHEMAS_TOPIC && schemas.records.length > 0)
   if (registry === undefined) await writeSchemas(job, schemas)
   if (isNewCluster) await recordRestoreState(job, 'restoring')
@@ -78,7 +78,10 @@ async function writeSchemas(job: Job, schemas: Actions['schemas']): Promise<void
   await addSchemas(job, schemas, topicId)
 }
 
-/** A restore with --topic does not need AlterConfigs on the cluster. Without it, its topics count as unrelated. */
+/**
+ * A restore with --topic does not need AlterConfigs on the cluster. Without that permission, the state is not recorded,
+ * and the restored topics later count as unrelated.
+ */
 async function recordRestoreState({ admin }: Job, value: 'restoring' | 'used'): Promise<void> {
   try {
     await recordBackup(admin, { name: CommandSetting.RESTORE_STATE, op: 'SET', value }, { timeoutMs: 60_000 })

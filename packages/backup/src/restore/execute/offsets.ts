@@ -27,7 +27,7 @@ export async function commitOffsets(job: Job, topics: readonly PlannedTopic[], t
 
       for (const at of own.filter(hasDeliveries)) await writeDeliveries(job, at, topicIds.get(at.topic)!)
     } catch (cause) {
-      // A consumer of a copy's original may have started since the plan was made.
+      // When restoring a copy with --as, a consumer of the original topic may have started since planning.
       if (isBystander(group, topics[0]) && (await readGroups(job)).byName.get(group)?.hasMembers) {
         report(job.reporter, [{ code: 'SKIPPED', subject: `group ${group}`, cause: 'active' }])
         continue
@@ -38,7 +38,7 @@ export async function commitOffsets(job: Job, topics: readonly PlannedTopic[], t
   }
 }
 
-/** Writes to the share coordinator as the partition's leader would, with the epochs that the state has. */
+/** Writes to the share coordinator as the partition leader would, using the epochs of the current state. */
 async function writeDeliveries({ cluster }: Job, position: GroupPosition, topicId: Uuid): Promise<void> {
   const { group: groupId, partition, offset: startOffset, deliveries } = position
   const coordinator = { coordinator: `${groupId}:${topicId}:${partition}`, type: 'share' } as const

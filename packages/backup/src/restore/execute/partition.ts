@@ -1,8 +1,9 @@
-// Writes the selected records of one partition at their offsets.
+// Writes the selected records of one partition at their original offsets.
 //
-// Batches lose their producer, whose id another producer may have in this cluster, and so become plain records. Empty
-// batches, as compaction leaves them, take the offsets of all that is left out: the log has no gap that recovery or a
-// follower could take for damage. The batches depend only on the selection, so a second run continues the first.
+// Producer ids are stripped, because another producer may have the same id in this cluster, so all records become
+// non-transactional. Empty batches, like those that compaction leaves, fill the offsets of omitted records. The log
+// therefore has no gap that recovery or a follower could mistake for corruption. The batches depend only on the
+// selection, so a second run can resume the first.
 import {
   BatchLayout,
   batchAttributes,
@@ -19,17 +20,19 @@ import { awaitedLater } from '../../steps.ts'
 import type { Selection } from '../plan/selection.ts'
 
 const REQUEST_BYTES = 1024 * 1024
-/** A batch and a segment count their offsets in 31 bits. */
+/** Relative offsets in a batch and in a segment are limited to 31 bits. */
 const EMPTY_OFFSETS_MAX = 2 ** 31 - 1
 const NEXT_CRC_POSITION = 2
-/** With its delete horizon, the first cleaning would remove a tombstone whose older values a consumer has just read. */
+/**
+ * If a tombstone kept its delete horizon, the first compaction could remove it just after a consumer read the value.
+ */
 const DROPPED_ATTRIBUTES = batchAttributes({ compressionId: 0, isTransactional: true, hasDeleteHorizon: true })
 
 interface PartitionRestore {
   /** The saved batches, a chunk at a time. */
   readonly chunks: AsyncIterable<RecordBatch[]> | Iterable<RecordBatch[]>
   readonly selection: Pick<Selection, 'keptBelow'>
-  /** The end offset that the partition has, and the one that it gets. */
+  /** The partition's current end offset, and its end offset after the restore. */
   readonly fromOffset: number
   readonly endOffset: number
   append(records: Buffer): Promise<void>
@@ -73,7 +76,7 @@ export async function restorePartition(partition: PartitionRestore): Promise<voi
       if (pendingBytes >= REQUEST_BYTES) await send()
     }
 
-    // Nothing may refer to the chunk any more, because a later one is read into its buffer.
+    // Drop all references to the chunk, because a later chunk is read into the same buffer.
     await send()
     await sending
     control &&= new RecordBatch(Buffer.from(control.bytes()), 0)
@@ -85,7 +88,7 @@ export async function restorePartition(partition: PartitionRestore): Promise<voi
   await sending
 }
 
-/** Most batches still lie side by side in their chunk, and need no copy. */
+/** Most batches are still contiguous in their chunk, and need no copy. */
 function joinBatches(batches: readonly Buffer[]): Buffer {
   const [{ buffer, byteOffset }] = batches
   let length = 0
@@ -97,8 +100,8 @@ function joinBatches(batches: readonly Buffer[]): Buffer {
 }
 
 /**
- * Records that wait for their delivery are in a control batch, which counts only before the batch whose CRC it has
- * (docs/internals/delivery-at-a-time.md). False when it is left out together with that batch.
+ * Delayed records are stored in a control batch, which is valid only if it contains the CRC of the next batch
+ * (docs/internals/delivery-at-a-time.md). This updates that CRC, or returns false if both batches are to be omitted.
  */
 function relink(control: RecordBatch, { next, kept }: { next: RecordBatch; kept: RecordBatch | undefined }): boolean {
   for (const { value } of decodeRecords(control)) {
@@ -111,13 +114,13 @@ function relink(control: RecordBatch, { next, kept }: { next: RecordBatch; kept:
   return true
 }
 
-/** Kafka's logs never end with an empty batch, but often with a marker, so that is what clients can step over. */
+/** A Kafka log never ends with an empty batch, but often ends with a marker, so clients know how to skip a marker. */
 function lastMarker(at: { baseOffset: number; timestamp: number }): RecordBatch {
   const producer = { producerId: ExtensionValue.RESTORE_PRODUCER_ID, producerEpoch: 0, coordinatorEpoch: 0 }
   return new RecordBatch(encodeEndTransactionMarker({ type: 'COMMIT', ...producer, ...at }), 0)
 }
 
-/** The records below `endOffset` without their producer. A whole batch is changed in place, and not decompressed. */
+/** Strips the producer from the records below `endOffset`. A complete batch is patched in place, not decompressed. */
 function plainBatch(batch: RecordBatch, endOffset: number): RecordBatch | undefined {
   const { buffer, position, magic } = batch
   if (magic >= 2 && batch.baseOffset >= endOffset) return undefined

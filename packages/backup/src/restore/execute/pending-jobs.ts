@@ -18,8 +18,8 @@ const HELD = { nextCrc: 2, dueMs: 10, producerId: 18, records: 26 }
 const DELIVERED_OFFSETS = 10
 
 /**
- * A parked job has the ids of both of its topics, and workers discard it if only the id of the jobs topic differs.
- * A restore changes both ids, so it writes each job again with the new ones.
+ * A parked job stores the ids of the jobs topic and of the parking topic, and workers discard the job if only the jobs
+ * topic's id differs. A restore changes both ids, so it writes each job again with the new ids.
  */
 export async function renewParkedJobs(job: Job, topics: readonly PlannedTopic[], newIds: ReadonlyMap<string, Uuid>) {
   for (const { name, source, selections } of topics) {
@@ -36,7 +36,8 @@ export async function renewParkedJobs(job: Job, topics: readonly PlannedTopic[],
 
     const renew = (state: JobState): JobState | undefined => {
       if (isIdKnown && isObsolete(state, ids)) return { ...state, asideTopicId }
-      // A new job would get an offset that a partial restore lacks, and a worker would confuse the two jobs.
+      // A partial restore may end before the job's offset. A new job would reuse it, and a worker would confuse the
+      // two.
       const hasOffset = state.offset < (jobsTopic?.selections[state.partition]?.log.endOffset ?? 0)
       return hasOffset ? { ...state, asideTopicId, topicId: newIds.get(jobsName)! } : undefined
     }
@@ -63,7 +64,7 @@ export async function renewDelayedRecords(job: Job, at: LogName & { selection: S
   let linked: number[] = []
 
   const replay = (batch: RecordBatch): void => {
-    // A new delayed record counts only if the batch after it does.
+    // A new delayed record is restored only if the batch after it is restored.
     const isKept = batch.baseOffset < selection.keptBelow(batch)
     for (const offset of isKept ? [] : linked) pending.delete(offset)
     linked = []

@@ -30,7 +30,7 @@ export function listRegistryTopic({ replicationFactor }: Actions['schemas']): Ne
   return replicationFactor === undefined ? [] : [{ name: SCHEMAS_TOPIC, numPartitions: 1, replicationFactor, configs }]
 }
 
-/** Returns the errors by topic. A topic may exist from an earlier run: its sentinel shows whose it is. */
+/** Returns the errors by topic. A topic may exist from an earlier run; its sentinel identifies that run. */
 export async function createTopics({ admin }: Job, topics: readonly NewTopic[], { validateOnly = false } = {}) {
   const failures: [string, KafkaError][] = []
   for (const portion of inPortions(topics, (topic) => topic.numPartitions + Object.keys(topic.configs).length)) {

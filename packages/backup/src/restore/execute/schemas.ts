@@ -29,7 +29,7 @@ export async function addSchemas(job: Job, { records, endOffset }: Actions['sche
   for (const record of records.slice(1)) await append(record)
 }
 
-/** A fenced registry reads the topic to its end, and decides again. */
+/** A fenced registry reads the topic to its end, and re-evaluates its pending registration. */
 async function fenceRegistries({ admin }: Job): Promise<void> {
   if (!(await admin.listTopics({ listInternal: true })).has(TRANSACTION_STATE_TOPIC)) return
 

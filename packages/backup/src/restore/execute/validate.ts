@@ -1,5 +1,5 @@
-// Asks the cluster whether it would accept each action, without changing anything. A broker checks permissions first,
-// so requests without a validation mode are sent for a partition that no topic has.
+// Checks whether the cluster would accept each action, without changing anything. A broker checks permissions first, so
+// a request that has no validate-only mode is sent for a nonexistent partition.
 import { errorText, OdradekError, SCHEMAS_TOPIC } from '@odradek/base'
 import { createAclRules, type Right } from '@odradek/operations/acl-rules'
 import {
@@ -86,7 +86,10 @@ function toDenial(
   return errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED ? [{ code, operation, resource: `topic ${topic}` }] : []
 }
 
-/** Asks each broker whether this client may restore the topics. `users` is how they see it, unless it is a super user. */
+/**
+ * Asks each broker whether this client may restore the topics. `users` has the identities under which the brokers see
+ * this client, unless it is a super user.
+ */
 async function probeWrites({ cluster }: Job, names: readonly string[]) {
   const topicData = names.map((name) => ({ name, partitionData: [{ index: NO_PARTITION, records: Buffer.alloc(0) }] }))
   const request = { acks: ExtensionValue.RESTORE_ACKS, timeoutMs: 0, topicData }
@@ -146,7 +149,7 @@ async function probePermissions({ cluster }: Job, topics: readonly PlannedTopic[
   return findings
 }
 
-/** Saved ACLs take effect before the records that they protect, so they also apply to the user who restores. */
+/** Saved ACLs take effect before the records are written, so they also apply to the user who runs the restore. */
 async function checkSavedAcls({ admin }: Job, { topics, settings }: Actions, users: readonly RestoringUser[]) {
   const findings: Finding[] = []
   if (users.length === 0 || !settings?.acls.length) return findings

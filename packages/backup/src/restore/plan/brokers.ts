@@ -39,7 +39,7 @@ export class Brokers {
     return new Brokers(this.#entries, defaults)
   }
 
-  /** The topic settings for which a broker's default is less safe, or unknown. */
+  /** The topic settings for which a broker's default is less safe than in `configs`, or is unknown. */
   findWeakened(configs: Configs): Configs {
     return findWeakenedSettings(configs, this.#entries.every((own) => own.length > 0) ? this.inherited : 'unknown')
   }

@@ -7,7 +7,7 @@ import type { Context } from './context.ts'
 import type { LogToRestore } from './roll-forward.ts'
 import { isQueue, type Target } from './targets.ts'
 
-/** What a share group has done with the records after its start offset. */
+/** A share group's delivery state for the records after its start offset. */
 export type Deliveries = Pick<ShareSnapshotValue, 'stateBatches' | 'deliveryCompleteCount'>
 
 export interface GroupPosition extends Position {
@@ -28,7 +28,10 @@ export const NO_DELIVERIES: Deliveries = { stateBatches: [], deliveryCompleteCou
 export const isShared = ({ deliveries }: GroupPosition): boolean => deliveries !== undefined
 export const hasDeliveries = ({ deliveries }: GroupPosition): boolean => Boolean(deliveries?.stateBatches.length)
 
-/** Whether the group reads the original of a copy, and so does not depend on the restore. */
+/**
+ * Whether the topic is restored as a copy and the group reads the original, so the group does not depend on the
+ * restore.
+ */
 export const isBystander = (group: string, target: Target): boolean =>
   target.name !== target.source.topic.name && !(isQueue(target) && group === target.name)
 
@@ -42,7 +45,7 @@ export function planPosition(
   const group = isQueue(target) && isShared(saved) && saved.group === saved.topic ? topic : saved.group
   if (options.skippedGroups?.some((name) => name === group || name === saved.group)) return undefined
 
-  // A coordinator accepts offsets from outside only for an empty group of the same type.
+  // A coordinator accepts offsets from a non-member only for an empty group of the same type.
   const current = groups.byName.get(group)
   if (current !== undefined && (current.hasMembers || current.isShared !== isShared(saved))) {
     if (isBystander(group, target)) findings.push({ code: 'SKIPPED', subject: `group ${group}`, cause: 'active' })
@@ -50,7 +53,7 @@ export function planPosition(
     return undefined
   }
 
-  // An exactly-once application would write results again that are restored too.
+  // An exactly-once application would produce duplicates of results that are also restored.
   const isForbidden = hasDeliveries(saved) && !groups.mayWriteDeliveries
   const cause = saved.doubt ?? (isForbidden ? 'permission' : undefined)
   if (cause && saved.isTransactional && !isBystander(group, target)) findings.push({ code: 'OFFSETS_MISSING', group })

@@ -1,7 +1,7 @@
 // Finds, for each topic, its last copy up to the requested time and its first copy after that time.
 //
-// A backup that lacks a topic shows that the topic was deleted only if the backup has seen the whole cluster, and does
-// not list the topic as omitted. Otherwise the search continues in the older backups.
+// A topic's absence from a backup proves that it was deleted only if the backup covered the whole cluster and does not
+// list the topic as omitted. Otherwise the search continues in older backups.
 import { setAsideTopic } from '@odradek/base'
 import { COORDINATOR_TOPICS, type LeftOutTopic, type Manifest, type SavedTopic } from '../../archive/manifest.ts'
 import type { DamagedBackup } from '../../catalog/catalog.ts'
@@ -19,17 +19,17 @@ const listsAllTopics = ({ leftOut }: Manifest): boolean => leftOut !== undefined
 export const leftOutTopics = ({ leftOut }: Manifest): LeftOutTopic[] => leftOut?.topics.filter(isUserTopic) ?? []
 
 export class History {
-  /** The last backup up to the time. */
+  /** The last backup up to the requested time. */
   previous: Manifest | undefined
-  /** The first backup after the time. */
+  /** The first backup after the requested time. */
   next: Manifest | undefined
   /** The damaged backups that could have changed the result. */
   readonly damaged: readonly DamagedBackup[]
   readonly before = new Map<string, Copy>()
   readonly after = new Map<string, Copy>()
-  /** Copies of an earlier topic with the name of one that a later backup has left out. */
+  /** Copies of an earlier topic that had the same name as a topic that a later backup omitted. */
   readonly namesakes = new Map<string, Copy>()
-  /** The names that older backups are searched for. With an id, a namesake does not count. */
+  /** The topics to search for in older backups, as name and id. If the id is set, it must match too. */
   readonly #sought = new Map<string, string | undefined>()
   readonly #seen = new Set<string>()
   /** Older backups may have topics of the cluster that the newer ones do not list. */
@@ -96,9 +96,9 @@ export class History {
     for (const { name, topicId, reason } of leftOutTopics(manifest)) {
       if (!this.#isNew(name)) continue
 
-      // An excluded topic is wanted only when a later backup has it as of the time.
+      // An excluded topic is wanted only if a backup after the requested time contains it.
       const isWanted = reason !== 'excluded' || this.after.has(name)
-      // A topic that is being restored has another id than its copy.
+      // A topic that is being restored has a different id than its saved copy.
       if (isWanted) this.#sought.set(name, reason === 'beingRestored' ? undefined : topicId)
       this.#seen.add(name)
     }

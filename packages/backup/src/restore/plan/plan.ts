@@ -45,7 +45,7 @@ export interface Actions extends Pick<Layout, 'isNewCluster' | 'settings' | 'que
   }
 }
 
-/** As in the registry itself. */
+/** The replication factor that the registry itself uses. */
 const REGISTRY_REPLICAS = 3
 
 export function planRestore(
@@ -112,7 +112,7 @@ export function planRestore(
 
 type Selected = Target & Pick<TopicScan, 'selections'>
 
-/** Ending before the requested time is a gap only if a new backup could get further. */
+/** Stopping before the requested time is a gap only if a new backup could reach a later time. */
 function findTimeReached({ cluster, options, findings }: Context, { source, selections }: Selected, base: Manifest) {
   const { name: topic, topicId } = source.topic
   const { number: backup, timeMs } = source.manifest
@@ -156,7 +156,7 @@ function checkRetention({ options, findings }: Context, target: Selected, { isOn
   for (const [setting, expired] of expiring) {
     if (expired === 0) continue
 
-    // A backup still has the values that compaction has removed since. They would push live keys over a size limit.
+    // A backup still contains values that compaction has since removed. They could push live keys over a size limit.
     const isSize = setting === 'retention.bytes'
     const evictsKeys = isSize && original['cleanup.policy'].includes('compact') && !options.configs?.[setting]
     const isLowered = retentionLimit(effective, setting) < retentionLimit(original, setting)

@@ -7,9 +7,12 @@ import { COORDINATOR_TOPICS, type Configs, type SavedLog } from '../../archive/m
 import type { Finding } from '../../findings/findings.ts'
 
 export interface LogToRestore extends SavedLog {
-  /** An earlier backup proves that the records below existed at the time, whatever their timestamps are. */
+  /**
+   * An earlier backup proves that the records below this offset existed at the requested time, whatever their
+   * timestamps.
+   */
   readonly certainOffset: number
-  /** Where its batches are, in offset order. The scan replaces them with their intact parts. */
+  /** The saved ranges that hold its batches, in offset order. The scan replaces them with their intact parts. */
   pieces: readonly SavedLog[]
   readonly findings: readonly Finding[]
   /** The copy in the backup after the requested time, and the first offset that is taken from it. */
@@ -28,7 +31,9 @@ export interface Copies {
   readonly includesDeleted: boolean
   /** The topic belongs to a queue, which deletes its finished jobs. */
   readonly isQueue: boolean
-  /** Records up to these timestamps are past retention: at the time, at the later backup, and once restored. */
+  /**
+   * Records up to these timestamps are past retention: at the requested time, at the later backup, and once restored.
+   */
   readonly expiredMs: { readonly atTime: number; readonly atBackup: number; readonly onRestore: number }
   readonly retentionBytes: number
 }
@@ -38,7 +43,7 @@ export interface Evidence {
   readonly isOneHistory: boolean
   /** A time by which the log had a different history. Infinity if it diverged at an unknown time. */
   readonly divergedMs?: number
-  /** About the records that the later copy adds, up to the first one after the time. */
+  /** Describes the records that the later copy adds, up to the first record after the requested time. */
   readonly added: {
     firstMs?: number
     bytes: number
@@ -46,10 +51,10 @@ export interface Evidence {
     /** The first offset that compaction removed, and the timestamp of the record before it. */
     hole?: { offset: number; afterMs: number | undefined }
   }
-  /** About the records of the earlier copy that were deleted by the later backup. */
+  /** Describes the records of the earlier copy that had been deleted by the time of the later backup. */
   readonly deleted: {
     newestMs: number
-    /** The records below were past retention at the time. */
+    /** The records below this offset were past retention at the requested time. */
     expiredOffset: number
     /** The size of the log that remained. Measured only if the topic has a size limit. */
     remainingBytes: number
@@ -83,7 +88,7 @@ export function rollForward(copies: Copies, evidence: Evidence): LogToRestore {
     return judgeDeletion(log, copies, evidence)
   }
 
-  // In doubt, do without the earlier copy if possible: it could bring back erased keys or a different history.
+  // If in doubt, avoid the earlier copy: it could resurrect erased keys or a different history.
   const base = divergedMs === undefined ? earlier : undefined
   const isCleanedQueue = copies.isQueue && later.startOffset > 0
   const isOneHistory = evidence.isOneHistory || isCleanedQueue
@@ -98,7 +103,7 @@ export function rollForward(copies: Copies, evidence: Evidence): LogToRestore {
   const unsaved = { ...at, startOffset: base?.endOffset ?? earlier?.startOffset ?? 0, endOffset: later.startOffset }
   const hasUnsavedRange = unsaved.startOffset < unsaved.endOffset
   if (hasUnsavedRange) {
-    // Records that the restored topic would delete immediately are not missed.
+    // Records that the restored topic would delete immediately do not count as missing.
     const isExpired = Math.min(asOfMs, added.firstMs ?? asOfMs) <= uselessMs || added.bytes >= copies.retentionBytes
     const cause = isCleanedQueue ? 'queue' : 'retention'
     if (isCleanedQueue || isExpired) findings.push({ code: 'RECORDS_CLEANED_UP', ...unsaved, cause })
@@ -128,8 +133,8 @@ export function rollForward(copies: Copies, evidence: Evidence): LogToRestore {
 }
 
 /**
- * Kafka does not record when it deletes. Retention and queue cleanup are routine. Any other deletion may be an erasure
- * before the time, or the very mistake that the restore should undo, and only the user knows which.
+ * Kafka does not record when it deletes records. Retention and queue cleanup are routine. Any other deletion may be a
+ * deliberate erasure before the requested time, or the mistake that the restore should undo. Only the user knows which.
  */
 function judgeDeletion(log: LogToRestore, copies: Copies, { deleted }: Evidence): LogToRestore {
   const { topic, partition, startOffset, pieces } = log

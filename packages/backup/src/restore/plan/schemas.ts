@@ -35,7 +35,7 @@ export interface SchemaScan {
   /** The cluster's registry, or the saved one if _schemas is restored as a topic. Undefined if it is unreadable. */
   readonly current: Registry | undefined
   readonly merged: Registry | undefined
-  /** Schemas that restored records use. Omits those that `current` is known to have. */
+  /** The schemas that restored records use, except those that `current` is known to have. */
   readonly uses: readonly SchemaUse[]
 }
 
@@ -86,7 +86,7 @@ export function planSchemas({ options, findings }: Context, { current, merged, u
     return []
   }
 
-  // An empty registry gets everything, so that applications cannot take the ids of topics that are restored later.
+  // An empty registry gets all saved schemas, so that applications cannot take ids that a later restore needs.
   const whole = merged ?? (current.endOffset === 0 ? uses.at(0)?.registry : undefined)
   const merge = new Merge(current.state, options.newName !== undefined)
   for (const version of whole === undefined ? [] : listVersions(whole.state)) {

@@ -5,7 +5,7 @@ import { COORDINATOR_TOPICS } from '../../archive/manifest.ts'
 import type { LogToRestore } from './roll-forward.ts'
 import type { Commits, CommittedPart } from './transactions.ts'
 
-/** The parts of each producer that await a verdict. Clocks and markers are never off by more transactions. */
+/** Limits the undecided transaction parts per producer. Clock skew and late markers never span more transactions. */
 const EARLY_PARTS_MAX = 64
 const PARTS_MAX = 10_000
 
@@ -41,7 +41,7 @@ export class Selection {
   readonly overlapping = new Set<number>()
   /** Finite if a transaction with a marker before the requested time is omitted to keep it atomic. */
   reachedMs = Infinity
-  /** One of its producers is cut off at a point that may be inside a commit. */
+  /** A producer in this partition is cut off at a point that may be in the middle of a commit. */
   maySplitTransaction = false
   readonly #commits: Commits
   readonly #expiredMs: number
@@ -83,7 +83,7 @@ export class Selection {
     else this.#addTransactional(batch)
   }
 
-  /** Drops the parts that are open where batches are missing, because a missing marker may be an abort. */
+  /** Drops the transaction parts that are open where batches are missing, because a missing marker may be an abort. */
   interrupt(offset: number): void {
     for (const parts of this.#producers.values()) {
       if (parts.open !== undefined) parts.aborted.push(parts.open.firstOffset, offset)

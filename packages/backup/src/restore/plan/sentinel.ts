@@ -1,12 +1,13 @@
-// A restore writes only to topics that it created. Until its last step, their retention.ms holds a sentinel
-// (protocol/src/restore.ts) that identifies the source. The sentinel and the log end offsets are all of its progress.
+// A restore writes only to topics that it created. Until its last step, their retention.ms holds a sentinel value
+// (protocol/src/restore.ts) that identifies the source. The sentinel and the log end offsets are the only progress
+// state.
 import { crc32 } from 'node:zlib'
 import { restoreMark } from '@odradek/protocol'
 import type { Manifest, SavedTopic } from '../../archive/manifest.ts'
 import type { RestoreOptions } from '../options.ts'
 import type { Inputs } from './context.ts'
 
-/** The sentinels of the runs that this one may resume. The first is for the topics that it creates. */
+/** The sentinels of the runs that this run may resume. The first sentinel is used for newly created topics. */
 export function listSentinels(
   { manifest, topic, asOfMs }: { manifest: Manifest; topic: SavedTopic; asOfMs: number },
   options: RestoreOptions

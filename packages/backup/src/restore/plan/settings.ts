@@ -1,4 +1,4 @@
-// Plans the cluster-wide settings, ACLs and quotas. A restore only adds: what the cluster already has stays.
+// Plans the cluster-wide settings, ACLs and quotas. A restore only adds to what the cluster already has.
 import { GROUP_METADATA_TOPIC, isInternalTopic, isLoopback } from '@odradek/base'
 import type { AclBinding } from '@odradek/client'
 import { configResourceKey, findDifferences, findLackingAcls, quotaEntityKey, toPresent } from '@odradek/client/admin'
@@ -39,8 +39,8 @@ export interface SettingsPlan extends Additions {
 }
 
 /**
- * The only inference about intent. A cluster that was backed up or restored before may have removed settings and ACLs
- * on purpose, so it gets the saved ones only with --with-settings.
+ * The only function that infers the user's intent. On a cluster that was backed up or restored before, settings and
+ * ACLs may have been removed on purpose, so the saved ones are restored only with --with-settings.
  */
 export function inferClusterUse(
   cluster: ClusterSnapshot,
@@ -75,7 +75,7 @@ export function savedFactors(manifest: Manifest): { topics: number; groups: numb
   return { topics, groups, highest: Math.max(topics, groups) }
 }
 
-/** Undefined if the cluster gets nothing. The groups of `queues` get their settings in either case. */
+/** Undefined if no cluster-wide settings are restored. The groups of `queues` get their settings in either case. */
 export function planSettings(
   context: Context,
   base: Manifest,
@@ -163,7 +163,7 @@ function listAdditions({ configs = [], acls = [], quotas = [] }: Partial<Additio
   ]
 }
 
-/** Omits the defaults with which the cluster's own topics could lose records. */
+/** Omits the defaults that could make the cluster's existing topics lose records. */
 function withoutUnsafeDefaults({ cluster: { brokers }, findings }: Context, additions: Additions): Additions {
   const isSafe = (name: string, value: string): boolean => {
     const changed = brokers.with({ [name]: value }).inherited
@@ -180,7 +180,10 @@ function withoutUnsafeDefaults({ cluster: { brokers }, findings }: Context, addi
   return { ...additions, configs }
 }
 
-/** Previously restored topics were planned against the current defaults, so they keep those that become less safe. */
+/**
+ * Previously restored topics were planned against the current defaults. If a default becomes less safe, they keep its
+ * current value as a topic-level override.
+ */
 function protectOthers({ cluster, findings }: Context, use: ClusterUse, future: Brokers): Additions['configs'] {
   const weakened = future.findWeakened(cluster.brokers.inherited[0])
   const atRisk = filterConfigs(weakened, (name, value) => future.inherited[0][name] !== value)

@@ -1,4 +1,4 @@
-// Chooses the topics of a restore, the backups that each one comes from, and the partitions that it had at the time.
+// Chooses the topics of a restore, the backups that each topic comes from, and its partitions at the requested time.
 import { setAsideTopic } from '@odradek/base'
 import { findTopic, type Manifest, type SavedTopic } from '../../archive/manifest.ts'
 import type { Finding } from '../../findings/findings.ts'
@@ -12,7 +12,7 @@ export interface Source extends Copy {
   readonly asOfMs: number
 }
 
-/** Kafka does not record when partitions are created, so their first use stands in for that. */
+/** Kafka does not record when a partition is created, so its first use serves as an estimate. */
 export interface FirstUse {
   /** The time of the first record or committed offset, or Infinity. */
   readonly timeMs: number
@@ -28,7 +28,7 @@ interface Search extends Context {
 
 export interface Sources {
   readonly sources: readonly Source[]
-  /** The backup with the settings, ACLs and quotas of the time. Undefined if no backup is usable. */
+  /** The backup with the settings, ACLs and quotas of the requested time. Undefined if no backup is usable. */
   readonly base: Manifest | undefined
   readonly findings: readonly Finding[]
 }
@@ -153,7 +153,7 @@ function checkPruning({ catalog, history, options, findings }: Search, sources: 
   for (const topic of names) findings.push({ code: 'TOPIC_INCOMPLETE', topic, cause: 'pruned' })
 }
 
-/** Points to data that only older backups have. */
+/** Reports data that only older backups contain. */
 function checkOlderBackups({ catalog, options, findings }: Search, sources: readonly Source[], base: Manifest): void {
   const isWanted = (name: string) => (options.topics?.includes(name) ?? true) && !options.skippedTopics?.includes(name)
   const oldestUsed = new Map(sources.map(({ topic, earlier, manifest }) => [topic.name, (earlier ?? manifest).number]))

@@ -53,7 +53,7 @@ export interface Layout {
 
 export const KEEP_EVERYTHING: Configs = { 'cleanup.policy': 'delete', 'retention.ms': '-1', 'retention.bytes': '-1' }
 
-/** Whether a queue's jobs are restored as a queue's jobs. The share group of a queue has the name of its topic. */
+/** Whether both the saved topic and the target are a queue's jobs topic. A queue's share group has the topic's name. */
 export function isQueue({ name, source }: Pick<Target, 'name' | 'source'>): boolean {
   return !isLegacyBackup(source.manifest) && [source.topic.name, name].every((each) => each.endsWith('.jobs'))
 }
@@ -76,7 +76,7 @@ export function planLayout(
   const context: Context = { ...inputs, findings: [] }
   const names = (list: readonly Source[]) => list.map(({ topic }) => options.newName ?? topic.name)
 
-  // A running registry or an earlier restore may have created _schemas, so that topic is merged instead of refused.
+  // A running registry or an earlier restore may have created _schemas, so that topic is merged instead of rejected.
   const registry = options.newName === undefined ? cluster.topics.get(SCHEMAS_TOPIC) : undefined
   const merged = sources.find(
     ({ topic }) => topic.name === registry?.name && topic.topicId !== registry.topicId && !registry.sentinel
@@ -184,7 +184,7 @@ function planTarget(context: Context, source: Source, brokers: Brokers): Target 
   return { name, source, sentinel, replicationFactor, configs, effective, original, interim }
 }
 
-/** Values that delete nothing, for the limits that a legacy backup lacks. */
+/** Assumes values that delete nothing, for the retention limits that a legacy backup did not record. */
 function assumeLimits({ findings }: Context, topic: string, { known, brokers }: { known: Configs; brokers: Brokers }) {
   const isDeleting = (known['cleanup.policy'] ?? 'delete').includes('delete')
   const configs = brokers.findWeakened(filterConfigs(KEEP_EVERYTHING, (name) => isDeleting && !(name in known)))

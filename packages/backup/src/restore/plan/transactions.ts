@@ -1,13 +1,14 @@
-// Decides which committed transactions a restore keeps.
+// Decides which committed transactions a point-in-time restore keeps.
 //
-// A transaction's records in one partition are a part. All parts must get the same verdict, although different brokers
+// A part is a transaction's records in one partition. All parts must get the same verdict, although different brokers
 // wrote their markers at different times. The evidence, from strongest to weakest:
-//  1. Since KIP-890, each transaction has its own producer epoch. It is kept if any of its markers is before the time.
-//  2. Older clients reuse one epoch. The coordinator's log has their first commit after the time. No marker was in
-//     flight while that transaction was open, so the middle of that period separates the markers.
-//  3. If that log was compacted, the markers decide, because a marker stays as long as its records do. A producer's
+//  1. Since KIP-890, each transaction has its own producer epoch. A transaction is kept if any of its markers is before
+//     the requested time.
+//  2. Older clients reuse one epoch. The coordinator's log has their first commit after the requested time. No marker
+//     was in flight while that transaction was open, so the middle of that period separates the markers.
+//  3. If that log was compacted, the markers decide, because a marker is retained as long as its records. A producer's
 //     transactions never overlap, so its markers are split at the last boundary between two transactions.
-//  4. If nothing proves such a boundary, a pause between markers is taken for one, and the restore warns.
+//  4. If no boundary can be proven, a pause between markers is assumed to be a boundary, and the restore warns.
 import type { RecordBatch } from '@odradek/protocol'
 import type { SavedLog } from '../../archive/manifest.ts'
 import { transactionChanges } from '../../coordinator-logs.ts'
@@ -25,7 +26,7 @@ export interface CommittedPart {
   /** The timestamp of its last batch, which the producer may have chosen freely. */
   readonly recordMs: number
   readonly coordinatorEpoch: number
-  /** The partition had an election between its last batch and its marker. */
+  /** The partition had a leader election between the part's last batch and its marker. */
   readonly hasNewLeader: boolean
 }
 
@@ -39,7 +40,7 @@ const OPEN_MS_MAX = 60_000
 export class Commits {
   readonly asOfMs: number
   readonly #firstAfter = new Map<number, { epoch: number; openMs: number }>()
-  /** The producers for which the coordinator's log has every decision up to the first one after the time. */
+  /** The producers for which the coordinator's log has every decision up to the first one after the requested time. */
   readonly #fullyKnown = new Set<number>()
 
   constructor(asOfMs: number) {
@@ -80,7 +81,7 @@ export class Commits {
     return epoch === after.epoch ? markerMs >= after.openMs : epoch > after.epoch
   }
 
-  /** Takes one producer's parts around the time, from all partitions. Returns which of them are kept. */
+  /** Decides which parts to keep, given one producer's parts around the requested time from all partitions. */
   decide(parts: readonly CommittedPart[]): { isKept: (part: CommittedPart) => boolean; isProven: boolean } {
     const lastEpoch = parts.reduce((last, { isEarly, epoch }) => (isEarly ? Math.max(last, epoch) : last), -1)
     const isKnown = this.asOfMs === Infinity || parts.every(({ producerId }) => this.#fullyKnown.has(producerId))

@@ -94,7 +94,7 @@ export async function readLogs(
     if (hasOwnGaps && !isCompacted) added.hole = undefined
 
     const deleted = await readDeleted(archive, copies)
-    // Once retention has deleted all records that could be compared, unbroken metadata is the only evidence left.
+    // Once retention has deleted all comparable records, continuity of the metadata is the only evidence left.
     const hasExpired = later.startOffset >= (earlier?.endOffset ?? 0) && deleted.newestMs <= expiredMs.atBackup
     const isPresumed = lineage === 'unknown' && hasExpired && catalog.includesMetadata(previous, manifest)
     const isOneHistory = lineage === 'continues' || sharesEnd || isPresumed
@@ -142,7 +142,7 @@ async function readAdded(
     })
   })
 
-  // If the last records are gone, they may have been after the time.
+  // If the last records are gone, they may have been after the requested time.
   const lacksEnd = hasLaterRecord === false && offset < log.endOffset
   if (lacksEnd) added.hole ??= { offset, afterMs }
   return { ...added, hasLaterRecord: hasLaterRecord !== false || lacksEnd }

@@ -13,7 +13,7 @@ interface Visitor {
   interrupt?(offset: number): void
 }
 
-/** For a first look at a backup. The scan that follows reports the damage. */
+/** Ignores damage during a preliminary read of a backup. The full scan that follows reports it. */
 export function unlessDamaged<T>(reading: Promise<T>): Promise<T | undefined> {
   return reading.catch((error) => (hasCode(error, 'BACKUP_DAMAGED') ? undefined : Promise.reject(error)))
 }

@@ -14,7 +14,7 @@ interface Change {
   readonly key: string
   readonly offset: number
   readonly position: GroupPosition | undefined
-  /** It does not depend on earlier records. */
+  /** The change does not depend on earlier records. */
   readonly isSnapshot: boolean
 }
 
@@ -31,7 +31,8 @@ export async function replayPositions(archive: Archive, selection: Selection, to
       for (const change of decode(batch)) {
         const state = states.get(change.key) ?? {}
         if (change.offset < selection.keptBelow(batch)) {
-          // Cleanup removes the oldest records of a key first, so none is missing after one that the later backup has.
+          // Cleanup removes a key's oldest records first, so once the later backup has one record, it has all that
+          // follow.
           const isExact = state.isExact || (change.isSnapshot && change.offset >= laterOffset)
           states.set(change.key, { kept: change.position, isExact })
         } else {

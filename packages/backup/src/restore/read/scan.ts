@@ -23,7 +23,7 @@ interface Scanning extends Context, Pick<Job, 'archive' | 'reporter'> {
   readonly topics: Map<string, TopicScan>
 }
 
-/** Equal for two plans that can share a scan. */
+/** Two plans with the same key can share a scan. */
 export function scanKey({ options }: Inputs, { targets }: Layout): string {
   const keys = targets.map(({ source, effective }) => [
     source.topic.name,

@@ -1,8 +1,8 @@
-// Finds the schemas that restored records use and the cluster's registry lacks. If the registry has every saved schema,
-// no record is decoded.
+// Finds the schemas that restored records use but the cluster's registry does not have. If the registry has every saved
+// schema, no record is decoded.
 //
-// Binary data can start with a zero byte by chance. So bytes use a schema only if the backup has that id, and either
-// the topic's own subject has it or the bytes decode with it.
+// Binary data can start with the magic zero byte by chance. A key or value therefore counts as using a schema only if
+// the backup has that id, and either the id belongs to the topic's subject or the bytes decode with the schema.
 import { SCHEMAS_TOPIC } from '@odradek/base'
 import { decodeRecords, type RecordBatch } from '@odradek/protocol'
 import { State, splitSubject, type Version } from '@odradek/registry-server/log'
@@ -37,7 +37,7 @@ type Part = 'key' | 'value'
 type SavedRegistry = Registry & { readonly isIntact: boolean }
 
 const PARTS: readonly Part[] = ['key', 'value']
-/** For each id in the keys or values of a topic. */
+/** The limit for each schema id in the keys or values of a topic. */
 const DECODE_ATTEMPTS_MAX = 100
 const UNSAVED = { settingKeys: [], endOffset: 0, isIntact: false }
 
@@ -79,7 +79,7 @@ export async function prepareSchemaScan(job: Job, inputs: Inputs, { targets, mer
   for (const { source } of targets) {
     const registries = [source.manifest, source.earlier].flatMap((manifest) => saved.get(manifest) ?? [])
     if (!registries.some((registry) => differing.includes(registry))) continue
-    // The schema parsers take long to load.
+    // Import lazily, because the schema parsers are slow to load.
     const { compileSchema: compile } = await import('@odradek/schema-registry')
     finders.set(source.topic.name, new SchemaFinder(source.topic.name, registries, compile))
   }
