@@ -1,4 +1,4 @@
-// What an operator reads and changes in any Kafka cluster, through its clients. Commands and the console share it.
+// Administrative operations on any Kafka cluster, through the client library. The commands and the console share them.
 export { brokerFindings } from './checkup/brokers.ts'
 export { type Checkup, examineCluster, examineGroup } from './checkup/checkup.ts'
 export { type Finding, namedExamples } from './checkup/finding.ts'

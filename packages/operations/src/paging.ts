@@ -10,16 +10,14 @@ export interface Paging {
 
 const PAGE_SIZE = 50
 
-/** A number beyond the end gives the last page. */
+/** A page number beyond the end returns the last page. */
 export function paginate<T>(all: readonly T[], wanted: number): Paging & { readonly items: readonly T[] } {
   const pages = Math.max(1, Math.ceil(all.length / PAGE_SIZE))
   const page = Math.min(wanted, pages)
   return { items: all.slice((page - 1) * PAGE_SIZE, page * PAGE_SIZE), total: all.length, page, pages }
 }
 
-/**
- * The order that `sort` asks for: the name of a column, descending with a minus before it. Unknown values come last.
- */
+/** Sorts by the column that `sort` specifies. A leading minus sorts in descending order. Unknown values come last. */
 export function sorted<T>(
   rows: readonly T[],
   sort: string,

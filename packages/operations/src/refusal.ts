@@ -11,7 +11,7 @@ export interface Remedy {
 /** An operation's own rejection, with a message for the user. Errors from the cluster keep Kafka's codes. */
 export class Refusal extends OdradekError {
   declare readonly code: RefusalCode
-  /** The message for a page of the console, whose reader has buttons instead of flags. */
+  /** The message for the console, which refers to buttons instead of flags. */
   readonly pageMessage: string
 
   constructor(code: RefusalCode, cause: string, remedy?: Remedy) {

@@ -1,4 +1,4 @@
-// The lines that differ between two versions of a schema.
+// Computes a line diff between two versions of a schema.
 import { parseExactJson } from '@odradek/base'
 export interface ShownSchema {
   readonly schemaType: string
@@ -15,7 +15,7 @@ export interface DifferenceLine {
 const CELLS_MAX = 4_000_000
 const INLINE_LENGTH_MAX = 100
 
-/** A registry stores JSON in one line. Here each field gets a line of its own. */
+/** A registry stores JSON on one line. This puts each field on a separate line. */
 export function schemaLines({ schemaType, schema, references }: ShownSchema): string[] {
   let text = schema.trimEnd()
   try {
@@ -41,7 +41,7 @@ function layOut(value: unknown, indent: string): string {
   return `${open}\n${parts.map((part) => `${indent}  ${part}`).join(',\n')}\n${indent}${close}`
 }
 
-/** A comma at the end of a line is no difference. */
+/** Trailing commas are ignored in the comparison. */
 export function differenceLines(old: readonly string[], next: readonly string[]): DifferenceLine[] {
   const [a, b] = [old, next].map((lines) => lines.map((line) => line.replace(/,$/, '')))
   let start = 0
@@ -50,7 +50,7 @@ export function differenceLines(old: readonly string[], next: readonly string[])
   while (end < Math.min(a.length, b.length) - start && a.at(-1 - end) === b.at(-1 - end)) end++
   const [rows, columns] = [a.length - start - end, b.length - start - end]
   const isSmall = rows * columns <= CELLS_MAX
-  // The length of the longest common subsequence from each pair of lines on.
+  // The length of the longest common subsequence for each pair of suffixes.
   const lengths = new Uint16Array(isSmall ? (rows + 1) * (columns + 1) : 0)
   const cell = (row: number, column: number): number => row * (columns + 1) + column
   for (let row = rows - 1; isSmall && row >= 0; row--) {
@@ -74,7 +74,7 @@ export function differenceLines(old: readonly string[], next: readonly string[])
   return lines.concat(next.slice(next.length - end).map((text) => ({ mark: ' ', text })))
 }
 
-/** What each level asks of a new version. */
+/** What each compatibility level requires of a new version. */
 export const COMPATIBILITY_LEVELS: Readonly<Record<string, string>> = {
   BACKWARD: 'it reads the records of the latest version',
   BACKWARD_TRANSITIVE: 'it reads the records of all versions',

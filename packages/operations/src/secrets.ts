@@ -1,10 +1,10 @@
-// The settings of connectors that are never shown, known by their names and values.
+// Detects connector settings that must never be displayed, by their names and values.
 
 const SECRET_NAME =
   /passw|passphrase|pwd|(^|[._-])pass$|secret|token|credential|jaas\.config|user\.info|authorization|(api|access|private|keystore|account)[._-]?key/i
-/** The time of each search must be linear, because a value may have megabytes. */
+/** Each pattern must run in linear time, because a value may be megabytes long. */
 const SECRET_VALUES = [
-  // A login in a URL, and in Oracle's form of it.
+  // Credentials in a URL, and in Oracle's JDBC URL format.
   /:\/\/[^/\s:]*:[^/\s]*@/,
   /:thin:[^/\s:@]+\/[^\s:@]/i,
   // An entry of a connection string, of JSON or of a list of headers.
@@ -17,7 +17,7 @@ export const isSecret = (name: string, value = ''): boolean =>
 
 export const withoutLogin = (text: string): string => text.replace(/:\/\/[^/\s]*@/g, '://')
 
-/** Errors and stack traces quote settings. */
+/** Redacts secrets from errors and stack traces, which may quote settings. */
 export function withoutSecrets(text: string, config: Readonly<Record<string, string>>): string {
   const secrets = Object.entries(config).filter(([name, value]) => value.length > 3 && isSecret(name, value))
   return withoutLogin(secrets.reduce((left, [, value]) => left.replaceAll(value, '(hidden)'), text))

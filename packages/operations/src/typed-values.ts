@@ -1,11 +1,11 @@
-// Numbers, times and sizes, as the pages print them and as people type them.
+// Parses numbers, times and sizes in the forms that the pages display and that users type.
 import { Refusal } from './refusal.ts'
 
-/** The pages print 83,340. Other commas stay, because 1,5 may be a fraction. */
+/** Removes thousands separators, as in 83,340. Other commas are kept, because 1,5 may be a decimal fraction. */
 export const withoutSeparators = (text: string): string =>
   /^[1-9]\d{0,2}(,\d{3})+(\.\d+)?$/.test(text) ? text.replaceAll(',', '') : text
 
-/** A whole number of the query or of a form; `undefined` when there is none. */
+/** Parses an integer from a query or form field. Undefined if the field is empty. */
 export function wholeNumber(
   text: string | null | undefined,
   name: string,
@@ -24,7 +24,7 @@ export function wholeNumber(
 
 const ISO_TIME = /^\d{4}-\d\d-\d\dT\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:\d\d)?$/
 
-/** ms since 1970, or ISO 8601, in UTC if it has no zone, because browser and console may be in different zones. */
+/** Parses epoch milliseconds or ISO 8601. The default zone is UTC, because the browser's and console's may differ. */
 export function parseTime(text: string, name: string): number {
   const given = text.trim().replace(/^(\d{4}-\d\d-\d\d)( |$)/, (_, day, blank) => `${day}T${blank ? '' : '00:00'}`)
   if (/^\d{12,13}$/.test(given)) return Number(given)
@@ -53,7 +53,9 @@ const SIZES: readonly (readonly [RegExp, number])[] = [
   ])
 ]
 
-/** The value of a setting as Kafka takes it: `7 days` is 604800000. Texts without a number are left to the broker. */
+/**
+ * Converts a value to Kafka's format: `7 days` becomes 604800000. Non-numeric strings are left for the broker to check.
+ */
 export function parseSettingValue(name: string, typed: string): string {
   const unit = /\.(ms|bytes)$/.exec(name)?.[1]
   const text = typed.trim()

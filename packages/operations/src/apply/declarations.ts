@@ -11,7 +11,7 @@ export interface Place {
   readonly line?: number | undefined
 }
 
-/** A reason why nothing is changed, or why a change has failed. */
+/** An error that blocks the run, or the reason why a change failed. */
 export interface Problem {
   readonly place: Place
   readonly text: string
@@ -22,7 +22,7 @@ export interface Problem {
 export interface Declared {
   readonly name: string
   readonly place: Place
-  /** The lines of single fields and settings, by their names. */
+  /** The line numbers of individual fields and settings, by name. */
   readonly lines?: Readonly<Record<string, number>>
   readonly isDeleted?: boolean
 }
@@ -34,15 +34,15 @@ export interface DeclaredQueue extends Declared {
 }
 
 export interface DeclaredTopic extends Omit<DeclaredQueue, 'failedRetentionMs'> {
-  /** null returns a setting to its default. */
+  /** null resets a setting to its default. */
   readonly configs: Readonly<Record<string, string | null>>
-  /** Its settings are those of the queue, and its records have no order. */
+  /** The topic belongs to a queue, which determines its settings. The order of its records does not matter. */
   readonly isQueueTopic?: boolean
-  /** A `topic()` without `config`, such as a consumer's. It uses the topic, and does not define it. */
+  /** A `topic()` without `config`, as in a consumer. It refers to the topic without defining it. */
   readonly isReference?: boolean
 }
 
-/** The name is that of the principal, without `User:`. */
+/** `name` is the principal without the `User:` prefix. */
 export interface DeclaredUser extends Declared {
   readonly authentication?: 'scram-sha-512' | 'tls' | 'tls-external' | undefined
   readonly password?: string | undefined
@@ -61,7 +61,7 @@ export interface DeclaredSubject extends Declared {
 }
 
 export interface DeclaredConnector extends Declared {
-  /** null removes a secret, which otherwise stays. */
+  /** null removes a secret. An omitted secret is kept. */
   readonly configs: Readonly<Record<string, string | null>>
   readonly state?: 'running' | 'paused' | 'stopped' | undefined
 }
@@ -94,7 +94,7 @@ export function requireNoProblems(problems: readonly Problem[]): void {
   if (problems.length > 0) throw new Refusal('USAGE', formatProblems(problems))
 }
 
-/** The place of a field or setting, or else of the whole declaration. */
+/** The location of a field or setting, falling back to the location of the declaration. */
 export function fieldPlace({ place, lines = {} }: Declared, field: string | undefined): Place {
   return field !== undefined && Object.hasOwn(lines, field) ? { file: place.file, line: lines[field] } : place
 }
@@ -127,7 +127,7 @@ export function mergeDeclarations(parts: readonly Declarations[]): Declarations 
   return { ...merged, topics }
 }
 
-/** True for a topic that states nothing but its name. */
+/** True for a topic that declares only its name. */
 export const isBare = ({ partitions, replicas, configs, isDeleted }: DeclaredTopic): boolean =>
   partitions === undefined && replicas === undefined && Object.keys(configs).length === 0 && !isDeleted
 
@@ -185,7 +185,7 @@ function withSharedLevels(subjects: readonly DeclaredSubject[]): DeclaredSubject
   }))
 }
 
-/** Serdes and files format the same schema differently. */
+/** Gives equivalent schemas the same source text, because serdes and files format the same schema differently. */
 function withSharedTexts(subjects: readonly DeclaredSubject[]): DeclaredSubject[] {
   return [...Map.groupBy(subjects, ({ name }) => name).values()].flatMap(([first, ...others]) => {
     const isSame = ({ schema }: DeclaredSubject) => isDeepStrictEqual(schemaLines(schema), schemaLines(first.schema))
@@ -217,7 +217,9 @@ function deduplicate<T extends Declared>(kind: string, all: readonly T[], proble
   return [...byName.values()]
 }
 
-/** A broker finds these only after it has created the first of the two. */
+/**
+ * Finds topic names that differ only in `.` and `_`. A broker detects this only after it has created the first topic.
+ */
 function findCollisions({ topics, queues }: Declarations): Problem[] {
   const queueOwned = queues.flatMap((queue) => allQueueTopics(queue).map((name) => ({ ...queue, name })))
   const seen = new Map<string, Declared>()

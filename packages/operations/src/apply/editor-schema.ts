@@ -1,4 +1,4 @@
-// A JSON Schema of the resources, with which an editor completes and checks a file. The reader does not use it.
+// A JSON Schema of the resources, for completion and validation in editors. `odradek apply` does not use it.
 import { topicConfigDefinitions } from '@odradek/config'
 import { COMPATIBILITY_LEVELS } from '../schema-difference.ts'
 import { ACL_OPERATIONS, ACL_RESOURCES, QUOTAS } from './user-names.ts'
@@ -18,7 +18,7 @@ function describeTopic(): object {
   const settings = [...topicConfigDefinitions.values()].filter(({ internal }) => !internal)
   const properties = Object.fromEntries(settings.map(({ name, doc }) => [name, { ...SETTING, description: doc }]))
 
-  // Other vendors have further settings.
+  // Other vendors support additional settings.
   const config = { type: ['object', 'null'], properties, additionalProperties: SETTING }
   return fields({ topicName: TEXT, partitions: COUNT, replicas: COUNT, config })
 }

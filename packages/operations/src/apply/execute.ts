@@ -10,26 +10,26 @@ import type { Plan } from './plan/plan.ts'
 import type { SeenFiles } from './read/seen-files.ts'
 
 export interface Consent {
-  /** For the `losses` of the changes. */
+  /** Allows changes that have `losses`. */
   readonly allowsLoss?: boolean
   readonly allowsDeletion?: boolean
 }
 
 export interface ExecuteOptions extends Consent, Partial<TaskOptions> {
-  /** Ends the run after the current step, and cancels running moves. */
+  /** Stops the run after the current step, and cancels running reassignments. */
   readonly signal: AbortSignal
-  /** The run fails when one of them has changed. */
+  /** The run fails if any of these files has changed since it was read. */
   readonly files?: SeenFiles
 }
 
 export interface Outcome {
-  /** Such as `create the topic orders`. */
+  /** Descriptions of the completed actions, such as `create the topic orders`. */
   readonly done: readonly string[]
   /** Empty when the run has succeeded. */
   readonly failures: readonly Problem[]
-  /** The declared connectors and tasks that have failed, although all was written. */
+  /** The declared connectors and tasks that are in a failed state, although all writes succeeded. */
   readonly faults: readonly Problem[]
-  /** What still differs after a run that only creates. */
+  /** The remaining differences after a run with `onlyMissing`. */
   readonly differences: readonly Change[]
 }
 
@@ -41,7 +41,7 @@ const STAGES_AFTER_WAITS: readonly Step['stage'][] = ['schemas', 'partitions', '
 
 export const hasLosses = ({ changes }: Plan): boolean => changes.some(({ losses }) => losses.length > 0)
 
-/** Refuses a plan with problems, and one that lacks consent. */
+/** Throws if the plan has problems, or needs consent that was not given. */
 export function requireExecutable(plan: Plan, { allowsLoss, allowsDeletion }: Consent): void {
   if (plan.problems.length > 0) throw new Refusal('CONFLICT', `${formatProblems(plan.problems)}\nNothing was changed.`)
 

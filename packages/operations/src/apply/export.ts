@@ -1,5 +1,5 @@
-// Prints a cluster as the resources that `odradek apply` reads, without secrets. Applied to the same cluster, an export
-// changes nothing. What cannot be read fails the whole export, so that no file looks complete without being so.
+// Prints a cluster as the resources that `odradek apply` reads, without secrets. Applying an export to the same cluster
+// changes nothing. Any read failure fails the whole export, so that an incomplete file never looks complete.
 import { createHash } from 'node:crypto'
 import { counted } from '@odradek/base'
 import type { AclBinding, Admin, ResourceConfig, ScramCredentialInfo } from '@odradek/client'
@@ -44,7 +44,7 @@ type References = ShownSchema['references']
 
 const EXPORTERS = { topics: exportTopics, schemas: exportSubjects, users: exportUsers, connectors: exportConnectors }
 
-/** It would write the name `<<` without quotes. */
+/** With this tag, the YAML library would write the key `<<` without quotes. */
 const MERGE_TAG = 'tag:yaml.org,2002:merge'
 const SCRAM_ITERATIONS = 4096
 const KUBERNETES_NAME = /^(?=.{1,253}$)[a-z0-9]([a-z0-9-]*[a-z0-9])?(\.[a-z0-9]([a-z0-9-]*[a-z0-9])?)*$/
@@ -77,7 +77,7 @@ function toYaml(resource: object): string {
   const customTags = (tags: Tags) => tags.filter((tag) => typeof tag === 'string' || tag.tag !== MERGE_TAG)
   const document = new Document(resource, { version: '1.1', aliasDuplicateObjects: false, merge: false, customTags })
 
-  // Without quotes `{{` is taken for a template and `<<` for a merge, and a block loses blanks at its edges.
+  // Unquoted, `{{` would be read as a template and `<<` as a merge, and a block scalar would lose outer whitespace.
   visit(document, {
     Scalar(_, scalar) {
       if (/\{\{|^<<$|^\s|[^\S\n]\n|\n\s+$/.test(String(scalar.value))) scalar.type = 'QUOTE_DOUBLE'
@@ -95,7 +95,7 @@ const toStrimzi = (kind: string, name: string, spec: object) => ({
 
 const unlessEmpty = <T extends object>(value: T): T | undefined => (Object.keys(value).length > 0 ? value : undefined)
 
-/** An integer that every reader keeps exact needs no quotes. */
+/** Converts booleans and safe integers, so that they are written without quotes. */
 function toScalar(text: string): string | number | boolean {
   if (text === 'true' || text === 'false') return text === 'true'
   return Number.isSafeInteger(Number(text)) && String(Number(text)) === text ? Number(text) : text
@@ -141,7 +141,7 @@ async function exportTopics({ clients: { admin }, pattern, select, omissions }: 
     const { counts } = replicas.find(topic)
     if (counts.length > 1) omissions.push(`the replicas of ${name}, whose partitions have ${counts.join(' or ')}`)
 
-    // Throttles belong to a move, and name the brokers of this cluster.
+    // Throttles belong to a reassignment, and refer to the broker ids of this cluster.
     const settings = [...ownSettings(config).values()].flatMap(({ name: setting, value }) => {
       if (value !== null && !setting.endsWith('.throttled.replicas')) return [[setting, value] as const]
       omissions.push(`${setting} of the topic ${name}`)
@@ -158,7 +158,7 @@ async function exportTopics({ clients: { admin }, pattern, select, omissions }: 
   })
 }
 
-/** The values that differ from Kafka's defaults, and that topics would not have in another cluster. */
+/** The inherited values that differ from Kafka's defaults. The topics would not inherit them in another cluster. */
 function listInherited(configs: readonly ResourceConfig[]): string[] {
   const defaults = Object.fromEntries(
     Array.from(topicConfigDefinitions.values(), (one) => [one.name, formatValue(one.type, one.default ?? null) ?? null])
@@ -175,7 +175,7 @@ function listInherited(configs: readonly ResourceConfig[]): string[] {
   return Array.from(counts, ([setting, count]) => `${setting} of the brokers, inherited by ${counted(count, 'topic')}`)
 }
 
-/** The settings of brokers, groups and client metrics, for which there is no resource. */
+/** The settings of brokers, groups and client metrics, for which there is no resource kind. */
 async function listOtherSettings(admin: Admin, pattern: RegExp | undefined): Promise<string[]> {
   const listed = await admin
     .listConfigResources(['GROUP', 'CLIENT_METRICS'])
@@ -198,7 +198,7 @@ async function listOtherSettings(admin: Admin, pattern: RegExp | undefined): Pro
   return listed === undefined ? [...omissions, 'any settings of groups, which cannot be listed'] : omissions
 }
 
-/** The hash keeps `Orders` and `orders_` apart. */
+/** The hash distinguishes names such as `Orders` and `orders_`. */
 function toKubernetesName(name: string): string {
   const words =
     name
@@ -248,7 +248,7 @@ async function exportUsers({ clients: { admin }, select, omissions }: Exporting)
   })
 }
 
-/** Empty for the credential that a file gives a new user. */
+/** Describes the credentials that applying the export would not reproduce. Empty if there are none. */
 function describeCredentials(credentials: readonly ScramCredentialInfo[]): string {
   const others = credentials
     .filter(({ mechanism, iterations }) => mechanism !== 'SCRAM-SHA-512' || iterations !== SCRAM_ITERATIONS)
@@ -301,7 +301,7 @@ async function exportSubjects({ clients, pattern, select, omissions }: Exporting
       omissions.push(`the number ${number} of ${subject}: for an empty registry, let ${name} refer to version 1`)
     }
 
-    // A registry compares Avro without its formatting, and stores it in one line.
+    // A registry ignores formatting when it compares Avro schemas, and stores them on one line.
     const text = schemaType === 'AVRO' ? `${schemaLines({ schemaType, schema, references: [] }).join('\n')}\n` : schema
     const compatibilityLevel = await registry.compatibilityLevel(name, { defaultToGlobal: false })
     if (compatibilityLevel === undefined) inheriting.push(name)
@@ -323,14 +323,17 @@ async function exportSubjects({ clients, pattern, select, omissions }: Exporting
   return resources
 }
 
-/** Also looks at the references of referenced subjects. In another registry, its number would be the latest version. */
+/**
+ * Finds a direct or transitive reference to a version that is not the latest. An export contains only latest versions,
+ * so that reference would not resolve to the same schema in another registry.
+ */
 async function findOutdatedReference(
   registry: Registry,
   references: References
 ): Promise<References[number] | undefined> {
   const all = new Map(references.map((reference) => [`${reference.version} ${reference.subject}`, reference]))
 
-  // The loop also reaches the references that it adds.
+  // The loop also visits the references that it adds.
   for (const reference of all.values()) {
     const latest = await registry.getVersion(reference.subject, 'latest')
     if (latest.version !== reference.version) return reference

@@ -1,4 +1,4 @@
-// A plan as text: + creates, ~ changes, - deletes, and ! marks what needs consent.
+// Formats a plan: + creates, ~ changes, - deletes, and ! marks a change that needs consent.
 import { counted } from '@odradek/base'
 import { formatPlace, formatProblem } from './declarations.ts'
 import type { Change } from './plan/draft.ts'
@@ -11,7 +11,7 @@ export function formatChange({ action, kind, name, details, losses }: Change): s
   return [`${MARKS[action]} ${kind} ${name}`, ...lines].join('\n')
 }
 
-/** Without the problems, which `formatProblems` lists. */
+/** Omits the problems, which `formatProblems` lists. */
 export function formatPlan(plan: Plan, { address }: { readonly address?: string } = {}): string {
   const { clusterId, changes, differences, notes, faults, skipped } = plan
 

@@ -1,5 +1,5 @@
-// Declared topics that a queue, a registry or Connect owns. A declaration may not contradict what the owner needs, and a
-// new topic gets what its declaration leaves out.
+// Declared topics that a queue, a registry or Connect owns. A declaration may not contradict the owner's requirements,
+// and a new topic gets the required settings that its declaration omits.
 
 import { counted } from '@odradek/base'
 import { findQueues } from '@odradek/client'
@@ -8,11 +8,11 @@ import { type DeclaredTopic, fieldPlace, type Problem } from './declarations.ts'
 
 export interface Obstacle {
   readonly field?: string
-  /** Follows the name of the topic. */
+  /** The part of the message that follows the topic name. */
   readonly cause: string
 }
 
-/** `wanted` has only what a run would write. */
+/** `wanted` contains only the values that a run would write. */
 export function findUnmetNeeds(needs: Needs, wanted: Pick<DeclaredTopic, 'partitions' | 'configs'>): Obstacle[] {
   const belongs = `${needs.isGuess ? 'may belong' : 'belongs'} to ${needs.owner}, which needs`
   const unmet = Object.entries(needs.configs)

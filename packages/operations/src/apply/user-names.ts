@@ -1,4 +1,4 @@
-// Strimzi's names for the parts of a user, with those of Kafka's protocol.
+// Maps Strimzi's names in a KafkaUser to the names in Kafka's protocol.
 export const ACL_RESOURCES = {
   topic: 'TOPIC',
   group: 'GROUP',
@@ -27,7 +27,7 @@ export const QUOTAS = {
   controllerMutationRate: 'controller_mutation_rate'
 } as const
 
-/** Undefined for what Strimzi has no name for, such as the ACLs of delegation tokens. */
+/** Undefined if Strimzi has no such name, as for the ACLs of delegation tokens. */
 export function strimziName(table: Readonly<Record<string, string>>, name: string): string | undefined {
   return Object.keys(table).find((key) => table[key] === name)
 }

@@ -1,4 +1,4 @@
-// The REST interface of a Kafka Connect worker, of Odradek or of Apache Kafka.
+// A client for the REST API of a Kafka Connect worker (Odradek or Apache Kafka).
 import { errorText } from '@odradek/base'
 import { type HttpRequest, sleep } from '@odradek/world'
 import { Refusal } from '../refusal.ts'
@@ -11,7 +11,7 @@ export interface Connector {
   readonly configs: Configs
   /** As the worker reports it, in lower case: `running`, `paused`, `stopped`, `failed` or `unassigned`. */
   readonly state: string
-  /** What has failed, with the first line of its trace: the connector itself, or a task. */
+  /** The failures of the connector and its tasks, each with the first line of its stack trace. */
   readonly failures: readonly string[]
   /** A task is running or paused. */
   readonly hasLiveTask: boolean
@@ -29,7 +29,7 @@ interface Validation {
 
 const TIMEOUT_MS = 60_000
 const BODY_BYTES_MAX = 64 * 2 ** 20
-/** A worker responds with 409 during a rebalance, which each new connector starts. */
+/** A worker responds with 409 during a rebalance, and each new connector triggers a rebalance. */
 const ATTEMPTS_MAX = 60
 const PAUSE_MS = 500
 
@@ -44,7 +44,7 @@ export class Worker {
     this.#world = world
   }
 
-  /** The list with `expand` would leave out a connector that has no status yet. */
+  /** Does not use `expand`, which would omit a connector that has no status yet. */
   async listNames(): Promise<string[]> {
     const names = await this.call('GET', '/connectors')
     if (Array.isArray(names)) return names
@@ -68,7 +68,7 @@ export class Worker {
     return { configs, state: connector.state?.toLowerCase() ?? 'unassigned', failures, hasLiveTask }
   }
 
-  /** The tasks of a stopped connector end with the next rebalance. */
+  /** The tasks of a stopped connector are shut down in the next rebalance. */
   async untilTasksEnd(name: string): Promise<void> {
     for (let attempt = 1; (await this.read(name))?.hasLiveTask; attempt++) {
       if (attempt === ATTEMPTS_MAX) throw new Refusal('TIMED_OUT', 'its tasks have not stopped')
@@ -95,7 +95,7 @@ export class Worker {
     )
   }
 
-  /** Refuses with NOT_FOUND for the status 404. */
+  /** Throws NOT_FOUND for status 404. */
   async call(
     method: HttpRequest['method'],
     path: string,

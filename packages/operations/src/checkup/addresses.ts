@@ -21,7 +21,7 @@ export async function addressFindings(
     followerAddresses(clients).catch(() => [])
   ])
   const forClients = brokers.map(({ id, host, port }) => ({ node: `broker ${id}`, host, port }))
-  // Controllers with names show that the cluster has several machines, even if all brokers advertise localhost.
+  // Controllers with real host names indicate a multi-machine cluster, even if all brokers advertise localhost.
   const named = followers.filter(({ host }) => !isLocalOnly(host))
   const unusable = [forClients, followers, [...forBrokers, ...named]].flatMap(withUnusableAddress)
   const examples = [...new Set(unusable.map((one) => `${one.node} at ${formatAddress(one)}`))]
@@ -46,7 +46,9 @@ async function interBrokerAddresses({ admin }: Clients, ids: readonly number[]):
   })
 }
 
-/** The leader may call itself localhost in its own list of voters: it would not lead if the others did not reach it. */
+/**
+ * Skips the leader, which may list itself as localhost: it could not be the leader if the others could not reach it.
+ */
 async function followerAddresses({ admin }: Clients): Promise<Advertised[]> {
   const { nodes, leaderId } = await admin.describeMetadataQuorum()
   return nodes

@@ -16,7 +16,7 @@ function ageText(ageMs: number): string {
   return hours < 72 ? counted(hours, 'hour') : counted(Math.floor(hours / 24), 'day')
 }
 
-/** `brokerName` is an id, or empty for the dynamic settings of all brokers. */
+/** `brokerName` is a broker id, or empty for the cluster-wide defaults. */
 async function readBackupAge({ admin, world }: Clients, brokerName: string) {
   const names = [LAST_BACKUP_SETTING, CommandSetting.BACKUP_INTERVAL, AGE_SETTING]
   const [{ entries }] = (await admin.describeConfigs([{ type: 'BROKER', name: brokerName }], { names })).values()
@@ -31,13 +31,13 @@ async function readBackupAge({ admin, world }: Clients, brokerName: string) {
 
 const describeAge = (ageMs: number): string => `The last good backup is ${ageText(ageMs)} old`
 
-/** Undefined when the cluster knows of no backup. */
+/** Undefined if the cluster has no recorded backup. */
 export async function describeLastBackup(clients: Clients): Promise<string | undefined> {
   const { ageMs } = await readBackupAge(clients, '')
   return ageMs === undefined ? undefined : describeAge(ageMs)
 }
 
-/** A cluster without any backup has a finding only when its owner has set the limit. */
+/** A cluster without any backup has a finding only if the operator has set the age limit. */
 export async function backupFindings(clients: Clients, reachable: readonly number[]): Promise<Finding[]> {
   if (reachable.length === 0) return []
   const { ageMs, intervalMs, limitMs } = await readBackupAge(clients, String(reachable[0]))

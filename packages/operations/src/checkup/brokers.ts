@@ -8,7 +8,7 @@ import { counted, createFinding, EXAMPLES_MAX, type Finding } from './finding.ts
 import type { OnUnchecked } from './unchecked.ts'
 
 const GIB = 1024 ** 3
-/** A disk is nearly full below this free share, unless the free space is still large. */
+/** A disk is nearly full if both its free fraction and its free bytes are below these limits. */
 const FREE_SHARE = 0.1
 const FREE_BYTES = 20 * GIB
 
@@ -16,8 +16,8 @@ const LARGEST_TOPICS_MAX = 3
 const CONNECT_MS = 5000
 
 /**
- * The brokers that accept no connection. The metadata lists a killed broker until its session ends, and a request to it
- * is retried for so long that a restart would hide the failure.
+ * The brokers that do not accept a connection. The metadata lists a killed broker until its session expires, and a
+ * request to it is retried for so long that a restart would hide the failure.
  */
 export async function unreachableBrokers({ world }: Pick<Clients, 'world'>, nodes: readonly Node[]): Promise<number[]> {
   const tried = await Promise.allSettled(
@@ -35,11 +35,11 @@ export function silentFindings(brokers: readonly (number | string)[], nodes: rea
   }))
 }
 
-/** The part of a cluster that can be asked. */
+/** The part of a cluster that responds to requests. */
 export interface RespondingPart {
   /** Undefined when all brokers respond. */
   readonly brokerIds?: readonly number[]
-  /** Partitions without a leader that responds. */
+  /** Partitions without a responding leader. */
   readonly unserved: readonly Partition[]
   readonly onUnchecked?: OnUnchecked
 }
@@ -110,7 +110,7 @@ async function describeLargestTopics(admin: Clients['admin'], brokerIds: readonl
   return [...described, 'see kafka-log-dirs --describe'].join('; ')
 }
 
-/** A node that runs without one of its cores must not be removed for that. */
+/** Does not advise removing a node if only some of its per-core brokers are down. */
 function awayAdvice(brokers: ClusterDescription['nodes']): string {
   const nodes = [...Map.groupBy(brokers, ({ id }) => machineId(id))]
   const dead = nodes.find(([, cores]) => cores.every(({ isFenced }) => isFenced))
@@ -136,7 +136,7 @@ function isNearlyFull({ totalBytes, usableBytes }: LogDirDescription): boolean {
   return totalBytes !== undefined && usableBytes !== undefined && isLow({ totalBytes, freeBytes: usableBytes })
 }
 
-/** The default reserve of a broker. With a larger one the broker cordons the directory earlier. */
+/** A broker's default reserve of free space. With a larger reserve, the broker cordons the directory earlier. */
 const RESERVE_BYTES = 64 * 1024 ** 2
 
 const isFull = ({ totalBytes = 0, usableBytes = 0, isCordoned }: LogDirDescription): boolean =>

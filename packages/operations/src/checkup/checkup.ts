@@ -1,5 +1,4 @@
-// Checks a cluster, of Odradek or of Apache Kafka, and returns all problems with advice. A healthy cluster has no
-// findings.
+// Checks an Odradek or Apache Kafka cluster, and returns all problems with advice. A healthy cluster has no findings.
 
 import type { PartitionInfo } from '@odradek/client'
 import type { Clients } from '../cluster/clients.ts'
@@ -26,7 +25,7 @@ import type { OnUnchecked } from './unchecked.ts'
 export interface Checkup {
   /** Errors first. */
   readonly findings: readonly Finding[]
-  /** Checks that failed, with the reason: usually missing permissions. */
+  /** Checks that could not run, with the reason, which is usually a missing permission. */
   readonly unknown: readonly { readonly part: string; readonly why: string }[]
   /** Absent if there are none. */
   readonly notices?: readonly Notice[]
@@ -41,7 +40,7 @@ export async function examineCluster(clients: Clients, bootstrapAddresses: reado
   const unreachable = await unreachableBrokers(clients, serving)
   const reachable = nodes.filter(({ id, isFenced }) => !isFenced && !unreachable.includes(id)).map(({ id }) => id)
 
-  // Each further request could reach either cluster.
+  // After a split brain, any further request could reach either cluster.
   const secondCluster = await secondClusterFindings(clients, { clusterId, nodes, reachable, bootstrapAddresses })
   if (secondCluster.length > 0) {
     return { findings: secondCluster, unknown: [{ part: 'everything else', why: 'two clusters respond' }] }
@@ -100,7 +99,7 @@ export async function examineCluster(clients: Clients, bootstrapAddresses: reado
   return notices.length === 0 ? checkup : { ...checkup, notices }
 }
 
-/** A failure is a notice too, because an incomplete check would change the doctor's exit code. */
+/** A failure is reported as a notice too, because an incomplete check would change the doctor's exit code. */
 function findNotices(clients: Clients, partitions: readonly PartitionInfo[]): Promise<Notice[]> {
   const topics = partitions.map(({ topic }) => topic)
   return queueNotices(clients, topics).catch((error) => {

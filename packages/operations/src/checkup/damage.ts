@@ -1,5 +1,6 @@
-// Damaged records that the brokers know of, and the two requests to their scrubbers. Both are dynamic settings of all
-// brokers that are set for a moment, so they need AlterConfigs on the cluster and appear in the audit log.
+// Reports the damaged records that the brokers know of, and sends the two requests that control their scrubbers. Each
+// request is a cluster-wide dynamic setting that is set briefly, so it needs AlterConfigs on the cluster and appears in
+// the audit log.
 
 import { OdradekError } from '@odradek/base'
 import type { Admin } from '@odradek/client'
@@ -25,7 +26,7 @@ interface DamageReport {
   readonly damaged: readonly DamagedRecords[]
 }
 
-/** Waits a moment before the brokers are asked again. */
+/** Waits between two polls of the brokers. */
 type Pause = () => Promise<void>
 
 const GIVE_UP_POLLS_MAX = 600
@@ -40,7 +41,7 @@ async function readDamage(admin: Admin, brokers: readonly number[], asking: Metr
   return [...reports].flatMap(([id, report]) => report?.damaged.map((range) => ({ id, ...range })) ?? [])
 }
 
-/** Also the offsets that tiered storage has lost. */
+/** Includes the offsets that tiered storage has lost. */
 async function readUnreadable(admin: Admin, brokers: readonly number[]): Promise<DamagedRecords[]> {
   const asking = askingEveryBroker((why) => {
     throw new Refusal('CONFLICT', `Cannot give up records until every broker has reported its damaged ranges: ${why}`)
@@ -74,8 +75,8 @@ export async function damageFindings(
 }
 
 /**
- * Has every broker check all its logs now. Returns what was not checked, and the brokers that have repaired a log.
- * `request` must differ from earlier ones.
+ * Makes every broker scrub all its logs now. Returns what was not checked, and the brokers that repaired a log.
+ * `request` must differ from the values of earlier calls.
  */
 export async function scrubCluster(
   admin: Admin,
@@ -108,7 +109,7 @@ export async function scrubCluster(
   return { unchecked, repaired: brokers.filter((id) => repaired.has(id)) }
 }
 
-/** A replica leaves the ISR for its repair. Until it is back, a checkup would blame a broker that lags or is down. */
+/** A replica leaves the ISR during its repair. Until it rejoins, a checkup would report a lagging or dead broker. */
 export async function untilRejoined({ metadata }: Clients, brokers: readonly number[], pause: Pause): Promise<void> {
   const has = (nodes: readonly { id: number }[], id: number) => nodes.some((node) => node.id === id)
   for (let polls = 0; brokers.length > 0 && polls < REJOIN_POLLS_MAX; polls++) {
@@ -130,8 +131,8 @@ export async function giveUpRecords(admin: Admin, ranges: readonly string[], pau
       'USAGE',
       `No broker reports ${unknown} as damaged and without a copy. Run odradek doctor to list the ranges that can be given up`
     )
-  // Each replica gives up the same offsets, and learns from a shorter range of another where that one has records
-  // again.
+  // All replicas must discard the same offsets. If another replica reports a shorter damaged range, it shows where that
+  // replica's records resume.
   const overlaps = lost
     .filter((range) => ranges.includes(rangeName(range)))
     .flatMap((named) =>

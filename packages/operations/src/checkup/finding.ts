@@ -1,8 +1,10 @@
 /** A problem with advice. */
 export interface Finding {
-  /** A stable name for programs. */
+  /** A stable identifier for scripts. */
   readonly check: string
-  /** error: data is unavailable, or changes are refused. warning: this may happen soon, or records wait. */
+  /**
+   * error: data is unavailable, or changes are rejected. warning: that may happen soon, or records are not consumed.
+   */
   readonly severity: 'error' | 'warning'
   readonly what: string
   readonly advice: string
@@ -15,7 +17,7 @@ export type Notice = Omit<Finding, 'severity'>
 
 export const EXAMPLES_MAX = 5
 
-/** A finding with `examples`; none without examples. */
+/** Returns one finding, or an empty array if there are no examples. */
 export function createFinding(
   check: string,
   severity: Finding['severity'],

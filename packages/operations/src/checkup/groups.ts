@@ -1,7 +1,7 @@
-// Finds stuck groups and the reason: no consumer runs, no member has the partition, an open transaction blocks it, or
-// the member does not progress. Offsets alone do not show the last one, because transaction markers have offsets too,
-// and every working group has some lag. Therefore a record must exist and have waited for a long time, and the
-// committed offset must not change for longer than the usual commit interval.
+// Finds stuck groups and the cause: no consumer is running, no member is assigned the partition, an open transaction
+// blocks it, or the member makes no progress. Offsets alone cannot show the last cause, because transaction markers
+// also occupy offsets and every working group has some lag. The check therefore requires an old unread record, and a
+// committed offset that stays unchanged for longer than the usual commit interval.
 import { topicPartitionKey } from '@odradek/base'
 import type { CallOptions, GroupListing } from '@odradek/client'
 import type { Clients, Partition } from '../cluster/clients.ts'
@@ -21,7 +21,7 @@ const POLLS_MAX = 10
 
 interface Waiting extends GroupPartition {
   readonly group: string
-  /** The next offset of the group, or the first existing record. */
+  /** The group's next offset, or the log start offset. */
   readonly from: number
   /** The last stable offset. */
   readonly committedEnd: number
@@ -90,7 +90,7 @@ export async function groupFindings(
   ]
 }
 
-/** Healthy groups are in these states for moments, so only the question about one group is answered with them. */
+/** Healthy groups pass through these states briefly, so they are reported only when a single group is checked. */
 function passingFindings(rebalancing: readonly Standing[], waiting: readonly Waiting[]): Finding[] {
   const states = rebalancing.map(({ group }) => group.state)
   return [
@@ -117,8 +117,8 @@ function passingFindings(rebalancing: readonly Standing[], waiting: readonly Wai
 }
 
 /**
- * Groups that read topics. Clients that assign partitions themselves leave only offsets, and console consumers leave
- * unused groups.
+ * Selects the groups that subscribe to topics. Clients with manual assignment only store offsets, and console consumers
+ * leave unused groups behind.
  */
 const isChecked = ({ groupId, protocol, type = 'classic', isSimpleConsumerGroup }: GroupListing): boolean =>
   (type !== 'classic' || protocol === 'consumer') &&
@@ -184,7 +184,7 @@ async function describeStanding(
 
 /** Removes partitions whose remaining offsets belong to transaction markers or aborted records. */
 async function withRecords(clients: Clients, groups: readonly Standing[]): Promise<Standing[]> {
-  // Only a small lag can consist of markers alone, so partitions with a larger one are not probed.
+  // Only a small lag can consist entirely of markers, so partitions with a larger lag are not probed.
   const unsure = groups
     .flatMap(({ waiting }) => waiting)
     .filter((one) => !isBlocked(one) && (one.end ?? 0) - one.from <= 100)
@@ -226,7 +226,7 @@ export async function longWaiting<T extends Partition & { readonly from: number 
     ])
   )
   const { values } = await admin.listOffsets([...wanted.values()], options).outcomes()
-  // The first younger record marks the end of the old ones; it may not exist.
+  // The first newer record, if there is one, marks the end of the old records.
   return waiting.filter((one) => {
     const young = values.get(topicPartitionKey(one))?.offset
     return young !== undefined && (young < 0 || young > one.from)
@@ -248,7 +248,7 @@ async function withoutProgress(clients: Clients, groups: readonly Standing[]): P
   )
   const stopped = old.filter((one) => {
     const position = now.get(one.group)?.offsets.find((each) => topicPartitionKey(each) === topicPartitionKey(one))
-    // A share group, which has a lag here, finishes later records while one long job holds its offset.
+    // A share group, which reports its lag here, can finish later records while one long job holds back its offset.
     const hasLessLag = position?.lag !== undefined && position.lag < (one.lag ?? 0)
     return position?.offset === one.offset && !hasLessLag
   })

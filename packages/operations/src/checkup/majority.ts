@@ -1,5 +1,6 @@
-// Finds a cluster without an active controller. Only the leader of the quorum answers DescribeQuorum, and that request
-// would hold up its connection for a minute, so the brokers are asked when they last heard of a leader.
+// Detects a cluster without an active controller. Only the quorum leader responds to DescribeQuorum, and without a
+// leader that request would block its connection for a minute. This check therefore asks the brokers when they last
+// heard from a leader.
 import { sleep } from '@odradek/world'
 import { readClusterMetric } from '../cluster/broker-metrics.ts'
 import type { Clients } from '../cluster/clients.ts'
@@ -21,7 +22,7 @@ const LOST_MS = 10_000
 const LOOK_MS = 1000
 const TIMEOUT_MS = 5000
 
-/** Empty if any broker knows a leader or runs Apache Kafka. Waits for an election in progress. */
+/** Empty if any broker knows a leader or is an Apache Kafka broker. Waits for an election in progress. */
 export async function majorityFindings(
   { admin, world }: QuorumClients,
   brokers: readonly number[]
@@ -38,7 +39,7 @@ export async function majorityFindings(
   return []
 }
 
-/** For a task that needs the controller, which would otherwise fail with a timeout. */
+/** Fails early for a task that needs the controller, and would otherwise time out. */
 export async function requireMajority(clients: QuorumClients): Promise<void> {
   const { nodes } = await clients.admin.describeCluster()
   const unreachable = await unreachableBrokers(clients, nodes)

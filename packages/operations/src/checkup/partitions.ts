@@ -1,5 +1,5 @@
-// Partitions that cannot be reached or that have too few replicas. Replicas that a reassignment is still copying are
-// not missing.
+// Checks for offline and under-replicated partitions. Replicas that a reassignment is still copying do not count as
+// missing.
 import { samplePartitions, topicPartitionKey } from '@odradek/base'
 import type { Node, PartitionInfo } from '@odradek/client'
 import { countMachines } from '@odradek/placement'
@@ -38,7 +38,7 @@ export function replicaFindings(
   ]
 }
 
-/** When all followers that run lag behind one node and no other, the fault is more likely that node's than theirs. */
+/** If all lagging followers that are running follow the same node, the fault is more likely that leader's. */
 function laggingAdvice(behind: readonly PartitionInfo[], missingReplicas: (one: PartitionInfo) => number[]): string {
   const missing = (one: PartitionInfo) => one.replicas.filter(({ id }) => missingReplicas(one).includes(id))
   const isRunning = ({ host }: Node): boolean => host !== ''
@@ -52,13 +52,13 @@ function laggingAdvice(behind: readonly PartitionInfo[], missingReplicas: (one: 
   if (!isLeaderAlone) return checkFollowers(followers)
 
   const checkLeader = `Check whether other brokers reach the leader, broker ${listed(leaders.map(({ id }) => id))}, at its advertised.listeners: its followers are running, and are in sync with all other leaders.`
-  // A single follower that lags may as well be at fault itself.
+  // If only one follower lags, it may just as well be at fault itself.
   const suspects =
     countMachines(followers.filter(isRunning)) === 1 ? followers : followers.filter((one) => !isRunning(one))
   return suspects.length === 0 ? checkLeader : `${checkFollowers(suspects)} ${checkLeader}`
 }
 
-/** The metadata has an address only for brokers that run. */
+/** The metadata has an address only for running brokers. */
 function leaderAdvice(offline: readonly PartitionInfo[]): string {
   const down = offline.flatMap(({ replicas }) => replicas.filter(({ host }) => host === '').map(({ id }) => id))
   const withSurvivor = offline.find(({ replicas }) => replicas.some(({ host }) => host !== ''))
@@ -73,7 +73,7 @@ function leaderAdvice(offline: readonly PartitionInfo[]): string {
   return `Their brokers are running, but the controller waits until it knows the most complete log. The controller's log shows which broker it is waiting for.${lastResort}`
 }
 
-/** The metadata still names a killed broker as the leader of its partitions. */
+/** The metadata still lists a killed broker as the leader of its partitions. */
 export function silentLeaderFindings(partitions: readonly PartitionInfo[], unreachable: readonly number[]): Finding[] {
   const found = partitions.filter(({ leader }) => leader !== undefined && unreachable.includes(leader.id))
   return createFinding('partitions-leader-silent', 'error', names(found), () => ({
@@ -115,7 +115,7 @@ async function belowMinimum(admin: Clients['admin'], reduced: readonly Partition
   }))
 }
 
-/** The minimum ISR counts only up to the number of replicas, so such a topic is less safe than its setting says. */
+/** The effective minimum ISR is capped at the replica count, so such a topic is less safe than its setting suggests. */
 async function fewerThanMinimum(admin: Clients['admin'], partitions: readonly PartitionInfo[]): Promise<Finding[]> {
   const machines = countMachines(partitions.flatMap(({ replicas }) => replicas))
   const narrow = partitions.filter(({ topic, replicas }) => replicas.length < machines && !INTERNAL_TOPICS.has(topic))
@@ -152,7 +152,7 @@ const PARTITION_SETTINGS = {
   __share_group_state: 'share.coordinator.state.topic.num.partitions'
 }
 
-/** Apache Kafka lets these topics grow, and then looks for the state of most groups in another partition. */
+/** Apache Kafka allows adding partitions to these topics, which maps most groups to a partition without their state. */
 async function grownInternal(admin: Clients['admin'], partitions: readonly PartitionInfo[]): Promise<Finding[]> {
   const broker = partitions.find(({ topic, leader }) => INTERNAL_TOPICS.has(topic) && leader !== undefined)?.leader
   if (broker === undefined) return []

@@ -8,7 +8,7 @@ const COUNTED_AT_ONCE = 8
 
 /**
  * `topics` must have reachable leaders. Queues that this user cannot read are skipped, because a monitoring account
- * usually has no Read permission. `isQuick` also skips those that the brokers do not count, as on Apache Kafka.
+ * usually has no Read permission. `isQuick` also skips queues that the brokers cannot count, as on Apache Kafka.
  */
 export async function queueNotices(
   clients: Pick<Clients, 'admin' | 'openQueue'>,

@@ -1,13 +1,13 @@
-// Checks the metadata quorum: missing, lagging or too few voters, and the clock of the active controller compared with
-// the local one.
+// Checks the metadata quorum for missing, lagging or too few voters, and for clock skew between the active controller
+// and this machine.
 import type { QuorumInfo } from '@odradek/client'
 import type { Clients } from '../cluster/clients.ts'
 import { counted, createFinding, type Finding } from './finding.ts'
 
-/** Voters fetch several times a second, and each fetch updates their time. */
+/** Voters fetch several times a second, and each fetch updates their timestamp. */
 const BEHIND_MS = 30_000
 const SKEW_MS = 5000
-/** A new leader has no fetch from any voter yet. */
+/** A new leader has not yet received a fetch from any voter. */
 const ELECTION_MS = 2000
 
 export async function quorumFindings(clients: Clients): Promise<Finding[]> {
@@ -33,7 +33,7 @@ async function checkQuorum({ admin, world }: Clients): Promise<Finding[]> {
   ]
 }
 
-/** A single voter is a choice, as for development. Two fail twice as often, and look redundant. */
+/** A single voter is a deliberate choice, as in development. Two voters look redundant, but fail twice as often. */
 function twoVoterFindings({ voters }: QuorumInfo): Finding[] {
   return createFinding('voters-two', 'warning', voters.length === 2 ? voters.map(replicaName) : [], () => ({
     what: 'The metadata quorum has two voters: if either fails, the cluster accepts no changes and elects no leaders',
@@ -54,7 +54,7 @@ export function voterFindings(quorum: QuorumInfo): Finding[] {
     .map(replicaName)
   const lost = late.map(replicaName).filter((id) => !behind.includes(id))
   const present = voters.length - lost.length
-  // A controller with a new disk has another directory id, and follows the log without a vote.
+  // A controller with a new disk has a different directory id, and replicates the log as an observer.
   const wiped = lost.filter((id) =>
     quorum.observers.some((one) => replicaName(one) === id && (time ?? 0) - (one.lastFetchTimestamp ?? 0) <= BEHIND_MS)
   )

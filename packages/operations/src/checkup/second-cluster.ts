@@ -13,7 +13,7 @@ interface Half {
 
 export interface Suspects {
   readonly clusterId: string
-  /** All brokers, also the fenced ones. */
+  /** All brokers, including fenced brokers. */
   readonly nodes: readonly (Node & { readonly isFenced?: boolean })[]
   readonly reachable: readonly number[]
   /** The bootstrap addresses. The address of a replaced node does not appear in any metadata. */
@@ -26,7 +26,7 @@ const ADDRESSES_MAX = 32
 export async function secondClusterFindings(clients: Clients, suspects: Suspects): Promise<Finding[]> {
   const { clusterId, nodes, reachable, bootstrapAddresses } = suspects
   const serving = nodes.filter(({ isFenced }) => !isFenced).map(formatAddress)
-  // A single address has led to this half.
+  // A single bootstrap address can only belong to the half that the client is connected to.
   const named = bootstrapAddresses.length > 1 ? bootstrapAddresses : []
   const others = [...new Set([...named, ...nodes.map(formatAddress)])].filter((address) => !serving.includes(address))
 
@@ -47,7 +47,7 @@ export async function secondClusterFindings(clients: Clients, suspects: Suspects
   }))
 }
 
-/** Empty for another cluster. Rejects when nothing responds there. */
+/** Empty if the address belongs to an unrelated cluster. Rejects if nothing responds at the address. */
 async function askAt(
   clients: Clients,
   { address, clusterId }: { address: string; clusterId: string }

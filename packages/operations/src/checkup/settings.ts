@@ -1,4 +1,5 @@
-// Brokers that disagree about retention, cleaning or durability. The fate of a record then depends on which one leads.
+// Checks for brokers that disagree about retention, compaction or durability. Whether a record is kept would then
+// depend on which broker is the leader.
 import type { ResourceConfig } from '@odradek/client'
 import { BrokerConfig, brokerConfigSynonyms, LONG_MAX, safetySettings } from '@odradek/config'
 import { readClusterMetric } from '../cluster/broker-metrics.ts'

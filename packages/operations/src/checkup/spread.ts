@@ -1,4 +1,4 @@
-// Replicas that fail together, because their brokers are cores of one node or stand in one rack.
+// Checks for replicas that share a failure domain, because their brokers run on one machine or in one rack.
 import { samplePartitions, topicPartitionKey } from '@odradek/base'
 import type { PartitionInfo } from '@odradek/client'
 import { countMachines, type LocatedBroker, Spread } from '@odradek/placement'

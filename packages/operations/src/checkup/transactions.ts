@@ -1,5 +1,5 @@
-// Transactions that block read_committed consumers: those beyond their timeout, and those in a partition that no
-// coordinator knows.
+// Checks for transactions that block read_committed consumers: transactions past their timeout, and hanging
+// transactions, which no coordinator knows.
 import { TRANSACTION_STATE_TOPIC, topicPartitionKey } from '@odradek/base'
 import type { PartitionInfo, ProducerState } from '@odradek/client'
 import type { Clients } from '../cluster/clients.ts'
@@ -7,7 +7,7 @@ import type { RespondingPart } from './brokers.ts'
 import { counted, createFinding, type Finding } from './finding.ts'
 
 const MINUTE_MS = 60_000
-/** The default of transaction.max.timeout.ms: only brokers with another one have longer transactions. */
+/** The default of transaction.max.timeout.ms. Transactions can be longer only if the brokers override it. */
 const LONGEST_MS = 15 * MINUTE_MS
 
 interface OpenTransaction {
@@ -33,7 +33,7 @@ export async function transactionFindings(
         now - transactionStartTimeMs > transactionTimeoutMs + MINUTE_MS
     )
     .map(({ transactionalId }) => transactionalId)
-  // A coordinator that is down, or has not described a transaction, may know it.
+  // A transaction is not proven to be hanging if its coordinator is down or failed to describe it.
   const undescribed = new Set(listed.filter((one) => !values.has(one.transactionalId)).map((one) => one.producerId))
   const lacksCoordinator = unserved.some(({ topic }) => topic === TRANSACTION_STATE_TOPIC)
   const hanging = (await openTransactions(clients, lacksCoordinator ? [] : partitions, onUnchecked)).filter(
@@ -63,7 +63,7 @@ export async function transactionFindings(
 const abortCommand = ({ key, producer }: OpenTransaction): string =>
   `kafka-transactions abort --topic ${key.replace(/-(?=\d+$)/, ' --partition ')} --start-offset ${producer.currentTransactionStartOffset}`
 
-/** Only partitions whose last stable offset is below the end have an open transaction. */
+/** A partition has an open transaction only if its last stable offset is below its end offset. */
 async function openTransactions(
   { admin }: Clients,
   wanted: readonly PartitionInfo[],

@@ -5,7 +5,9 @@ export type OnUnchecked = (why: string) => void
 
 const BROKER_TIMEOUT_MS = 10_000
 
-/** Options for DescribeConfigs at several brokers, with which none is left out silently. */
+/**
+ * Options for a DescribeConfigs request to several brokers that report each failure, so no broker is skipped silently.
+ */
 export const askingEveryBroker = (onUnchecked: OnUnchecked): Required<MetricOptions> => ({
   timeoutMs: BROKER_TIMEOUT_MS,
   onFailure(brokerId, { code, message }) {

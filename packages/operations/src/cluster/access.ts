@@ -11,7 +11,9 @@ export interface User {
   readonly mechanisms: readonly string[]
 }
 
-/** A result, or the reason why the cluster refuses or does not support it. */
+/**
+ * Each field is either the result, or a string that explains why the cluster rejected or does not support the request.
+ */
 export interface Access {
   readonly acls: readonly Required<AclBinding>[] | string
   readonly users: readonly User[] | string
@@ -70,7 +72,7 @@ function describeError(error: unknown): string {
   return message
 }
 
-/** The fields of a form or of JSON. The client refuses unknown names and suggests the right ones. */
+/** Parses an ACL from form or JSON fields. The admin client rejects unknown enum names and suggests corrections. */
 export function parseAcl(field: (name: string) => string): Required<AclBinding> {
   const principal = field('principal')
   if (!/^\w+:./.test(principal))
@@ -127,9 +129,9 @@ export async function removeUser(clients: Clients, user: string): Promise<void> 
   await untilPropagated(clients, async () => (await countCredentials(clients, user)) === 0)
 }
 
-/** `user=alice, client-id=*`: `*` is the default for entities without a quota of their own. */
+/** Parses `user=alice, client-id=*`, where `*` selects the default quota for that entity type. */
 export function parseQuotaEntity(text: string): QuotaEntity {
-  // The name in a certificate has commas too, but its parts are in capitals: CN=alice,O=shop.
+  // A certificate's distinguished name also contains commas, but its attributes are uppercase: CN=alice,O=shop.
   const parts = text.split(/,(?=\s*[a-z][\w-]*\s*=)/).map((part) => /^\s*([\w-]+)\s*=\s*(.+?)\s*$/.exec(part))
   const entity: { [name: string]: string | null } = {}
   for (const part of parts) {

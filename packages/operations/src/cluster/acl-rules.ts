@@ -7,7 +7,7 @@ export type Right = Pick<AclBinding, 'resourceType' | 'resourceName' | 'operatio
 
 export type AclRules = (client: { readonly principal: string; readonly host: string }, right: Right) => Decision
 
-/** Nobody is a super user, and a resource without an ACL is open, by the rule `default`. */
+/** Assumes that there are no super users, and that a resource without ACLs is open (reported as the rule `default`). */
 export function createAclRules(acls: readonly AclBinding[]): AclRules {
   const rules = new StandardAuthorizer({ superUsers: new Set(), allowsWithoutAcl: true })
 

@@ -1,4 +1,4 @@
-// Changes of the cluster, for the pages and the HTTP interface.
+// Operations that change the cluster, for the console's pages and HTTP API.
 import { errorText, murmur2, toPositive } from '@odradek/base'
 import { requireNoFailedJob } from '../queues/guards.ts'
 import type { Content, RecordView } from '../records/contents.ts'
@@ -57,15 +57,15 @@ async function encodeRecord(
       const reason = `The ${part} cannot be encoded with the schema of ${topic}-${part}: ${errorText(error)}`
       throw new Refusal('USAGE', `${reason}. Choose "Without a schema" to send it unencoded`)
     }
-    // The header of a copied record names its old schema, and would win over the new id.
+    // The header of a copied record refers to its old schema, and would take precedence over the new id.
     record.headers = record.headers.filter(({ key }) => key !== `__${part}_schema_id`)
   }
   return record
 }
 
 /**
- * The producer learns a new number of partitions only after minutes, and would put a key into the wrong one until then.
- * While it knows the number, the choice is left to it.
+ * The producer's metadata can be minutes old, so after partitions are added it would send keys to the wrong partition.
+ * If its partition count is current, the returned function leaves the choice to the producer.
  */
 export async function createPartitioner(
   { producer }: Clients,
@@ -78,8 +78,8 @@ export async function createPartitioner(
 }
 
 /**
- * The bytes of a record that was read whole. In its own topic it keeps its partition, because its producer may have
- * another partitioner than the console, and the records of a key must stay together.
+ * Copies the bytes of an untruncated record. Within the same topic the copy keeps its partition, because the original
+ * producer may use a different partitioner than the console, and the records of a key must stay together.
  */
 export function copyRecord({ key, value, headers }: RecordView, partition?: number): RecordToSend {
   const copies = headers.map((one) => ({ key: one.key, value: one.value && contentBytes(one.value) }))
@@ -101,7 +101,7 @@ export const contentBytes = ({ text, base64 = '' }: Content): Buffer =>
 const START = /^(oldest|start|earliest|beginning)$/i
 const END = /^(newest|end|latest)$/i
 
-/** `newest`, `oldest`, an offset, or `@` and a time. */
+/** Parses `newest`, `oldest`, an offset, or `@` followed by a time. */
 export function parseStartPosition(text: string | null): StartPosition {
   const given = (text ?? '').trim()
   if (given === '' || END.test(given)) return 'newest'

@@ -1,5 +1,5 @@
-// Reads the replicas of a cluster, and plans the moves that balance them. It needs only Kafka's own requests, which
-// have no traffic by partition: the growth of the logs between two readings stands for it.
+// Reads the replicas of a cluster, and plans the moves that balance them. It uses only standard Kafka requests, which
+// do not report traffic per partition, so traffic is estimated from log growth between two measurements.
 import { OdradekError, topicPartitionKey } from '@odradek/base'
 import type { Admin, LogDirDescription } from '@odradek/client'
 import {
@@ -19,15 +19,15 @@ import { listAllTopics } from './whole-lists.ts'
 
 export interface BalancePlan {
   readonly moves: readonly Move[]
-  /** For the replicas that stay on their brokers. */
+  /** Moves between log directories, for the replicas that stay on their brokers. */
   readonly diskMoves: readonly (DiskMove & { readonly brokerId: number })[]
   readonly hasSeveralDisks: boolean
 }
 
 export interface BalanceOptions {
-  /** Brokers to empty. The id of a node stands for the brokers of all its cores. */
+  /** The brokers to drain. A node id includes all of the node's per-core brokers. */
   readonly without?: ReadonlySet<number>
-  /** The time between the two readings; with 0, traffic does not count. */
+  /** The time between the two measurements. With 0, traffic is ignored. */
   readonly measureMs: number
   readonly signal?: AbortSignal
 }
@@ -37,7 +37,7 @@ interface Cluster {
   readonly world: Pick<World, 'clock' | 'timers' | 'scheduler'>
 }
 
-/** Together they outlast the session of a broker that was killed. */
+/** Together, these attempts outlast the session timeout of a killed broker. */
 const BRIEF_ATTEMPTS = 3
 
 export const isEmptied = ({ without }: BalanceOptions, brokerId: number): boolean =>
@@ -48,7 +48,7 @@ export async function planMoves(cluster: Cluster, options: BalanceOptions): Prom
   const { without = new Set<number>() } = options
   const { nodes, directories, loads } = await measureRunning(cluster, options)
   const alive = new Set(nodes.map(({ id }) => id))
-  // In the other order, a move that ends in between would seem to have left its old and its new replicas.
+  // List reassignments first. Otherwise one that completes in between would seem to keep its old and new replicas.
   const running = await admin.listPartitionReassignments()
   const topics = await admin.describeTopics(await listAllTopics(admin))
   const partitions = [...topics.values()].flatMap(({ name: topic, partitions: own }) =>
@@ -87,7 +87,7 @@ export async function planMoves(cluster: Cluster, options: BalanceOptions): Prom
   return { moves, diskMoves, hasSeveralDisks: staying.some(({ id }) => directories(id).length > 1) }
 }
 
-/** A log that is being moved counts where its copy is. */
+/** A log that is moving between directories is counted in its destination directory. */
 function listLogs(directories: readonly LogDirDescription[]) {
   const all = directories.flatMap(({ path: disk, replicas }) =>
     Array.from(replicas.values(), (log) => ({ ...log, key: topicPartitionKey(log), disk, isPinned: log.isFuture }))
@@ -100,18 +100,17 @@ function toDisk({ path, totalBytes = 0, usableBytes = 0, isCordoned }: LogDirDes
   return { id: path, totalBytes, freeBytes: usableBytes, isClosed: isCordoned }
 }
 
-/** A request cannot choose the directory of a new replica, so the one with the least room has to suffice. */
+/** A request cannot choose the directory of a new replica, so assume the directory with the least free space. */
 function describeRoom(directories: readonly LogDirDescription[]): Omit<BalancedBroker, 'id'> {
   const all = directories.map(toDisk).sort((a, b) => a.freeBytes - b.freeBytes)
   const open = all.filter(({ isClosed }) => !isClosed)
   if (open.length === 0) return { disks: all, isClosed: all.length > 0 }
-  // Moves between its disks relieve a broker that has several.
+  // A broker with several disks is relieved by moves between its disks.
   return { disks: open.slice(0, 1), isShedding: open.length > 1 }
 }
 
 /**
- * With a mistyped id the command would report success, and the broker that is then stopped would still have its
- * replicas.
+ * Without this check, a mistyped id would report success, and the operator would stop a broker that still has replicas.
  */
 async function checkRegistered(admin: Admin, id: number): Promise<void> {
   const ids = (await admin.describeCluster({ includeFencedBrokers: true })).nodes
@@ -121,13 +120,13 @@ async function checkRegistered(admin: Admin, id: number): Promise<void> {
     throw new Refusal('USAGE', `--without ${id}: the cluster has no such broker, only ${ids.join(', ')}`)
 }
 
-/** Measures the brokers that run. One that has just stopped is still listed for a while, and is then left out. */
+/** Measures the running brokers. A broker that has just stopped is still listed for a while, so this retries. */
 async function measureRunning(cluster: Cluster, options: BalanceOptions) {
   for (let attempt = 1; ; attempt++) {
     const nodes = (await cluster.admin.describeCluster()).nodes.filter(({ isFenced }) => !isFenced)
     const brokerIds = nodes.map(({ id }) => id)
 
-    // Only the last attempt waits long, as a slow broker needs.
+    // Only the last attempt uses the long timeout that a slow broker needs.
     const isLast = attempt > BRIEF_ATTEMPTS
     try {
       return { nodes, ...(await measure(cluster, brokerIds, { ...options, call: isLast ? {} : BRIEFLY })) }

@@ -1,5 +1,5 @@
-// Reads the metrics that a broker of Odradek keeps (broker/src/history/describe-metrics.ts). They travel as entries of
-// DescribeConfigs, so they need no further port, and the ACLs of the visitor apply.
+// Reads the metrics of an Odradek broker (broker/src/history/describe-metrics.ts). They are returned as DescribeConfigs
+// entries, so they need no extra port, and the user's ACLs apply.
 
 import type { OdradekError } from '@odradek/base'
 import type { Admin } from '@odradek/client'
@@ -15,8 +15,8 @@ export interface MetricOptions {
 }
 
 /**
- * The metric of each broker that has responded; that of Apache Kafka is undefined. It needs DescribeConfigs on the
- * cluster. A caller that concludes anything from an absence must pass `onFailure`.
+ * Returns the metric of each broker that responded. The value is undefined for an Apache Kafka broker. Needs
+ * DescribeConfigs on the cluster. A caller that draws conclusions from a missing entry must pass `onFailure`.
  */
 export async function readClusterMetric<T>(
   admin: Admin,

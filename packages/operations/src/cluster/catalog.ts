@@ -1,6 +1,6 @@
 // A summary of all topics. Kafka's protocol lists topics only together with all their partitions, which is slow for a
-// large cluster. The pages of such a cluster therefore show the previous summary with its time, and the next one is
-// read after they have been sent.
+// large cluster. For such a cluster, pages show a cached summary with its timestamp, and the cache is refreshed after
+// the page has been sent.
 import type { PartitionInfo } from '@odradek/client'
 import type { Finding } from '../checkup/finding.ts'
 import { replicaFindings } from '../checkup/partitions.ts'
@@ -24,9 +24,9 @@ export interface Summary {
   readonly leaders: ReadonlyMap<number, number>
   readonly replicas: ReadonlyMap<number, number>
   readonly problems: readonly Finding[]
-  /** ms since 1970; set only when the summary is older than the request. */
+  /** Epoch milliseconds. Set only for a cached summary. */
   readonly listedAtMs?: number
-  /** True when the summary is too old to say anything about the health of the cluster. The next one is on its way. */
+  /** True if the summary is too old to judge the cluster's health. A refresh is in progress. */
   readonly isOutdated?: boolean
 }
 
@@ -40,7 +40,7 @@ export interface SummaryQuery {
 const LARGE_PARTITIONS = 5000
 const AGE_MS_MAX = 5 * 60_000
 const RENEWAL_AGE_MS = 30_000
-/** The renewal waits for the page, because both run on one thread. */
+/** Delays the refresh until the page has been sent, because both run on one thread. */
 const RENEWAL_DELAY_MS = 1000
 
 export class Catalog {
@@ -60,7 +60,7 @@ export class Catalog {
     const topics = await this.#clients.metadata.listTopics()
     const partitions = [...topics.values()].flat()
     const summary = summarize(topics, partitions)
-    // A listing that began before a change may lack the change.
+    // A listing that started before a change may not include it.
     if (changes === this.#changes)
       this.#last = partitions.length < LARGE_PARTITIONS ? undefined : { ...summary, listedAtMs }
     return { partitions, summary }
@@ -82,7 +82,7 @@ export class Catalog {
     return isOutdated ? { ...last, isOutdated } : last
   }
 
-  /** Makes the next page show a topic that was just created or deleted. */
+  /** Invalidates the cache, so that the next page reflects a topic that was just created or deleted. */
   forget(): void {
     this.#last = undefined
     this.#changes++

@@ -15,27 +15,29 @@ export interface Clients {
   readonly catalog: Catalog
   readonly lags: LagWatch
   readonly task: TaskSlot
-  /** A new consumer for each read operation, which closes it. */
+  /** Opens a consumer for one read operation. The caller closes it. */
   openConsumer(settings?: ConsumerOptions): Consumer
-  /** Likewise. It begins at this address, and so may reach another cluster. */
+  /**
+   * Opens an admin client that bootstraps from this address, and so may reach another cluster. The caller closes it.
+   */
   openAdmin(address: string): Admin
-  /** Likewise. It creates nothing in the cluster. */
+  /** Opens a queue client without creating anything in the cluster. The caller closes it. */
   openQueue(name: string): Queue
   readonly producer: Producer
   readonly decoder?: Decoder
-  /** From JSON to the bytes of the latest schema of a subject; undefined if there is no such subject. */
+  /** Returns an encoder from JSON to the subject's latest schema, or undefined if the subject does not exist. */
   readonly findEncoder?: (subject: string, message?: string) => Promise<((text: string) => Buffer) | undefined>
-  /** A record of that schema as JSON. */
+  /** Returns an example record for the subject's latest schema, as JSON. */
   readonly findExample?: (subject: string) => Promise<(SchemaVersion & { readonly example: string }) | undefined>
-  /** The registry does not get the visitor's login, so it cannot check the visitor's permissions. */
+  /** The registry does not receive the user's credentials, so it cannot check the user's permissions. */
   readonly isRegistryShared?: boolean
-  /** The pages about schemas need it. */
+  /** Required by the schema pages. */
   readonly schemaRegistry?: () => Promise<SchemaSource>
-  /** The data for the charts of brokers that keep none. */
+  /** Chart data for brokers that keep no metric history. */
   readonly samples?: Samples
-  /** The REST interface of a Kafka Connect worker; the pages about connectors need it. */
+  /** The URL of a Kafka Connect worker's REST API. Required by the connector pages. */
   readonly connectUrl?: string
-  /** The name that the visitor has logged in with. */
+  /** The name of the logged-in user. */
   readonly user?: string
   readonly world: Pick<World, 'clock' | 'network' | 'timers' | 'scheduler'>
 }
@@ -67,5 +69,5 @@ export interface Partition {
   readonly partition: number
 }
 
-/** The options of a call whose result a page can do without. */
+/** A short timeout, for a call whose result is optional for a page. */
 export const BRIEFLY = { timeoutMs: 5000 }

@@ -25,16 +25,16 @@ export interface BrokerRow {
 export interface ClusterView {
   readonly clusterId: string
   readonly brokers: readonly BrokerRow[]
-  /** Brokers that have replicas, but that the cluster does not list. */
+  /** Brokers that have replicas but are not listed by the cluster. */
   readonly down: readonly Pick<BrokerRow, 'id' | 'replicas'>[]
   readonly topics: number
-  /** The part of `topics` that belongs to Kafka itself. */
+  /** How many of `topics` are Kafka's internal topics. */
   readonly internalTopics: number
   readonly partitions: number
   readonly listedAtMs: number | undefined
-  /** True when the counts come from an old listing; `down` and `problems` then have nothing from it. */
+  /** True if the counts come from an outdated listing. `down` and `problems` then do not use that listing. */
   readonly isOutdated: boolean | undefined
-  /** Why the counts and problems may lack topics. */
+  /** Why topics may be missing from the counts and problems. */
   readonly hiddenTopics: string | undefined
   readonly quorum: QuorumInfo | undefined
   readonly groups: number | undefined
@@ -52,8 +52,7 @@ const UNLISTED_GROUPS: Finding = {
 }
 
 /**
- * A part that the cluster refuses or delays is left out, because the overview matters most while the cluster is in
- * trouble.
+ * Omits any part that the cluster rejects or is slow to return, because the overview matters most during an incident.
  */
 export async function readCluster(clients: Clients, options: SummaryQuery): Promise<ClusterView> {
   const { admin } = clients
@@ -77,7 +76,7 @@ export async function readCluster(clients: Clients, options: SummaryQuery): Prom
       id,
       address: `${host}:${port}`,
       rack: rack ?? null,
-      // With a quorum, DescribeCluster names any broker as the controller.
+      // In KRaft mode, DescribeCluster reports an arbitrary broker as the controller.
       isController: id === (quorum?.leaderId ?? cluster.controller?.id),
       isSilent: unreachable.includes(id),
       leaders: summary.leaders.get(id) ?? 0,
@@ -115,7 +114,7 @@ async function describeHiddenTopics({ admin, catalog }: Clients, visibleCount: n
       admin,
       topics.map(({ name }) => name)
     )
-    // The page must not reveal topics that its visitor is not authorized to see.
+    // The page must not reveal topics that the user is not authorized to see.
     return gap?.hidden.length
       ? 'Other topics are hidden from this user, who lacks the Describe permission on them'
       : gap?.why
@@ -134,8 +133,8 @@ interface Overview extends Pick<Counts, 'topics' | 'internalTopics' | 'partition
 }
 
 /**
- * A broker of Odradek counts its partitions far faster than a client lists them. The listing is needed to name those
- * with a problem.
+ * An Odradek broker counts its partitions much faster than a client can list them. The listing is needed only to
+ * identify unhealthy partitions.
  */
 async function clusterCounts(
   { admin, catalog }: Clients,

@@ -1,5 +1,5 @@
-// Sends dead letters back to the partition where they failed, and records that a group cannot handle to a dead letter
-// topic.
+// Replays dead letters to the partition where they failed, and moves records that a group cannot process to a dead
+// letter topic.
 
 import { topicPartitionKey } from '@odradek/base'
 import { checkShareMove, requireNoQueueTopic } from '../queues/guards.ts'
@@ -30,7 +30,7 @@ export async function replay(
   })
   if (offset === undefined) return send(letter.record)
 
-  // A letter without a value would arrive as a tombstone, and a mere report as an empty record.
+  // A dead letter without a value would be replayed as a tombstone, and a report-only letter as an empty record.
   const hasContent = record.value !== null && !record.headers.some(({ key }) => key === 'dlq.report.only')
   const original = await readRecord(clients, { topic, partition: partition ?? Number.NaN, offset }, signal).catch(
     (error: unknown) => {
@@ -38,7 +38,7 @@ export async function replay(
     }
   )
 
-  // The topic may have been created again, and have another record at that offset.
+  // The topic may have been recreated, and have a different record at that offset.
   if (original === undefined || (hasContent && !hasSameContent(original, record))) return send(letter.record)
   if (!hasContent && original.timestamp > record.timestamp + CLOCK_SKEW_MS) {
     const problem = `The record at offset ${offset} of ${topic} is newer than its dead letter`
@@ -50,7 +50,7 @@ export async function replay(
   return send(original)
 }
 
-/** How far the clock of a producer may be ahead of the one that dated a letter. */
+/** How far a producer's clock may be ahead of the clock that timestamped the dead letter. */
 const CLOCK_SKEW_MS = 1000
 
 function hasSameContent(a: RecordView, b: RecordView): boolean {
@@ -59,17 +59,17 @@ function hasSameContent(a: RecordView, b: RecordView): boolean {
 }
 
 export interface Replayed {
-  /** The number of letters that were sent back, or would be. */
+  /** The number of dead letters that were replayed, or that a dry run would replay. */
   readonly letters: number
   /** The number of records that are not dead letters. */
   readonly others: number
-  /** The topics that they return to. */
+  /** The destination topics. */
   readonly topics: readonly string[]
 }
 
 /**
- * Sends back the committed letters that the topic has now and that no earlier call has sent. A group keeps the
- * progress, so that a second call, even after a failure, resumes and repeats at most the letters of the last moment.
+ * Replays the committed dead letters that are in the topic now and were not replayed by an earlier call. Progress is
+ * stored in a consumer group, so a second call resumes, even after a failure, and repeats at most the last few letters.
  */
 export async function replayAll(
   clients: Clients,

@@ -1,5 +1,5 @@
-// Asks a broker what it is, and which of Odradek's additions to the protocol it knows (protocol/src/extensions.ts).
-// Only a response counts: a broker that is slow, down or refuses is an error, and is never mistaken for Apache Kafka.
+// Asks a broker for its version and for the protocol extensions that it supports (protocol/src/extensions.ts). Only a
+// response is evidence: a timeout or a rejection is an error, and is never mistaken for Apache Kafka.
 import type { Admin, ResourceConfig } from '@odradek/client'
 import {
   ClusterMetric,
@@ -16,13 +16,13 @@ export interface BrokerExtensions {
 }
 
 const REPORT_ENTRY = METRIC_ENTRY_PREFIX + ClusterMetric.EXTENSIONS
-/** The release that does not know the question describes this entry, and Apache Kafka never does. */
+/** Identifies releases before 0.5.0, which return this entry but not REPORT_ENTRY. Apache Kafka returns neither. */
 const MARK_ENTRY = METRIC_ENTRY_PREFIX + ClusterMetric.DAMAGE
 
-/** The names to add to a DescribeConfigs of a broker, for `parseExtensions`. */
+/** The entry names that `parseExtensions` needs in a broker's DescribeConfigs response. */
 export const EXTENSION_ENTRIES = [REPORT_ENTRY, MARK_ENTRY]
 
-/** What that release knows. The list never changes. */
+/** The extensions of releases before 0.5.0. This list never changes. */
 const BEFORE_REPORTS: readonly Extension[] = [
   'tag:LOG_ENDS',
   'tag:USED_DIRECTORIES',
@@ -55,7 +55,7 @@ const BEFORE_REPORTS: readonly Extension[] = [
   'metric:bytesOut'
 ]
 
-/** It needs DescribeConfigs on the cluster. */
+/** Needs DescribeConfigs on the cluster. */
 export async function readExtensions(
   admin: Pick<Admin, 'describeConfigs'>,
   brokerId: number,

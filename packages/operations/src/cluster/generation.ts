@@ -1,13 +1,13 @@
-// A cluster keeps its id through a recovery of its quorum, and gets a higher generation. Old voters that return and
-// cannot reach a recovered node continue in the old generation.
+// A quorum recovery keeps the cluster id and increases the generation. Old voters that come back and cannot reach a
+// recovered node continue in the old generation.
 import type { Admin } from '@odradek/client'
 import { readClusterMetric } from './broker-metrics.ts'
 
 const TIMEOUT_MS = 5000
 
 /**
- * 0 before the first recovery, and for Apache Kafka. Undefined when the user may not ask.
- * Rejects when none of the brokers responds.
+ * Returns 0 before the first recovery and for Apache Kafka, and undefined if the user lacks permission. Rejects if none
+ * of the brokers responds.
  */
 export async function readGeneration(admin: Admin, brokerIds: readonly number[]): Promise<number | undefined> {
   let failure: Error | undefined

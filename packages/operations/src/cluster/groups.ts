@@ -31,7 +31,7 @@ export interface Subtopology {
   readonly id: string
   readonly sources: readonly string[]
   readonly sinks: readonly string[]
-  /** Topics that keep the state of its stores. */
+  /** The changelog topics of its state stores. */
   readonly changelogs: readonly string[]
 }
 
@@ -43,7 +43,7 @@ export interface Group {
   readonly subtopologies?: readonly Subtopology[]
   readonly state: string
   readonly members: readonly GroupMember[]
-  /** Committed offsets, or the first records that a share group still has to deliver. */
+  /** Committed offsets, or the start offsets of a share group. */
   readonly offsets: readonly PartitionOffset[]
 }
 
@@ -56,7 +56,7 @@ export interface GroupPartition extends Partition {
 
 type Describe = (admin: Admin, groupId: string) => Promise<Group>
 
-/** The order of the requests: a coordinator only answers for the type in the request. */
+/** The group types to try, in order. A coordinator describes only groups of the requested type. */
 const kinds: readonly Describe[] = [describeConsumers, describeClassic, describeShare, describeStreams]
 
 /** Fails with the `GROUP_ID_NOT_FOUND` of the first type when no type matches. */
@@ -102,7 +102,7 @@ async function describeConsumers(admin: Admin, groupId: string): Promise<Group> 
   }
 }
 
-/** For protocols other than that of consumers, such as Kafka Connect's, only the members know the assignment. */
+/** For a protocol other than `consumer`, such as Kafka Connect's, only the members can decode the assignment. */
 async function describeClassic(admin: Admin, groupId: string): Promise<Group> {
   const { protocol, groupState, members } = await only(admin.describeClassicGroups([groupId]))
   return {
@@ -163,7 +163,7 @@ const shareOffsets = (offsets: OffsetsOf<'listShareGroupOffsets'>): PartitionOff
 const committed = async (result: ReturnType<Admin['listConsumerGroupOffsets']>): Promise<PartitionOffset[]> =>
   committedOffsets(await only(result))
 
-/** The offsets of all groups that answer, with few requests. */
+/** The offsets of all groups whose coordinators respond, using a few batched requests. */
 export async function listGroupOffsets(
   admin: Admin
 ): Promise<(GroupListing & { readonly offsets: readonly PartitionOffset[] })[]> {
@@ -205,7 +205,7 @@ const asMember = ({
 
 export const memberName = (clientId: string, host: string): string => `${clientId}@${host.replace(/^\//, '')}`
 
-/** Every partition that the group has an offset of, or that a member has. */
+/** Every partition for which the group has an offset, or that is assigned to a member. */
 export async function groupPartitions(
   admin: Admin,
   { members, offsets }: Group,
@@ -249,7 +249,7 @@ const byPartition = ([, a]: [string, Partition], [, b]: [string, Partition]): nu
 export type ResetPosition = 'start' | 'end' | { readonly offset: number } | { readonly timestamp: number }
 
 export interface ResetTarget extends Partition {
-  /** The nearest offset that the partition has. */
+  /** The nearest valid offset in the partition. */
   readonly offset: number
   readonly end: number
 }
@@ -276,7 +276,7 @@ export async function resetTargets(
   })
 }
 
-/** Call it before `alterOffsets`. For a share group it throws or returns a warning, as `checkShareMove` says. */
+/** Call this before `alterOffsets`. For a share group, it throws or returns a warning (see `checkShareMove`). */
 export async function checkMove(admin: Admin, move: Move): Promise<string | undefined> {
   const group = await describeGroup(admin, move.groupId).catch((error) => {
     if (!isOtherKind(firstCause(error))) throw error

@@ -1,15 +1,15 @@
-// Throughput, latency and lag of the last day, one point a minute. Each broker of Odradek keeps its own part, and the
-// parts are joined here. The console's samples stand in where the brokers have no metrics.
+// Throughput, latency and lag for the last day, with one point per minute. Each Odradek broker keeps its own history,
+// and this file merges them. If the brokers have no metrics, the console's samples are used instead.
 import { DAY_MINUTES, MINUTE_MS } from '@odradek/base'
 import { readClusterMetric } from './broker-metrics.ts'
 import type { Clients } from './clients.ts'
 
-/** Only brokers know the bytes. */
+/** The metrics that the console can sample. Byte rates are available only from brokers. */
 export type SampleKind = 'records' | 'lag' | 'latency'
 export type SeriesKind = SampleKind | 'bytesIn' | 'bytesOut'
 
 export interface Points {
-  /** ms since 1970 of the last point. */
+  /** The time of the last point, in epoch milliseconds. */
   readonly endMs: number
   /** From the oldest to the newest; null for minutes without a measurement. */
   readonly values: readonly (number | null)[]
@@ -17,11 +17,13 @@ export interface Points {
 
 export interface Series extends Points {
   readonly stepMs: number
-  /** The latency of `brokers` is the 99th percentile of writes, that of `samples` the round trip of a small request. */
+  /**
+   * With `brokers`, latency is the 99th percentile of writes. With `samples`, it is the round trip of a small request.
+   */
   readonly source: 'brokers' | 'samples'
-  /** Brokers that do not respond, or that have started later than others: their part of the past is missing. */
+  /** Brokers whose history is incomplete, because they do not respond or started later than the others. */
   readonly missingBrokers: readonly number[]
-  /** Brokers that still have their partitions and groups, but do not respond: the last point is unknown. */
+  /** Brokers that still have their partitions and groups but do not respond, so the last point is unknown. */
   readonly silentBrokers: readonly number[]
 }
 
@@ -33,7 +35,7 @@ export interface SeriesQuery {
   readonly silent?: readonly number[]
 }
 
-/** Undefined when the brokers give this visitor no metrics, and there are no samples that the visitor may see. */
+/** Undefined if the user can read neither broker metrics nor samples. */
 export async function readSeries(
   { admin, samples, user, world }: Clients,
   { kind, name, silent = [] }: SeriesQuery
@@ -46,7 +48,7 @@ export async function readSeries(
       if (code === 'REQUEST_TIMED_OUT') slow.push(id)
     }
   })
-  // Return an unknown day when no broker has responded in time: slow brokers may well keep metrics.
+  // If no broker responded in time, return unknown values instead of samples, because slow brokers may have metrics.
   if (byBroker.size === 0 && slow.length > 0) {
     const endMs = Math.floor(world.clock.now() / MINUTE_MS) * MINUTE_MS
     const values = new Array<null>(DAY_MINUTES).fill(null)
@@ -77,7 +79,7 @@ export async function readSeries(
   return { endMs, stepMs: MINUTE_MS, values: filled, source: 'brokers', missingBrokers, silentBrokers }
 }
 
-/** The topics with the most records a second, in about the last minute. */
+/** The topics with the most records per second over roughly the last minute. */
 export async function busiestTopics(
   { admin, samples, user }: Clients,
   brokers: readonly number[]
@@ -101,9 +103,9 @@ export async function hasWholeHistory({ admin }: Clients): Promise<boolean> {
   return byBroker.size > 0 && byBroker.values().every((points) => typeof points?.values.at(-1) === 'number')
 }
 
-/** A minute is unknown if it is unknown to one of the brokers that were running then. */
+/** Merges the brokers' series. A minute is unknown if it is unknown to any broker that was running at the time. */
 function joined(parts: readonly Points[], join: (a: number, b: number) => number): Points {
-  // The brokers end their minutes a moment apart, and the newest minute would lack the slower ones.
+  // Brokers roll over to the next minute at slightly different times, so the newest minute may be incomplete.
   const newestMs = Math.max(...parts.map((part) => part.endMs))
   const endMs = parts.some((part) => part.endMs === newestMs - MINUTE_MS) ? newestMs - MINUTE_MS : newestMs
   const values = new Array<number | null | undefined>(DAY_MINUTES).fill(undefined)

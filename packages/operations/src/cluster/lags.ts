@@ -9,18 +9,18 @@ export interface GroupLag extends GroupListing {
   /** Undefined without offsets, or when a partition does not respond. */
   readonly lag: number | undefined
   readonly hasOffsets: boolean
-  /** The oldest unread record is older than this; 0 for less than a minute. */
+  /** A lower bound on the age of the oldest unread record. 0 means less than a minute. */
   readonly ageMs: number
   /** Undefined for the first sample. */
   readonly trend: 'rising' | 'falling' | 'steady' | undefined
   /**
-   * The partitions in which a record has waited for 5 minutes although the group has members, and the offset does not
-   * move.
+   * The partitions in which a record has waited for 5 minutes and the offset does not advance, although the group has
+   * members.
    */
   readonly stuck: readonly string[]
 }
 
-/** The offset of a time is one request for all groups, while the time of an offset would be one for each. */
+/** Looking up the offsets at fixed ages serves all groups at once. Looking up timestamps needs a request per group. */
 const AGES_MS = [1, 5, 15, 60, 360, 1440, 7 * 1440].map((minutes) => minutes * 60_000)
 const STUCK_MS = 5 * 60_000
 /** Clients commit every 5 s by default. */
@@ -49,7 +49,7 @@ export class LagWatch {
     )
     const lagIn = (one: Partition & { offset: number; lag?: number }) =>
       one.lag ?? Math.max(0, (ends.get(topicPartitionKey(one)) ?? Number.NaN) - one.offset)
-    // A lag of 1 is often the marker of a transaction.
+    // A lag of 1 is often just a transaction marker.
     const behind = groups.map(({ offsets }) => offsets.filter((one) => lagIn(one) > 1))
     const nowMs = clients.world.clock.now()
     const young = await Promise.all(

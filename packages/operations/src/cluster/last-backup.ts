@@ -1,5 +1,5 @@
-// What a cluster knows of its backups. These are dynamic settings of all brokers, so they outlast restarts, and go back
-// together with the metadata.
+// The backup status that a cluster stores. It is kept in cluster-wide dynamic settings, so it survives restarts, and is
+// rolled back together with the metadata.
 
 import type { Admin } from '@odradek/client'
 import { CommandSetting } from '@odradek/protocol'
@@ -23,9 +23,8 @@ export interface BackupSettingChange {
 const ASK_TIMEOUT_MS = 2000
 
 /**
- * False when a broker does not know the setting, and the cluster then stays unchanged. Apache Kafka and earlier
- * releases would hide its value, so the next backup would report a secret, or a lost mark. Rejects when no broker
- * responds.
+ * Returns false and changes nothing if any broker does not know the setting. Apache Kafka and earlier releases would
+ * hide its value, so the next backup would report a secret or a lost backup timestamp. Rejects if no broker responds.
  */
 export async function recordBackup(
   admin: Pick<Admin, 'describeCluster' | 'describeConfigs' | 'incrementalAlterConfigs'>,

@@ -1,6 +1,6 @@
-// The visitors of a service with a login. Each has clients that authenticate with the visitor's own password, so that
-// the cluster's ACLs, quotas and audit log apply. The number of visitors is limited, and a password is checked again
-// after a minute.
+// Caches the Kafka clients of a service's logged-in users. Each user's clients authenticate with that user's password,
+// so the cluster's ACLs, quotas and audit log apply. The number of cached users is limited, and a password is verified
+// again after a minute.
 import { createHash } from 'node:crypto'
 import { OdradekError, Shares } from '@odradek/base'
 import { Kafka, type KafkaOptions, type SaslOptions } from '@odradek/client'
@@ -14,7 +14,7 @@ interface Credentials {
 
 export interface LoginOptions<Clients> {
   readonly brokers: KafkaOptions['brokers']
-  /** More options of each `Kafka`, such as `tls` and `world`. */
+  /** Additional options for each `Kafka` instance, such as `tls` and `world`. */
   readonly client?: KafkaOptions
   /** The settings of an admin client, without credentials. */
   readonly settings: Readonly<Record<string, string>>
@@ -33,7 +33,7 @@ interface Visit<Clients> {
 
 interface Visitor {
   readonly address?: string | undefined
-  /** Aborted when the visitor has left. */
+  /** Aborted when the user disconnects. */
   readonly signal?: AbortSignal | undefined
 }
 
@@ -41,28 +41,29 @@ type Release = () => void
 
 const MECHANISMS = ['SCRAM-SHA-512', 'SCRAM-SHA-256', 'PLAIN'] as const
 const VISITS_MAX = 64
-/** The broker delays its refusals, so wrong passwords hold their checks for long. */
+/** Limits concurrent password checks. The broker delays rejections, so a wrong password occupies a slot for a while. */
 const CHECKS_MAX = 1024
-/** More than an address has connections, so that a login waits only behind checks whose visitors have left. */
+/** Exceeds the connection limit per address, so a login waits only behind checks whose clients have disconnected. */
 const CHECKS_PER_ADDRESS_MAX = 256
-/** Clients with an outdated password, or guesses at one user's, leave room for other users at the same address. */
+/** Keeps an outdated password or an attack on one user from blocking other users at the same address. */
 const CHECKS_PER_USER_MAX = 32
-/** More than the server has connections. */
+/** Exceeds the server's connection limit. */
 const WAITING_MAX = 2048
 const TRUST_MS = 60_000
 const silent = { isEnabled: () => false, log: () => {} }
 
 export class Logins<Clients extends object> implements AsyncDisposable {
   readonly #options: LoginOptions<Clients>
-  /** The least recently used visit comes first. */
+  /** Ordered from least to most recently used. */
   readonly #visits = new Map<string, Visit<Clients>>()
   readonly #checks = new Map<string, Promise<Visit<Clients> | undefined>>()
   readonly #shares = new Shares(CHECKS_MAX, CHECKS_PER_ADDRESS_MAX)
   readonly #userShares = new Shares(CHECKS_MAX, CHECKS_PER_USER_MAX)
-  /** The logins that wait for a share, in their order. Each function tries to take one. */
+  /** The logins that are waiting for a slot, in order. Each function tries to acquire a slot. */
   readonly #waiting = new Set<() => void>()
   /**
-   * After wrong passwords the broker delays these refusals too, which would delay right passwords of other mechanisms.
+   * Remembers unsupported mechanisms. After wrong passwords the broker delays these rejections too, which would delay
+   * valid logins with other mechanisms.
    */
   readonly #unsupportedAtMs = new Map<string, number>()
   readonly #clock: Clock
@@ -73,7 +74,7 @@ export class Logins<Clients extends object> implements AsyncDisposable {
     this.#clock = worldOf({ world: options.client?.world }).clock
   }
 
-  /** Undefined when the cluster refuses the password. */
+  /** Undefined if the cluster rejects the password. */
   async clientsFor(credentials: Credentials, visitor: Visitor = {}): Promise<Clients | undefined> {
     const key = createHash('sha256').update(JSON.stringify(credentials)).digest('hex')
     const known = this.#visits.get(key)
@@ -83,10 +84,10 @@ export class Logins<Clients extends object> implements AsyncDisposable {
       if (Math.abs(this.#clock.now() - known.checkedAtMs) < TRUST_MS) return known.clients
     }
     if (!this.#checks.has(key)) {
-      // A logged-in visitor does not compete with unauthenticated requests.
+      // A logged-in user does not compete with unauthenticated requests.
       const take = () => this.#takeShare(credentials, visitor.address ?? '')
       const release = known === undefined ? (take() ?? (await this.#awaitShare(take, visitor))) : () => {}
-      // Another request with these credentials may have had its turn earlier.
+      // Another request with these credentials may have acquired a slot first.
       if (known === undefined && (this.#checks.has(key) || this.#visits.has(key))) {
         release()
         return await this.clientsFor(credentials, visitor)
@@ -122,7 +123,7 @@ export class Logins<Clients extends object> implements AsyncDisposable {
     }
   }
 
-  /** A refusal would let wrong passwords take each share as soon as it is free. */
+  /** Queues the login instead of rejecting it. Otherwise wrong passwords could take each slot as soon as it is free. */
   #awaitShare(take: () => Release | undefined, { signal }: Visitor): Promise<Release> {
     return new Promise((resolve, reject) => {
       const retry = (): void => {
@@ -175,7 +176,7 @@ export class Logins<Clients extends object> implements AsyncDisposable {
     return this.#visits.get(key)
   }
 
-  /** Uses a new connection, because a broker keeps open ones after a password has changed. */
+  /** Uses a new connection, because a broker keeps existing connections open after a password change. */
   async #refusal(kafka: Kafka): Promise<string | undefined> {
     await using admin = kafka.admin()
     try {

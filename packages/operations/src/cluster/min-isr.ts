@@ -1,4 +1,5 @@
-// What a higher min.insync.replicas does to producers with acks=all. The console, odradek config and odradek apply ask here.
+// Determines how a higher min.insync.replicas affects producers with acks=all. Used by the console, `odradek config`
+// and `odradek apply`.
 import { counted } from '@odradek/base'
 import type { Admin, ConfigResource, TopicDescription } from '@odradek/client'
 import { MIN_ISR } from '../tasks/layout.ts'
@@ -7,11 +8,11 @@ import { valueAfter } from './topic-changes.ts'
 
 interface MinIsrRisk {
   readonly stopsWrites: boolean
-  /** Follows the name of the topic. */
+  /** The part of the message that follows the topic name. */
   readonly text: string
 }
 
-/** A broker asks for no more replicas in sync than a partition has. */
+/** A broker caps the required ISR size at the partition's replica count. */
 export function findMinIsrRisk(partitions: TopicDescription['partitions'], minIsr: number): MinIsrRisk | undefined {
   const lagging = partitions.find(({ isr, replicas }) => isr.length < Math.min(minIsr, replicas.length))
   if (lagging !== undefined) {
@@ -23,15 +24,15 @@ export function findMinIsrRisk(partitions: TopicDescription['partitions'], minIs
   return small && { stopsWrites: false, text: describeFewReplicas({ replicas: small.replicas.length, minIsr }) }
 }
 
-/** Follows the name of a topic whose minimum is above its replicas. */
+/** The message after the topic name, for a topic whose minimum ISR exceeds its replica count. */
 export function describeFewReplicas({ replicas, minIsr }: { replicas: number; minIsr: number }): string {
   const effect = `${MIN_ISR}=${minIsr} does not give ${minIsr} copies, and producers with acks=all stop when one fails`
   return `has only ${counted(replicas, 'replica')}, so ${effect}`
 }
 
 /**
- * One sentence for each topic that a change of a topic's or the brokers' settings puts at risk. null resets a setting.
- * Topics that the user may not read are not judged.
+ * Returns a warning for each topic that a change of topic or broker settings puts at risk. null resets a setting.
+ * Topics that the user may not read are not checked.
  */
 export async function listMinIsrWarnings(
   admin: Admin,

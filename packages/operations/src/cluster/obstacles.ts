@@ -1,4 +1,4 @@
-// The next record of a group in each partition where it is behind, or the open transaction that it waits for.
+// Finds what a lagging group is waiting on in each partition: its next record, or an open transaction.
 
 import { topicPartitionKey } from '@odradek/base'
 import { findFirstUnfinished } from '../queues/share-progress.ts'
@@ -11,7 +11,7 @@ import { listTransactions, type TransactionRow } from './transactions.ts'
 export interface Obstacle extends GroupPartition {
   readonly record: RecordView | undefined
   /**
-   * True when an open transaction hides the remaining records; `transaction` is missing when no coordinator names it.
+   * True if an open transaction blocks the remaining records. `transaction` is undefined if no coordinator reports it.
    */
   readonly isBlocked: boolean
   readonly transaction: TransactionRow | undefined
@@ -19,7 +19,9 @@ export interface Obstacle extends GroupPartition {
 
 export const OBSTACLES_MAX = 10
 
-/** The partitions that are most behind. One in which only markers and aborted records remain has no obstacle. */
+/**
+ * Inspects the partitions with the most lag. A partition with only markers and aborted records left has no obstacle.
+ */
 export async function findObstacles(
   clients: Clients,
   partitions: readonly GroupPartition[],

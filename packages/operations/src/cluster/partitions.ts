@@ -1,12 +1,12 @@
-// The partitions of one topic, always from the cluster: the metadata of a client is minutes old, and lacks the changes
-// of other tools.
+// Reads a topic's partitions directly from the cluster, because a client's cached metadata can be minutes old and miss
+// changes by other tools.
 import type { Admin, TopicPartitionInfo } from '@odradek/client'
 import { Refusal } from '../refusal.ts'
 import type { Clients, Partition } from './clients.ts'
 import { firstCause } from './groups.ts'
 import { untilPropagated } from './propagation.ts'
 
-/** None for a missing topic. */
+/** Empty for a missing topic. */
 async function describe(admin: Admin, topic: string): Promise<readonly TopicPartitionInfo[]> {
   try {
     return (await admin.describeTopics([topic])).get(topic)?.partitions ?? []
@@ -25,7 +25,7 @@ export async function readPartitions(admin: Admin, topic: string): Promise<(Topi
 export const noPartition = ({ topic, partition }: Partition, count: number): Refusal =>
   new Refusal('NOT_FOUND', `${topic} has ${count} partition(s), and no partition ${partition}`)
 
-/** Waits until the next page will show a change of a topic. */
+/** Waits until a topic change is visible, so that the next page shows it. */
 export async function untilShown(clients: Clients, topic: string, isShown: (count: number) => boolean): Promise<void> {
   await untilPropagated(clients, async () => isShown((await describe(clients.admin, topic)).length))
   clients.catalog.forget()

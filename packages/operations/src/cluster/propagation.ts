@@ -1,10 +1,11 @@
-// The brokers learn of a change some time after the controller has confirmed it, and the next page must show it.
+// Waits for a change to reach the brokers. That happens some time after the controller has confirmed the change, and
+// the next page must show it.
 import type { Clients } from './clients.ts'
 
 const CHECKS_MAX = 100
 const PAUSE_MS = 50
 
-/** The change has been made, so a check that fails or never holds is no failure of the request. */
+/** Never throws. The change has already been made, so a failed or timed-out check must not fail the request. */
 export async function untilPropagated(
   { world }: { readonly world: Omit<Clients['world'], 'scheduler'> },
   isShown: () => Promise<boolean>

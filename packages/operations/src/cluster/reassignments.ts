@@ -6,7 +6,7 @@ import { BRIEFLY, type Clients, type Partition } from './clients.ts'
 export interface Reassignment extends Partition {
   readonly from: readonly number[]
   readonly to: readonly number[]
-  /** The size of the partition, and that of the smallest new replica. Unknown when a broker does not respond. */
+  /** The sizes of the partition and of its smallest new replica. Undefined if a broker does not respond. */
   readonly bytes: number | undefined
   readonly copiedBytes: number | undefined
 }

@@ -1,15 +1,15 @@
-// The rebalances of a group and their causes, from the records of its coordinator in __consumer_offsets. The log is the
-// same in Apache Kafka and outlives restarts. It shows that a member is gone, but not whether the member left or its
-// session ended.
+// Reconstructs a group's rebalances and their causes from the coordinator's records in __consumer_offsets. The log has
+// the same format in Apache Kafka, and survives restarts. It shows that a member is gone, but not whether the member
+// left or its session expired.
 import { javaStringHash, topicPartitionKey } from '@odradek/base'
 import { type CoordinatorRecord, coordinatorRecordReader, decodeConsumerSubscription } from '@odradek/protocol'
 import type { Clients } from './clients.ts'
 import { memberName } from './groups.ts'
 
 export interface Rebalance {
-  /** ms since 1970 */
+  /** Epoch milliseconds. */
   readonly timestamp: number
-  /** The generation of a classic group, or the epoch of any other. */
+  /** The generation of a classic group, or the group epoch of any other type. */
   readonly epoch: number
   readonly causes: readonly string[]
 }
@@ -26,7 +26,7 @@ const SCANNED_MAX = 1_000_000
 const REBALANCES_MAX = 200
 const CAUSES_MAX = 10
 const IDLE_POLLS_MAX = 25
-/** The record types below this one are committed offsets. */
+/** Lower record types are offset commits. */
 const FIRST_GROUP_TYPE = 2
 /** The first record of a new group has epoch 1 or 2, depending on the protocol and the release. */
 const FIRST_EPOCH_MAX = 2
@@ -155,7 +155,7 @@ class Timeline {
   }
 
   #causes(): string[] {
-    // A static member that restarts gets a new member id, and causes no rebalance by that.
+    // A static member that restarts gets a new member id, which by itself causes no rebalance.
     const changes = new Map<string, { readonly before?: Member; readonly now?: Member }>()
     for (const [id, before] of this.#before) {
       const now = this.#members.get(id)

@@ -1,5 +1,5 @@
-// Metrics for the charts that the console measures itself, once a minute: all metrics of Apache Kafka, whose brokers
-// keep none, and the lag that Odradek's brokers cannot know. Each sample costs a few requests, so the samples end as
+// Chart metrics that the console samples itself, once a minute: all metrics for Apache Kafka, whose brokers keep no
+// history, and any lag that Odradek's brokers cannot compute. Each sample costs a few requests, so sampling stops as
 // soon as the brokers' metrics are complete.
 import { DaySeries, MINUTE_MS, type MinuteMetrics, topicPartitionKey } from '@odradek/base'
 import type { TimerHandle } from '@odradek/world'
@@ -10,11 +10,11 @@ import { hasWholeHistory, type Points, type SampleKind } from './history.ts'
 /** The shortest pause between two samples, as a multiple of their duration. */
 const PAUSES_MIN = 50
 /**
- * Without visitors, each minute between two samples pays for this many partitions and groups, so that the cost does not
- * grow with the cluster.
+ * While nobody views the charts, the sampling interval is one minute for every this many partitions and groups, so that
+ * the cost does not grow with the cluster.
  */
 const IDLE_ITEMS_PER_MINUTE = 250
-/** The time after the last read of a series in which the console counts as visited. */
+/** The charts count as being viewed for this long after a series was last read. */
 const VISIT_MS = 10 * MINUTE_MS
 
 export class Samples {
@@ -25,7 +25,7 @@ export class Samples {
   #timer: TimerHandle | undefined
   #state: 'idle' | 'running' | 'closed' = 'idle'
   #readAtMs = Number.NEGATIVE_INFINITY
-  /** The partitions and groups of the last sample that no minute has paid for yet. */
+  /** The partitions and groups of the last sample, minus IDLE_ITEMS_PER_MINUTE for each tick since then. */
   #unpaidItems = 0
 
   constructor(clients: Clients) {
@@ -36,7 +36,7 @@ export class Samples {
     return this.#state === 'running'
   }
 
-  /** Takes samples for as long as the brokers lack metrics. */
+  /** Samples for as long as the brokers' metrics are incomplete. */
   start(): void {
     if (this.#state !== 'idle') return
     this.#state = 'running'
@@ -48,7 +48,7 @@ export class Samples {
     this.#timer?.cancel()
   }
 
-  /** `name` is a topic or a group; without it the points are those of the total. */
+  /** `name` is a topic or a group. Without it, returns the total. */
   read(kind: SampleKind, name?: string): Points {
     this.#readAtMs = this.#clients.world.clock.monotonicMs()
     const series = this.#series[kind]
@@ -58,7 +58,7 @@ export class Samples {
     }
   }
 
-  /** The records a second of each topic in the last sample. */
+  /** The records per second of each topic in the last sample. */
   rates(): Map<string, number> {
     return this.#series.records.newest()
   }

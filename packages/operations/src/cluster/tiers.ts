@@ -1,4 +1,4 @@
-// What the leaders of tiered partitions know about the remote store. Brokers of Apache Kafka report nothing.
+// Reads the tiered storage status from partition leaders. Apache Kafka brokers report nothing.
 import type { OffsetSpan } from '@odradek/base'
 import type { Admin } from '@odradek/client'
 import { type MetricOptions, readClusterMetric } from './broker-metrics.ts'
@@ -8,7 +8,7 @@ export interface TieredPartition {
   readonly partition: number
   readonly localBytes: number
   readonly remoteBytes: number
-  /** The bytes of closed segments that wait for their copy. */
+  /** The bytes of closed segments that have not been uploaded yet. */
   readonly copyLagBytes: number
   readonly heldUp?: { readonly sinceMs: number; readonly reason: string }
   readonly lost?: readonly OffsetSpan[]
@@ -44,7 +44,7 @@ export function readTroubledPartitions(
   return readTiers(admin, brokers, 'tiered', options)
 }
 
-/** By broker: why its remote store cannot be used, and the objects that give it to another cluster. */
+/** For each broker: why its remote store is unusable, and any marker objects that show another cluster owns it. */
 export function readStores(admin: Admin, brokers: readonly number[], options: MetricOptions) {
   return readClusterMetric<{ failure?: string; foreignMarks?: string }>(admin, brokers, 'store', options)
 }

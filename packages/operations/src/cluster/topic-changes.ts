@@ -1,5 +1,5 @@
-// Changes of a topic that can lose records. Each can say beforehand how many, and none touches the topics in which the
-// cluster keeps its state.
+// Topic changes that can lose records. Each can report in advance how many records it would lose, and none is allowed
+// on the topics that hold the cluster's state.
 import { isInternalTopic, REMOTE_LOG_METADATA_TOPIC, topicPartitionKey } from '@odradek/base'
 import type { ConfigEntry } from '@odradek/client'
 import { findDifferences, ownSettings } from '@odradek/client/admin'
@@ -12,7 +12,7 @@ import { readPartitions, untilShown } from './partitions.ts'
 import { untilPropagated } from './propagation.ts'
 import { sumKnown, type TopicPartitionRow } from './topics.ts'
 
-/** What a guarded topic holds; undefined for other topics. */
+/** Describes the contents of a protected topic. Undefined for other topics. */
 export function guardedContent(topic: string): string | undefined {
   if (topic === '_schemas') return 'the state of the schema registry'
   if (topic === REMOTE_LOG_METADATA_TOPIC) return 'the index of tiered storage'
@@ -42,7 +42,7 @@ export async function growTopic(clients: Clients, name: string, count: string): 
   await untilShown(clients, name, (partitions) => partitions >= totalCount)
 }
 
-/** Deletes the records that the topic has now. Its settings and the offsets of its groups stay. */
+/** Deletes the topic's current records. Its settings and the committed offsets are kept. */
 export async function emptyTopic(
   { admin }: Clients,
   topic: string,
@@ -55,7 +55,7 @@ export async function emptyTopic(
 export interface SettingChange {
   readonly topic: string
   readonly name: string
-  /** With units or without; null returns to the default. */
+  /** May include a unit. null resets the setting to its default. */
   readonly value: string | null
 }
 
@@ -93,7 +93,7 @@ export async function refuseIgnoredReset(
 }
 
 /**
- * The cause follows the name of the topic. Apache Kafka refuses such a reset, but a controller with
+ * Returns the part of the message that follows the topic name. Apache Kafka rejects such a reset, but a controller with
  * odradek.remote.new.topics.enable accepts and ignores it.
  */
 export function findWhyTierStays(
@@ -105,7 +105,7 @@ export function findWhyTierStays(
   return `is tiered, and a reset of ${REMOTE_STORAGE} needs ${DELETE_ON_DISABLE}=true, which deletes its remote records`
 }
 
-/** The wanted settings that a topic does not have itself. The controller turns a reset of delays into `false`. */
+/** The wanted settings that differ from the topic's overrides. The controller stores a reset of DELAYS as `false`. */
 export function findOwnDifferences(
   wanted: Readonly<Record<string, string | null>>,
   own: ReadonlyMap<string, ConfigEntry>
@@ -117,11 +117,11 @@ export function findOwnDifferences(
 
 export interface Loss {
   /**
-   * The records that the new retention releases for deletion and the present one does not. Unknown when a partition
+   * The number of records that expire under the new retention but not under the current one. Undefined if a partition
    * does not respond.
    */
   readonly deleted: number | undefined
-  /** The records among which compaction will keep only the last one of each key. */
+  /** The number of records that become subject to compaction. */
   readonly compacted: number
 }
 
@@ -150,7 +150,7 @@ export async function lossBySetting(clients: Clients, { topic, name, value }: Se
   return await lossByRetention(clients, { topic, partitions, isTiered, ...compareRetentions(entries, changes) })
 }
 
-/** The retention now, and with all changes together: a policy and a time may lose records only as a pair. */
+/** The retention before and after all changes. A cleanup policy and a limit may lose records only in combination. */
 export function compareRetentions(
   entries: ReadonlyMap<string, ConfigEntry>,
   changes: Readonly<Record<string, string | null>>
@@ -163,7 +163,7 @@ export function compareRetentions(
   }
 }
 
-/** The value that applies after the changes. `entries` need their synonyms. */
+/** The value that applies after the changes. `entries` must include synonyms. */
 export function valueAfter(
   name: string,
   entries: ReadonlyMap<string, ConfigEntry>,
@@ -180,7 +180,7 @@ export async function lossByRetention(
 ): Promise<Loss> {
   const { topic, partitions, before, after, isTiered } = change
 
-  // The sizes are those of the brokers' disks, but retention.bytes counts tiered records too.
+  // The sizes cover only the brokers' disks, but retention.bytes also counts tiered records.
   const limitsSize = Number(after['retention.bytes']) >= 0 && after['retention.bytes'] !== before['retention.bytes']
   if (isTiered && limitsSize && (await countRemoteOnly(clients, topic)) !== 0)
     return { deleted: undefined, compacted: 0 }
@@ -198,7 +198,7 @@ export async function lossByRetention(
   }
 }
 
-/** The records that no broker has on its disk. */
+/** Counts the records that exist only in tiered storage. */
 export async function countRemoteOnly({ admin }: Pick<Clients, 'admin'>, topic: string): Promise<number | undefined> {
   const partitions = (await readPartitions(admin, topic)).map(({ partition }) => ({ topic, partition }))
   const [start, localStart] = await Promise.all(
@@ -220,12 +220,12 @@ export function findInherited(entry: ConfigEntry | undefined): string | undefine
   )
 }
 
-/** The first one that a broker has applies. */
+/** In order of precedence. */
 const BROKER_RETENTIONS = { 'log.retention.ms': 1, 'log.retention.minutes': 60_000, 'log.retention.hours': 3_600_000 }
 
 /**
- * The shortest `retention.ms` that a broker gives a topic without its own. The synonyms of a topic lack it if it is set
- * in minutes or hours. It needs DescribeConfigs on the cluster.
+ * The shortest `retention.ms` that any broker gives a topic without an override. A topic's synonyms omit the value if
+ * it is set in minutes or hours. Needs DescribeConfigs on the cluster.
  */
 export async function readDefaultRetention(admin: Clients['admin']): Promise<string> {
   const brokers = (await admin.describeCluster()).nodes.map(({ id }) => ({ type: 'BROKER' as const, name: String(id) }))
@@ -241,7 +241,7 @@ export async function readDefaultRetention(admin: Clients['admin']): Promise<str
   return Number.isFinite(Math.min(...limits)) ? String(Math.min(...limits)) : '-1'
 }
 
-/** True if the changes reset `retention.ms` to a value that only `readDefaultRetention` tells. */
+/** True if the changes reset `retention.ms` to a value that only `readDefaultRetention` can determine. */
 export function needsDefaultRetention(
   entries: ReadonlyMap<string, ConfigEntry>,
   changes: Readonly<Record<string, string | null>>
@@ -249,7 +249,7 @@ export function needsDefaultRetention(
   return changes['retention.ms'] === null && findInherited(entries.get('retention.ms')) === undefined
 }
 
-/** The number of records beyond a retention, or NaN. By size it is an estimate, because records differ in size. */
+/** The number of records beyond a retention limit, or NaN. For a size limit, this is an estimate. */
 async function expired(
   { admin, world }: Pick<Clients, 'admin' | 'world'>,
   { topic, partitions, retention }: { topic: string; partitions: readonly Extent[]; retention: Retention }
@@ -264,7 +264,7 @@ async function expired(
   return partitions.reduce((sum, { partition, start = Number.NaN, end = Number.NaN, bytes }) => {
     const young =
       wanted.length === 0 ? start : (values.get(topicPartitionKey({ topic, partition }))?.offset ?? Number.NaN)
-    // Without the permission to see sizes, any record may be too much.
+    // Without permission to read sizes, assume that all records exceed the limit.
     const share = !(bytesMax >= 0) ? 0 : bytes === undefined ? 1 : Math.max(0, 1 - bytesMax / Math.max(1, bytes))
     return sum + Math.max((young < 0 ? end : young) - start, Math.ceil(share * (end - start)))
   }, 0)

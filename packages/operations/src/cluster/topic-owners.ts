@@ -1,5 +1,6 @@
-// Connect, Streams, MirrorMaker and registries keep their state in ordinary topics, which only a name or a key gives
-// away. A guess may be wrong, and such topics are deleted on purpose too, so the pages ask and do not refuse.
+// Connect, Streams, MirrorMaker and registries keep their state in ordinary topics, which can be recognized only by
+// name or by a key. This heuristic can be wrong, and such topics are also deleted on purpose, so the console asks for
+// confirmation instead of rejecting a change.
 import { findJobsTopic, SCHEMAS_TOPIC } from '@odradek/base'
 import { KEEP_RECORDS } from '@odradek/client/admin'
 import { readAll } from '../records/read.ts'
@@ -27,14 +28,14 @@ const KEY_BYTES_MAX = 1024
 
 export const contentByName = (topic: string): string | undefined => NAMES.find(([name]) => name.test(topic))?.[1]
 
-/** The partitions and settings without which the owner of a topic does not work. */
+/** The partition count and settings that a topic's owner requires. */
 export interface Needs {
   readonly owner: string
   readonly partitions?: number | undefined
   readonly configs: Readonly<Record<string, string>>
   /** Settings of a new topic that its declaration may override. */
   readonly defaults?: Readonly<Record<string, string>>
-  /** An ordinary topic may have such a name too. */
+  /** The owner is only inferred from a name that an ordinary topic may also have. */
   readonly isGuess?: boolean
 }
 
@@ -42,7 +43,7 @@ const COMPACT = { 'cleanup.policy': 'compact' }
 /** The names in the examples of Apache Kafka, Strimzi and Confluent. */
 const USUAL_OF_CONNECT = /^_*(docker-)?connect-(cluster-)?(configs?|offsets|status)$/
 
-/** `queue` is the queue that has this topic, which the name alone does not tell. */
+/** `queue` is the queue that owns the topic, which cannot be determined from the name alone. */
 export function findNeeds(topic: string, { queue }: { readonly queue?: string | undefined }): Needs | undefined {
   if (queue !== undefined) {
     const owner = `the queue ${queue}`
@@ -59,7 +60,7 @@ export function findNeeds(topic: string, { queue }: { readonly queue?: string | 
   return { owner: 'Kafka Connect', partitions, configs: COMPACT, isGuess: !USUAL_OF_CONNECT.test(topic) }
 }
 
-/** What the topic probably holds for another program; undefined if nothing points to one. */
+/** Describes the state that another program probably keeps in the topic. Undefined if there is no sign of any. */
 export async function likelyContent(
   clients: Clients,
   { name, partitions, configs }: TopicView,
@@ -79,7 +80,7 @@ export async function likelyContent(
       return KEYS.find(([pattern]) => pattern.test(text))?.[1]
     }
   } catch {
-    // A user may be allowed to change a topic and not to read it.
+    // A user may have permission to change a topic but not to read it.
   }
   return undefined
 }

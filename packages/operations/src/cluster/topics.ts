@@ -1,4 +1,4 @@
-// Topics in pages, and one topic with its partitions and settings.
+// Reads the paginated topic list, and the partitions and settings of one topic.
 import { topicPartitionKey } from '@odradek/base'
 import type { NewTopic } from '@odradek/client'
 import { type Paging, paginate, sorted } from '../paging.ts'
@@ -13,7 +13,7 @@ import { readTieredPartitions } from './tiers.ts'
 export interface TopicRow extends TopicSummary {
   /** The size of one replica of each partition. */
   readonly bytes: number | undefined
-  /** Offsets between the beginning and the end; `undefined` when a partition does not respond. */
+  /** The end offset minus the start offset. Undefined if a partition does not respond. */
   readonly records: number | undefined
 }
 
@@ -33,7 +33,7 @@ export interface TopicPartitionRow {
   readonly bytes: number | undefined
   /** Only for tiered topics. */
   readonly remoteBytes?: number | undefined
-  /** Why segments are not copied to the remote store, or deleted there. */
+  /** Why uploads to the remote store, or deletions from it, are failing. */
   readonly heldUp?: string | undefined
 }
 
@@ -46,10 +46,10 @@ export interface TopicView {
 export interface TopicQuery {
   readonly search: string
   readonly page: number
-  /** Kafka's own topics, whose names begin with two underscores. */
+  /** Includes Kafka's internal topics, whose names begin with two underscores. */
   readonly hasInternal: boolean
   readonly isFresh: boolean
-  /** A field of the rows, descending with a minus before it. Default: the name. */
+  /** The field to sort by. A leading minus sorts in descending order. Default: the name. */
   readonly sort?: string | undefined
 }
 
@@ -68,7 +68,7 @@ async function listTopicSummaries(
     .trim()
     .toLowerCase()
     .slice(0, NAME_LENGTH_MAX + 1)
-  // A broker of Odradek names itself as the controller, so this one has just responded.
+  // An Odradek broker reports itself as the controller, so this broker has just responded.
   const { controller } = await admin.describeCluster()
   const byBroker = await readClusterMetric<SummaryPage>(
     admin,
@@ -80,7 +80,7 @@ async function listTopicSummaries(
   const { topics: all, listedAtMs } = await catalog.read({ isFresh })
   const found = all.filter(({ name }) => name.toLowerCase().includes(wanted) && (hasInternal || !name.startsWith('__')))
   if (sort === undefined) return { ...paginate(found, page), listedAtMs }
-  // The order by records or size needs those of all topics.
+  // Sorting by records or size needs these values for all topics.
   const rows: Partial<TopicRow>[] = /records|bytes/.test(sort) ? await withSizes(admin, found) : found
   const columns = Object.fromEntries(SORTED.map((name) => [name, (row: Partial<TopicRow>) => row[name]]))
   return { ...paginate(sorted(rows, sort, columns) as TopicSummary[], page), listedAtMs }
@@ -103,7 +103,7 @@ async function withSizes(admin: Clients['admin'], items: readonly TopicSummary[]
   })
 }
 
-/** Undefined when a part is unknown. */
+/** Undefined if any value is undefined. */
 export const sumKnown = (values: readonly (number | undefined)[]): number | undefined =>
   values.reduce((sum, value) => (sum === undefined || value === undefined ? undefined : sum + value), 0)
 
@@ -167,7 +167,7 @@ export async function readTopic({ admin }: Clients, name: string): Promise<Topic
   }
 }
 
-/** The cleanup policy and the retention of topics whose settings the visitor may see. */
+/** The cleanup policy and retention of the topics whose settings the user may read. */
 export async function readRetentions({ admin }: Clients, topics: readonly string[]): Promise<Map<string, Setting[]>> {
   const resources = topics.map((name) => ({ type: 'TOPIC' as const, name }))
   const { values } = await admin
@@ -192,7 +192,7 @@ export interface Reader {
   readonly lag: number | undefined
 }
 
-/** The groups with offsets in a topic, the one that is most behind first. */
+/** The groups with offsets in a topic, sorted by descending lag. */
 export async function listReaders({ admin }: Clients, topic: string): Promise<Reader[]> {
   const partitions = await readPartitions(admin, topic)
   const online = partitions.filter(({ leader }) => leader !== undefined)

@@ -9,7 +9,7 @@ export interface TransactionRow {
   readonly transactionalId: string
   readonly state: string
   readonly producerId: number
-  /** ms since 1970; `undefined` without an open transaction. */
+  /** Epoch milliseconds. Undefined if no transaction is open. */
   readonly openSince: number | undefined
   readonly partitions: readonly string[]
 }
@@ -40,7 +40,7 @@ export async function listTransactions({ admin }: Clients): Promise<TransactionL
 
 const isOpen = ({ state }: { readonly state: string }): boolean => state === 'Ongoing'
 
-/** An unknown id is refused first, because the request that fences its producer would create it. */
+/** Rejects an unknown transactional id first, because fencing its producer would create it. */
 export async function abortTransaction({ admin }: Clients, transactionalId: string): Promise<void> {
   await admin.describeTransactions([transactionalId])
   await admin.forceTerminateTransaction(transactionalId)
@@ -49,7 +49,7 @@ export async function abortTransaction({ admin }: Clients, transactionalId: stri
 export type ProducerRow = ProducerState & { readonly partition: number }
 
 /**
- * The idempotent and transactional producers that the partitions of a topic remember, those with an open transaction
+ * The idempotent and transactional producers that a topic's partitions track. Producers with an open transaction come
  * first.
  */
 export async function listProducers({ admin }: Clients, topic: string): Promise<ProducerRow[]> {
@@ -65,8 +65,8 @@ export async function listProducers({ admin }: Clients, topic: string): Promise<
 }
 
 /**
- * Aborts a transaction in one partition. One that a coordinator knows is refused, because its other partitions could
- * still commit.
+ * Aborts a hanging transaction in one partition. Rejects a transaction that a coordinator knows, because its other
+ * partitions could still commit.
  */
 export async function abortHanging({ admin }: Clients, at: Partition & { readonly offset: number }): Promise<void> {
   const one = { topic: at.topic, partition: at.partition }

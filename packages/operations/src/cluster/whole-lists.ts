@@ -1,27 +1,27 @@
-// Checks whether a list of topics, groups or subjects is complete. A broker or registry omits what the user may not
-// describe, and a broker the groups of a coordinator that is down, without any error. Only requests that Apache Kafka
-// and other registries know too are used.
+// Checks whether a list of topics, groups or subjects is complete. A broker or registry silently omits whatever the
+// user may not describe, and the group list silently omits the groups of a coordinator that is down. These checks use
+// only requests that Apache Kafka and other registries also support.
 import type { Admin } from '@odradek/client'
 import { Refusal } from '../refusal.ts'
 
-/** What a list lacks, or may lack. */
+/** What is, or may be, missing from a list. */
 export interface ListGap {
-  /** The topics that are known to be missing. Empty when the cluster does not name them. */
+  /** The topics that are known to be missing. Empty if the cluster does not reveal their names. */
   readonly hidden: readonly string[]
-  /** A sentence without a full stop, which names the missing permission or broker. */
+  /** A sentence without a final period that identifies the missing permission or broker. */
   readonly why: string
 }
 
 const NAMED_MAX = 3
 const TOPIC_NAME_LENGTH_MAX = 249
-/** Stands for the topics that no ACL names. */
+/** A probe name that represents all topics that no ACL mentions. */
 const ANY_NAME = 'zz-odradek-any-topic'
 const OFFSETS_TOPIC = '__consumer_offsets'
 
 const hasCode = (error: unknown, ...codes: readonly string[]): boolean =>
   error instanceof Error && 'code' in error && codes.includes(String(error.code))
 
-/** The names of all topics, with the internal ones. Refuses if this user may not see them all. */
+/** The names of all topics, including internal topics. Throws if this user may not see them all. */
 export async function listAllTopics(admin: Admin): Promise<string[]> {
   const names = [...(await admin.listTopics({ listInternal: true })).keys()]
   const gap = await findTopicGap(admin, names)
@@ -34,7 +34,7 @@ export async function findTopicGap(admin: Admin, listed: Iterable<string>): Prom
   const existing = await listUnfiltered(admin)
   if (existing === undefined) return await findGapByAcls(admin)
 
-  // Ask for each missing topic by name: it may only have been created since the list was read.
+  // Describe each missing topic by name, because it may simply have been created since the list was read.
   const seen = new Set(listed)
   const missing = existing.filter((name) => !seen.has(name))
   const hidden = await findForbidden(admin, missing)
@@ -45,9 +45,7 @@ export async function findTopicGap(admin: Admin, listed: Iterable<string>): Prom
   return { hidden, why: `This user does not see every topic, and needs the Describe permission on ${named}` }
 }
 
-/**
- * All topics, whatever their ACLs say. Undefined before Apache Kafka 4.1, and without DescribeConfigs on the cluster.
- */
+/** All topics, regardless of ACLs. Undefined before Apache Kafka 4.1, or without DescribeConfigs on the cluster. */
 async function listUnfiltered(admin: Admin): Promise<string[] | undefined> {
   try {
     return (await admin.listConfigResources(['TOPIC'])).map(({ name }) => name)
@@ -58,8 +56,8 @@ async function listUnfiltered(admin: Admin): Promise<string[] | undefined> {
 }
 
 /**
- * One name for each pattern of an ACL, and one that no ACL names. Every topic falls under the same ACLs as one of these
- * names. Undefined if this user may not read the ACLs.
+ * Returns one probe name for each ACL pattern, and one that no ACL mentions. Every topic matches the same ACLs as one
+ * of these names. Undefined if this user may not read the ACLs.
  */
 async function sampleNames(admin: Admin): Promise<string[] | undefined> {
   try {
@@ -97,7 +95,7 @@ async function findForbidden(admin: Admin, names: readonly string[]): Promise<st
   return (await lookUpTopics(admin, names)).forbidden
 }
 
-/** Asks by name, which tells a hidden topic from an absent one. A broker checks the permission before it looks for a topic. */
+/** Distinguishes hidden topics from absent ones. A broker checks the permission before it looks up a topic by name. */
 export async function lookUpTopics(admin: Admin, names: readonly string[]) {
   const forbidden: string[] = []
   if (names.length === 0) return { existing: [], forbidden }
@@ -110,22 +108,22 @@ export async function lookUpTopics(admin: Admin, names: readonly string[]) {
   return { existing: [...values.keys()], forbidden: forbidden.sort() }
 }
 
-/** The methods of a SchemaRegistry that tell what it hides. */
+/** The methods of a SchemaRegistry that are used to detect hidden subjects. */
 export interface ProbedRegistry {
   versions(subject: string): Promise<unknown>
   clusterId(): Promise<string | undefined>
 }
 
 export interface SubjectGap {
-  /** False when the registry has refused nothing, and its list only cannot be proven whole. */
+  /** False if the registry rejected no request, and its list merely cannot be proven complete. */
   readonly isRefused: boolean
   /** A clause, such as `the registry's user needs the Describe permission on orders`. */
   readonly why: string
 }
 
 /**
- * Undefined when the registry lists all subjects. A subject has the ACLs of its topic, also of one that does not exist.
- * The registry itself is asked for each sample, because its user may be another one than that of `admin`.
+ * Undefined if the registry lists all subjects. A subject has the ACLs of its topic, even if that topic does not exist.
+ * Each probe is sent to the registry, because its user may differ from the user of `admin`.
  */
 export async function findSubjectGap(admin: Admin, registry: ProbedRegistry): Promise<SubjectGap | undefined> {
   const samples = await sampleNames(admin)
@@ -151,7 +149,9 @@ export async function findSubjectGap(admin: Admin, registry: ProbedRegistry): Pr
   return doubt === undefined ? undefined : { isRefused: false, why: doubt }
 }
 
-/** Undefined when `listGroups` gives this user all groups. To describe one, the user still needs the permission on it. */
+/**
+ * Undefined if `listGroups` returns all groups to this user. Describing a group still needs permission on that group.
+ */
 export async function findGroupGap(admin: Admin): Promise<ListGap | undefined> {
   const gap = (why: string): ListGap => ({ hidden: [], why })
 
@@ -175,7 +175,7 @@ export async function findGroupGap(admin: Admin): Promise<ListGap | undefined> {
   return gap(`Some groups have no coordinator and are not listed: start broker ${[...holders].join(', ')}`)
 }
 
-/** False also when the cluster cannot say: Apache Kafka before 4.0 lists only the brokers that run. */
+/** Also false if this cannot be determined: Apache Kafka before 4.0 lists only running brokers. */
 async function areAllBrokersUp(admin: Admin): Promise<boolean> {
   try {
     const { nodes } = await admin.describeCluster({ includeFencedBrokers: true })

@@ -10,13 +10,14 @@ import { readShareProgress } from './share-progress.ts'
 export interface Move {
   readonly groupId: string
   readonly targets: readonly (TopicPartition & { readonly offset: number; readonly end?: number })[]
-  /** The operator has asked for the start of the topic. */
+  /** The operator asked to reset to the start of the topic. */
   readonly isToStart?: boolean
 }
 
 /**
- * Refuses a move of a share group that would repeat finished records as a side effect. A move backwards asks for that,
- * and is refused only for a queue. Returns a warning for it, and for a broker that cannot say what is finished.
+ * Rejects an offset reset of a share group that would redeliver finished records as a side effect. A backwards reset
+ * requests redelivery, and is rejected only for a queue. Returns a warning for a backwards reset, and if the broker
+ * cannot report which records are finished.
  */
 export async function checkShareMove(admin: Admin, { groupId, targets, isToStart }: Move): Promise<string | undefined> {
   const progress = await readShareProgress(admin, groupId)
@@ -48,7 +49,7 @@ export async function checkShareMove(admin: Admin, { groupId, targets, isToStart
   return `The share group ${groupId} will run the records of ${partitions} from the new offsets on, also those that it has finished`
 }
 
-/** Refuses to delete the group of a queue, whose next worker would begin with the oldest job that is still stored. */
+/** Rejects deleting a queue's group, because the next worker would start from the oldest stored job. */
 export async function requireNoQueueGroups(admin: Admin, groupIds: readonly string[]): Promise<void> {
   for (const groupId of groupIds) {
     const queue = await findOwningQueue(admin, groupId)
@@ -60,7 +61,7 @@ export async function requireNoQueueGroups(admin: Admin, groupIds: readonly stri
   }
 }
 
-/** Refuses to send dead letters back to a queue, since only the queue knows which of them have run again already. */
+/** Rejects replaying dead letters to a queue, because only the queue knows which jobs were already retried. */
 export async function requireNoQueueTopic(admin: Admin, topic: string): Promise<void> {
   const queue = await findOwningQueue(admin, topic)
   if (queue === undefined) return
@@ -70,7 +71,7 @@ export async function requireNoQueueTopic(admin: Admin, topic: string): Promise<
   )
 }
 
-/** The same for a copy of one record, changed or not. Its job would run, and stay listed as failed. */
+/** Also rejects resending a single failed job, edited or not. The job would run, but stay listed as failed. */
 export async function requireNoFailedJob(admin: Admin, record: RecordView, to: string): Promise<void> {
   if (readDeadLetter(record)?.topic === to) await requireNoQueueTopic(admin, to)
 }

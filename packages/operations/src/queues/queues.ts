@@ -1,4 +1,4 @@
-// The queues of `kafka.queue` in a cluster: their counts and jobs, and what an operator does with failed jobs.
+// Operations on the queues of `kafka.queue`: counting and listing jobs, and retrying or removing failed jobs.
 
 import { errorText } from '@odradek/base'
 import { type Admin, type Queue, queueLayout } from '@odradek/client'
@@ -63,7 +63,7 @@ const COUNTED_AT_ONCE = 8
 const COUNT_TIMEOUT_MS = 15_000
 const JOBS_MAX = 10_000
 
-/** The queue that has a group or a topic of this name. */
+/** The queue that owns the group or topic with this name. */
 export async function findOwningQueue(admin: Admin, name: string): Promise<string | undefined> {
   const queue = /^(.+)\.jobs(\.failed)?$/.exec(name)?.[1]
   if (queue === undefined || (await listQueueNames(admin)).includes(queue)) return queue
@@ -75,7 +75,9 @@ export async function findOwningQueue(admin: Admin, name: string): Promise<strin
   )
 }
 
-/** True if ACLs hide topics of the queue, none is known to be missing, and a share group has its name. */
+/**
+ * True if ACLs hide some of the queue's topics, no topic is known to be missing, and the queue's share group exists.
+ */
 async function mayBeHiddenQueue(admin: Admin, queue: string): Promise<boolean> {
   const groupId = `${queue}.jobs`
   const { errors } = await admin.describeTopics([groupId, `${groupId}.failed`]).outcomes()
@@ -152,7 +154,7 @@ export async function listJobs(clients: QueueClients, query: JobQuery): Promise<
   }))
 }
 
-/** Returns the number of jobs. Those that are not failed any more are left alone, so a second call repeats nothing. */
+/** Returns the number of affected jobs. Jobs that are no longer failed are skipped, so the call is idempotent. */
 export async function resolveFailedJobs(clients: QueueClients, wanted: FailedJobsAction): Promise<number> {
   await using queue = await openExisting(clients, wanted.queue)
   return await (wanted.action === 'retry' ? queue.retryFailed(wanted.ids) : queue.removeFailed(wanted.ids))

@@ -36,7 +36,8 @@ export async function deleteQueue(clients: QueueClients, { queue, isDryRun }: Re
   const hasGroup = await requireNoWorkers(admin, queue)
   if (isDryRun) return
 
-  // The jobs topic identifies the queue, so it is the last topic. Without the group, its finished jobs would run again.
+  // Delete the jobs topic after the others, because it identifies the queue. Delete the group last, because finished
+  // jobs would run again without it.
   await admin.deleteTopics([...topics.keys()].filter((name) => name !== topic))
   await admin.deleteTopics([topic])
   if (hasGroup) await admin.deleteShareGroups([groupId])

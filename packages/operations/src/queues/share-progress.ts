@@ -1,6 +1,6 @@
-// A share group's progress. It has no position: it finishes records in any order, and the start offset that its
-// coordinator reports may lie far before the first unfinished one. A change of that offset forgets all finished
-// records.
+// Reads a share group's progress. A share group has no single position: it finishes records in any order, and the start
+// offset that its coordinator reports may be far before the first unfinished record. Altering the start offset discards
+// the delivery state of all finished records.
 import { topicPartitionKey } from '@odradek/base'
 import type { Admin, Backlog, TopicPartition } from '@odradek/client'
 
@@ -13,7 +13,7 @@ export interface ShareProgress {
   /** All records before this offset are finished. */
   readonly startOffset: number
   readonly end: number
-  /** False when it is certain that no record from `startOffset` on is finished. */
+  /** False if it is certain that no record at or after `startOffset` is finished. */
   readonly mayHaveFinishedLater: boolean
   /** False before Kafka 4.2, which reports no lag. */
   readonly hasLag: boolean
@@ -36,7 +36,7 @@ export async function tryBacklog(
   }
 }
 
-/** Replaces the coordinator's offsets and lags by the exact ones of the leaders, where these report them. */
+/** Replaces the coordinator's offsets and lags with the exact values from the partition leaders, where available. */
 export async function refineShareOffsets(
   admin: Admin,
   groupId: string,
@@ -58,7 +58,7 @@ export async function refineShareOffsets(
   return (await Promise.all(refined)).flat()
 }
 
-/** By `topic-partition`, for the partitions in which the group has begun. */
+/** Keyed by `topic-partition`, for the partitions that the group has started to consume. */
 export async function readShareProgress(admin: Admin, groupId: string): Promise<Map<string, ShareProgress>> {
   const readStored = async () => (await admin.listShareGroupOffsets([groupId])).get(groupId)
   const begun = [...((await readStored())?.values() ?? [])].filter((one) => one !== null)

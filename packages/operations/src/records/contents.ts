@@ -1,5 +1,5 @@
-// Keys, values and headers as people read them: text where the bytes are text, else base64. Long ones are shortened in
-// lists.
+// Converts keys, values and headers for display: as text if possible, and otherwise as base64. Long values are
+// truncated in lists.
 import { isUtf8 } from 'node:buffer'
 import type { ConsumerRecord } from '@odradek/client'
 import { coordinatorRecordReader, type JsonValue } from '@odradek/protocol'
@@ -15,7 +15,7 @@ export interface Content {
   readonly isCut: boolean
   /** The decoded value, if a schema or Kafka's own format defines it, or if the bytes look like a known format. */
   readonly decoded?: Decoded
-  /** The reason why bytes that name a schema are not decoded. */
+  /** Why bytes with a schema id could not be decoded. */
   readonly problem?: string
 }
 
@@ -24,7 +24,7 @@ export interface Decoded {
   readonly format: string
   /** JSON */
   readonly text: string
-  /** Finds fields by what their schema knows. Only a search has it, until it makes its preview. */
+  /** Looks up fields using the schema. Set only during a search, and removed by `toPreview`. */
   readonly find?: FindFields
 }
 
@@ -36,7 +36,7 @@ export interface RecordView {
   readonly key: Content | null
   readonly value: Content | null
   readonly headers: readonly { readonly key: string; readonly value: Content | null }[]
-  /** The number of headers that a list leaves out. */
+  /** The number of headers that are omitted in a list. */
   readonly omittedHeaders?: number
 }
 
@@ -55,9 +55,7 @@ export function toContent(bytes: Uint8Array | null, bytesMax = Number.POSITIVE_I
   return { text: new TextDecoder('utf-8', { ignoreBOM: true }).decode(shown, { stream: true }), size, isCut }
 }
 
-/**
- * Decodes bytes that begin as a serializer of a schema registry writes them. It rejects with the reason when it cannot.
- */
+/** Decodes bytes in the schema registry's wire format. Rejects with the reason if it cannot. */
 export type Decoder = (
   bytes: Buffer,
   subject: string,
@@ -115,13 +113,13 @@ export function createViewer(
   }
 }
 
-/** A registry counts its schemas from 1, so a small int64 names none. */
+/** Schema ids start at 1, so a small int64 is not mistaken for a framed value. */
 function readSchemaId(bytes: Buffer | null): number | undefined {
   const id = bytes !== null && bytes.length > 5 && bytes[0] === 0 ? bytes.readInt32BE(1) : 0
   return id > 0 ? id : undefined
 }
 
-/** The bytes with their schema id in front, which may come from a header; undefined without an id. */
+/** The bytes prefixed with their schema id, which may come from a header. Undefined without an id. */
 function withSchemaId(bytes: Buffer | null, header: Buffer | null | undefined): Buffer | undefined {
   if (bytes === null) return undefined
   return header ? Buffer.concat([header, bytes]) : readSchemaId(bytes) === undefined ? undefined : bytes
@@ -137,7 +135,7 @@ function guessed(content: Content | null, bytes: Buffer | null, reason = NO_REGI
   return id === undefined ? content : { ...content, problem: `The first bytes may name schema ${id}, but ${reason}` }
 }
 
-/** Cuts the decoded forms for a list, after a search has seen them whole. */
+/** Truncates the decoded key and value for a list, after a search has examined them in full. */
 export function toPreview(view: RecordView): RecordView {
   const truncate = (content: Content | null): Content | null => {
     if (content?.decoded === undefined) return content

@@ -1,15 +1,16 @@
-// Dead letters: records whose headers name the partition where they failed. The browser uses this file too.
+// Parses dead letters: records whose headers identify the partition where they failed. The browser also uses this file.
 import type { Content, RecordView } from './contents.ts'
 
 export interface DeadLetter {
   readonly topic: string
-  /** Undefined when the headers do not name it. */
+  /** Undefined if the headers do not include it. */
   readonly partition: number | undefined
   readonly reason: string | undefined
-  /** The record without the headers about its failure. */
+  /** The record without the failure headers. */
   readonly record: RecordView
   /**
-   * The offset of the original, for letters of share groups: those lack its headers, and by default its key and value.
+   * The offset of the original record. Set for a share group's dead letters, which omit the original headers, and by
+   * default the key and value.
    */
   readonly originalOffset?: number | undefined
 }
@@ -30,7 +31,7 @@ export function readDeadLetter(record: RecordView): DeadLetter | undefined {
     const topic = header(names.topic)?.text
     if (!topic) continue
 
-    // The report that follows a very large letter has nothing of the record either.
+    // The report that follows an oversized dead letter also contains nothing of the original record.
     const isReportOnly = header('report.only') !== undefined
     const offsetName = isReportOnly ? 'original.offset' : 'offset'
     return {
@@ -44,7 +45,7 @@ export function readDeadLetter(record: RecordView): DeadLetter | undefined {
   return undefined
 }
 
-/** Spring writes an int32, the others digits. */
+/** Spring writes the partition as an int32, and the others write decimal digits. */
 function parsePartition(content: Content | null | undefined): number | undefined {
   if (content?.base64 !== undefined && content.size === 4)
     return [...atob(content.base64)].reduce((sum, byte) => 256 * sum + byte.charCodeAt(0), 0)

@@ -1,5 +1,5 @@
-// What the partitions of a topic hold, for counting a loss. They end at the log end offset: while a follower is dead or
-// slow, the high watermark stands still and hides the records that were sent with acks=1.
+// Reads the offset ranges and sizes of a topic's partitions, for counting a loss. Ranges end at the log end offset:
+// while a follower is dead or slow, the high watermark stalls and hides the records that were sent with acks=1.
 import { topicPartitionKey } from '@odradek/base'
 import { BRIEFLY, type Clients } from '../cluster/clients.ts'
 
@@ -33,7 +33,7 @@ export async function readExtents(
   ])
   const sizes = new Map([...directories.values.values()].flat().flatMap(({ replicas }) => [...replicas]))
 
-  // A follower would tell its log end too, so this follows the request that has found the present leaders.
+  // A follower would also return its log end offset, so send this after the request that found the current leaders.
   const endQueries = Array.from(starts.values.values(), ({ partition }) => ({
     topic,
     partition,

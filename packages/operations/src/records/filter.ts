@@ -1,5 +1,5 @@
-// The search of records: plain text, or conditions such as `key = o-1 and value.total > 3 or header.source = web`. Text
-// in quotes is always text.
+// Compiles a record search: plain text, or conditions such as `key = o-1 and value.total > 3 or header.source = web`. A
+// quoted search is always plain text.
 import { isExactNumber, parseExactly } from '@odradek/base'
 import type { ConsumerRecord } from '@odradek/client'
 import { fieldsAt, parsePath } from '../json-paths.ts'
@@ -7,13 +7,13 @@ import { Refusal } from '../refusal.ts'
 import { parseTime, withoutSeparators } from '../typed-values.ts'
 
 interface Found {
-  /** Its JSON. */
+  /** The field's JSON value. */
   readonly shown: unknown
-  /** The steps of the path that lead further into `shown`. */
+  /** The remaining path segments, to be resolved within `shown`. */
   readonly rest?: readonly string[]
-  /** The number for which a text stands, such as that of an enum's value. */
+  /** The number that a string represents, such as the number of an enum value. */
   readonly number?: string
-  /** It has 32 bits. */
+  /** The field is a 32-bit float. */
   readonly isFloat?: boolean
 }
 export type FindFields = (path: readonly string[]) => readonly Found[]
@@ -23,7 +23,7 @@ type AnyRecord = Pick<
   'partition' | 'offset' | 'timestamp' | 'rawKey' | 'rawValue' | 'headers'
 > & { readonly find?: Readonly<Record<'key' | 'value', FindFields | undefined>> }
 type Test = (record: AnyRecord) => boolean
-/** The JSON of a key or a value, which all conditions of a search share. */
+/** Parses a key or value as JSON. All conditions of a search share the result. */
 type Parse = (bytes: Uint8Array) => unknown
 
 const FIELD = String.raw`(key|value|partition|offset|timestamp|(?:headers?\.|(?:key|value|\$)[.[])[^\s=!<>~]+)`
@@ -31,7 +31,7 @@ const OPERATOR = '(==|=|!=|<=|>=|<|>|~|!~)'
 const CONDITION = new RegExp(`^${FIELD}\\s*${OPERATOR}\\s*(.*)$`, 's')
 /** `=>` and `<>` would otherwise be read as `=` and `<` with a strange value. */
 const WRONG_OPERATOR = new RegExp(`^${FIELD}\\s*(?!${OPERATOR}\\s)([=!<>~]+)\\s`)
-/** The first two choices skip a value in quotes, so that an `and` in it joins nothing. */
+/** The first two alternatives skip a quoted value, so that an `and` inside it is not treated as an operator. */
 const JOINT = /[=<>~]\s*"[^"]*"|[=<>~]\s*'[^']*'|\s(and|or|&&|\|\|)\s/gi
 const NUMBER = /^[-+]?(\d+(\.\d*)?|\.\d+)(e[-+]?\d+)?$/i
 /** A double keeps 15 digits. */
@@ -82,7 +82,7 @@ function parserOfLast(): Parse {
   }
 }
 
-/** The texts of the conditions: `and` binds more tightly than `or`. */
+/** Splits a search into alternatives, each a list of conditions: `and` binds more tightly than `or`. */
 function parseAlternatives(search: string): string[][] {
   const choices: string[][] = [[]]
   let start = 0
@@ -99,7 +99,7 @@ function parseAlternatives(search: string): string[][] {
 const toBuffer = (bytes: Uint8Array): Buffer =>
   Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
 
-/** A page shows the strings of JSON without their escapes. */
+/** A page displays JSON strings unescaped, so a search must match that form. */
 const unescaped = (bytes: Buffer): string =>
   bytes
     .toString()
@@ -153,7 +153,7 @@ function createComparison(operator: string, wanted: string): (found: Found) => b
     if (number === undefined)
       return isEquality ? text === wanted : shown !== null && accepts(compareValues(text, wanted))
 
-    // Null and words are neither above nor below a number, and a text equals only its own digits.
+    // Null and non-numeric strings are not ordered relative to a number, and a string equals only the identical digits.
     const isNumber = digits !== undefined || typeof shown === 'number' || isExactNumber(shown)
     if (isEquality && !isNumber) return text === wanted
     if (!NUMBER.test(digits ?? text)) return false

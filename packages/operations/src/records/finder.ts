@@ -14,8 +14,8 @@ import type { LiveQuery } from './read.ts'
 export type Finder = (record: ConsumerRecord) => RecordView | undefined | Promise<RecordView | undefined>
 
 /**
- * Gives the view of a record that passes the search. Decoded keys and values are searched as they are shown, and by
- * their schema.
+ * Creates a function that returns a record's view if the record matches the search. Decoded keys and values are
+ * searched in their displayed form, and using their schema.
  */
 export function createFinder({ topic, search }: LiveQuery, decoder: Decoder | undefined): Finder {
   const isWanted = compileFilter(search)
@@ -34,7 +34,7 @@ export function createFinder({ topic, search }: LiveQuery, decoder: Decoder | un
     return isWanted({ ...view, rawKey, rawValue, headers: record.headers, find }) ? toPreview(view) : undefined
   }
   return (record) => {
-    // Each access to the bytes of a record makes a new Buffer.
+    // Read the fields once, because each access to a record's bytes creates a new Buffer.
     const { partition, offset, timestamp, rawKey, rawValue, headers } = record
     const fields = { partition, offset, timestamp, rawKey, rawValue, headers }
     if (!isPlain(fields)) return findDecoded(record)

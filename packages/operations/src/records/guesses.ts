@@ -1,5 +1,5 @@
-// Readings of bytes that come without a schema: the integers of Kafka's serializers, and the fields of Protobuf by
-// their numbers. Other bytes may fit by chance, so the name of each format says that it is a guess.
+// Heuristic decoding of bytes without a schema: integers from Kafka's serializers, and Protobuf fields by number. Other
+// bytes may match by chance, so each format's label says that it is a guess.
 import { isUtf8 } from 'node:buffer'
 import type { Decoded } from './contents.ts'
 
@@ -43,7 +43,7 @@ export function guess(bytes: Buffer): Decoded | undefined {
   return isLargeId ? { format: 'probably an int64', text: String(bytes.readBigInt64BE()) } : undefined
 }
 
-/** JSON with the field numbers as names; undefined unless all bytes are fields. */
+/** Returns JSON with the field numbers as keys. Undefined unless all bytes parse as fields. */
 function guessProtobuf(bytes: Buffer, depth: number): string | undefined {
   const fields = new Map<bigint, string[]>()
   let at = 0
@@ -79,7 +79,9 @@ function guessNested(bytes: Buffer, depth: number): string {
   return (depth < DEPTH_MAX ? guessProtobuf(bytes, depth + 1) : undefined) ?? `"${bytes.toString('base64')}"`
 }
 
-/** The wire does not tell a float from a fixed integer, but an integer read as a float is absurdly small or large. */
+/**
+ * The wire format does not distinguish floats from fixed integers, but a misread integer is extremely small or large.
+ */
 function guessFixed(bytes: Buffer): string {
   const isWide = bytes.length === 8
   const float = isWide ? bytes.readDoubleLE() : Number(bytes.readFloatLE().toPrecision(7))

@@ -1,4 +1,4 @@
-// Follows a topic for the console: the records of a subscription, as views that pass a search.
+// Tails a topic for the console, yielding the views of the records that match a search.
 import type { Clients } from '../cluster/clients.ts'
 import { noPartition } from '../cluster/partitions.ts'
 import { type Cursor, Follower, FollowerBudget, type Gap, type Start, type Subscription } from '../live/follower.ts'
@@ -9,7 +9,7 @@ import { createFinder } from './finder.ts'
 import { encodeCursor, type LiveQuery, parseCursor } from './read.ts'
 
 const LIVE_EVENT_RECORDS = 200
-/** A search looks at so many records for one event. */
+/** The maximum number of records that a search examines for one event. */
 const LIVE_SEARCHED_RECORDS = 2000
 /** An event without records keeps the connection open, and detects a client that has disconnected. */
 const LIVE_IDLE_MS = 2000
@@ -20,16 +20,16 @@ export interface LiveEvent {
   readonly records: readonly RecordView[]
   /** The partitions that do not respond; set only when they have changed. */
   readonly silent?: readonly number[]
-  /** Records are missing before the position of the id. */
+  /** Set if records are missing before the position in `id`. */
   readonly gap?: Gap
 }
 
-/** Each visitor has clients of its own. */
+/** Each user has separate clients, and so a separate follower. */
 const followers = new WeakMap<Clients, Follower>()
 
 /**
- * Events with each record from a position on. The id of an event contains the id of the topic and the position in each
- * partition, so that a client that reconnects misses nothing unawares.
+ * Yields events with all records from a position onwards. An event's id contains the topic id and the position in each
+ * partition, so that a reconnecting client never misses records without being notified.
  */
 export async function* liveRecords(clients: Clients, query: LiveQuery, signal: AbortSignal): AsyncGenerator<LiveEvent> {
   const find = createFinder(query, clients.decoder)

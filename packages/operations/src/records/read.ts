@@ -1,5 +1,5 @@
-// Reads records of a topic without a group: the offsets at which a query begins, one record, or all of them up to the
-// present end.
+// Reads a topic without a consumer group: the start offsets of a query, one record, or all records up to the current
+// end.
 import { topicPartitionKey } from '@odradek/base'
 import type { Consumer, ConsumerRecord } from '@odradek/client'
 import type { Clients, Partition } from '../cluster/clients.ts'
@@ -13,9 +13,9 @@ export interface LiveQuery {
   readonly topic: string
   readonly partition?: number
   readonly from: StartPosition
-  /** Text that a key, a value or a header has, or conditions. */
+  /** Text to find in a key, value or header, or conditions (see filter.ts). */
   readonly search?: string
-  /** Leaves out the records of aborted and open transactions. */
+  /** Excludes the records of aborted and open transactions. */
   readonly isCommittedOnly?: boolean
   /** The id of the client's last event or next page, which takes precedence over the position in `from`. */
   readonly after?: string
@@ -58,7 +58,7 @@ export async function listPartitions(consumer: Consumer, { topic, partition }: {
   return found.map((one) => ({ topic, partition: one.partition, isOnline: one.leader !== undefined }))
 }
 
-/** The first and last offset of each partition, and the offset between them at which the reading begins. */
+/** The start and end offset of each partition, and the offset between them at which reading begins. */
 export async function offsetRanges(
   consumer: Consumer,
   partitions: readonly Partition[],
@@ -81,7 +81,7 @@ export async function offsetRanges(
   })
 }
 
-/** Each partition in its order, up to the end that it had at the call. A partition without a leader fails the read. */
+/** Reads each partition in order, up to its end offset at the time of the call. Fails if a partition has no leader. */
 export async function* readAll(
   { openConsumer }: Clients,
   query: LiveQuery,
@@ -100,7 +100,7 @@ export async function* readAll(
 export interface Range {
   readonly one: Partition
   readonly start: number
-  /** A reader may lower it. */
+  /** The caller may lower it while reading. */
   end: number
 }
 

@@ -1,6 +1,6 @@
 // Converts a record to one line of JSON and back: `produce -i json` reads exactly what `consume -o json` writes. Bytes
-// that are not UTF-8 are written as base64 in another field (`valueBase64`), so that nothing is lost. Fields that
-// cannot be read are refused, because a record sent without them could not be restored.
+// that are not UTF-8 are written as base64 in a separate field (`valueBase64`), so that nothing is lost. Invalid fields
+// are rejected, because a record sent without them could not be restored.
 
 import { isUtf8 } from 'node:buffer'
 import { closest, OdradekError, parseExactly } from '@odradek/base'
@@ -58,7 +58,7 @@ const fieldNames = [
 
 const contentNames = ['key', 'keyBase64', 'value', 'valueBase64', 'payload', 'headers']
 
-/** kcat calls the value `payload`, the timestamp `ts`, and lists the names and values of headers in turn. */
+/** kcat calls the value `payload` and the timestamp `ts`, and lists header names and values in one flat array. */
 function withOwnNames(line: Fields): Fields {
   if (!('payload' in line && 'offset' in line) || 'value' in line) return line
   const { payload: value, ts: timestamp, tstype: _type, broker: _broker, headers, ...rest } = line
@@ -109,7 +109,7 @@ export function createJsonReader(
   }
 }
 
-/** The form of the decoded parts of a valid line, if `consume` has written it. */
+/** The JSON form of a valid line's decoded key and value, if `consume` wrote the line. */
 export function printedForm(line: Buffer): 'logical' | 'raw' | undefined {
   const fields: Fields = JSON.parse(line.toString())
   if (fields.jsonForm === 'logical') return 'logical'

@@ -1,5 +1,5 @@
-// One page of the records of a topic: the newest ones, or those from a position on. The id of the next page lets a
-// reader go through the whole topic. A search runs for a limited time, and reports how much is left.
+// Reads one page of a topic's records: the newest records, or the records from a position onwards. The id of the next
+// page lets a client page through the whole topic. A search runs for a limited time, and reports how much remains.
 import type { Consumer } from '@odradek/client'
 import type { Clients } from '../cluster/clients.ts'
 import type { RecordView } from './contents.ts'
@@ -22,35 +22,35 @@ export interface RecordQuery extends LiveQuery {
 export interface FoundRecords {
   /** The newest first if requested, otherwise the oldest. */
   readonly records: readonly RecordView[]
-  /** Records that were looked at. */
+  /** The number of records examined. */
   readonly scanned: number
-  /** Offsets in the direction of the reading that were not looked at. */
+  /** The number of unexamined offsets in the reading direction. */
   readonly remaining: number
-  /** True when the topic has more records in the direction of the reading. */
+  /** True if the topic has more records in the reading direction. */
   readonly hasMore: boolean
   /** With `hasMore`, the value of `after` that reads them. */
   readonly nextId: string | undefined
   /** The id of an event at the end of the topic, from which a live stream continues without a gap. */
   readonly endId: string
-  /** Partitions without a leader, which are left out. */
+  /** Partitions without a leader, which are skipped. */
   readonly offline: readonly number[]
 }
 
-/** The offsets of the first round, in all partitions together. Later rounds of a search grow while they are quick. */
+/** The number of offsets that the first pass reads across all partitions. Later passes grow while they stay fast. */
 const ROUND_OFFSETS = 20_000
 const QUICK_ROUND_MS = 150
-/** A search begins no further round after this time. */
+/** A search starts no new pass after this time. */
 const SEARCH_MS = 1000
 const PAGE_MS = 10_000
 /** Yields to other requests after this time. */
 const SLICE_MS = 20
 
-/** The offsets of a partition that one round reads. */
+/** The offset range of a partition that one pass reads. */
 interface Window extends Range {
   /** The first and the last offset of the partition. */
   readonly first: number
   readonly last: number
-  /** The records that pass the search, by offset. */
+  /** The records that match the search, in offset order. */
   readonly found: RecordView[]
 }
 
@@ -85,8 +85,8 @@ export async function readRecords(clients: Clients, query: RecordQuery, signal: 
     1,
     Math.min(Math.floor(ROUND_OFFSETS / all.length), query.search === undefined ? query.limit : ROUND_OFFSETS)
   )
-  // Transaction markers and compaction leave offsets without records, so a page without a search may need several
-  // rounds too.
+  // Transaction markers and compaction leave offsets without records, so even a page without a search may need several
+  // passes.
   for (
     const endMs = clock.monotonicMs() + (query.search === undefined ? PAGE_MS : SEARCH_MS);
     left() > 0 && records.length < query.limit;
@@ -115,7 +115,7 @@ export async function readRecords(clients: Clients, query: RecordQuery, signal: 
   }
 }
 
-/** The offset at which the next round continues, after the page has taken its records out of the window. */
+/** The offset at which the next pass continues, after the page has taken its records from the window. */
 function nextOffset({ start, end, found }: Window, isNewest: boolean): number {
   if (isNewest) return found.length === 0 ? start : (found.at(-1) as RecordView).offset + 1
   return found.length === 0 ? end : found[0].offset
@@ -149,8 +149,8 @@ async function fill({ clients, consumer, query, find, signal }: Reading, windows
 }
 
 /**
- * Takes records out of the windows by time. Each partition keeps its order, so that one offset tells where it
- * continues.
+ * Merges records from the windows by timestamp. The order within each partition is preserved, so that one offset per
+ * partition is enough to resume.
  */
 function takeInOrder(windows: readonly Window[], { from, limit, search }: RecordQuery): RecordView[] {
   const isNewest = from === 'newest'

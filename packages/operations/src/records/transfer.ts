@@ -12,8 +12,8 @@ import { createJsonReader, toJson } from './record-json.ts'
 import { type Row, WORKBOOK_TYPE, writeWorkbook } from './workbook.ts'
 
 /**
- * A spreadsheet would run a cell that begins like a formula. In a region with another separator it does not see the
- * quotes, and so begins a cell after each semicolon, tab and line end.
+ * A spreadsheet would evaluate a cell that starts like a formula. In a locale with a different separator it ignores the
+ * quotes, and starts a new cell after each semicolon, tab and line break.
  */
 const FORMULA_START = /^(?=\s*[=+\-@]|[\t\r])|(?<=[;\t\r\n])(?="* *[=+\-@])/g
 const PIECE_LENGTH = 65_536
@@ -26,7 +26,9 @@ export const EXPORT_TYPES: Readonly<Record<string, string>> = {
   xlsx: WORKBOOK_TYPE
 }
 
-/** JSON lines keep every byte, and tables have the records as they are shown. No record is read for the first piece. */
+/**
+ * JSON lines preserve every byte, and tables contain the displayed form. The first chunk is yielded before any read.
+ */
 export async function* exportRecords(
   clients: Clients,
   query: LiveQuery,

@@ -1,9 +1,9 @@
-// Rows as an Excel workbook (.xlsx), written as they come. Its cells have types, which those of CSV lack: a text is
-// never a formula or a number, in any region.
+// Streams rows as an Excel workbook (.xlsx). Unlike CSV, its cells are typed, so a string is never interpreted as a
+// formula or a number, in any locale.
 
 export type Row = readonly (string | number)[]
 
-/** The limits of Excel, and of a ZIP file without its extension for 64 bits. */
+/** The limits of Excel, and of a ZIP file without ZIP64. */
 const ROWS_MAX = 1_048_576
 const CELL_LENGTH_MAX = 32_767
 const BYTES_MAX = 2 ** 31
@@ -33,7 +33,7 @@ const FILES = {
 function cellXml(cell: string | number): string {
   if (typeof cell === 'number') return `<c><v>${cell}</v></c>`
   const text = (cell.length > CELL_LENGTH_MAX ? cell.slice(0, CELL_LENGTH_MAX - TRUNCATED.length) + TRUNCATED : cell)
-    // XML has no control characters, so workbooks have an escape of their own.
+    // XML does not allow control characters, so workbooks use their own escape syntax.
     .replace(
       /[^\t\n\r -\ufffd]|_(?=x[\da-f]{4})/gi,
       (found) => `_x${found.charCodeAt(0).toString(16).toUpperCase().padStart(4, '0')}_`
@@ -44,7 +44,7 @@ function cellXml(cell: string | number): string {
 
 const rowXml = (row: Row): string => `<row>${row.map(cellXml).join('')}</row>`
 
-/** `columns` has the width of each title. The first piece comes before any row is read. */
+/** `columns` maps each title to its width. The first chunk is yielded before any row is read. */
 export async function* writeWorkbook(
   columns: Readonly<Record<string, number>>,
   rows: AsyncIterable<Row>

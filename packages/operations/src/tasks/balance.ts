@@ -1,4 +1,4 @@
-// Balances once: between brokers, and then between the disks of each.
+// A one-time rebalance: first between brokers, and then between each broker's disks.
 import { counted, topicPartitionKey } from '@odradek/base'
 import { sleep } from '@odradek/world'
 import { type BalanceOptions, type BalancePlan, isEmptied, planMoves } from '../cluster/balance.ts'
@@ -25,7 +25,7 @@ export async function planBalancing(
 
   const moved = new Map(moves.map((move) => [topicPartitionKey(move), move]))
   let hasWaited = moves.length > plan.moves.length
-  // Traffic changes all the time, so only what the first plan could not know is planned again.
+  // Traffic changes constantly, so replan only for what the first plan could not know.
   const replan = async (): Promise<readonly Move[]> => {
     if (!hasWaited && !options.without?.size) return []
     const next = (await planMoves(clients, options)).moves
@@ -60,12 +60,12 @@ export async function planBalancing(
     steps,
     warnings,
     result,
-    // The last moves of an interrupted run may have ended under its throttle.
+    // The last moves of an interrupted run may have completed with its throttle still set.
     cleanUp: ({ throttle }) => new Throttle(admin, moves.length === 0 ? throttle : undefined).remove()
   }
 }
 
-/** A cluster is not called balanced while its replicas are less spread than its brokers would allow. */
+/** Does not report a cluster as balanced while its replicas could be spread over more failure domains. */
 function describeOutcome({ brokers }: Layout, targets: readonly Target[], isIdle: boolean) {
   const [shared] = findCrowdedMoves(targets, brokers).keys()
   const closed = brokers.filter(({ isClosed }) => isClosed).map(({ id }) => id)
@@ -137,7 +137,7 @@ async function moveOnDisks(clients: TaskClients, moves: readonly DiskMove[], opt
   }
 }
 
-/** Undefined when the log has arrived, or has left its broker. */
+/** Undefined if the move has completed, or the log is no longer on this broker. */
 async function readCopiedBytes({ admin }: TaskClients, move: DiskMove): Promise<number | undefined> {
   const { topic, partition, brokerId, to } = move
   const key = topicPartitionKey(move)

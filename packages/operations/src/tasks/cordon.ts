@@ -1,5 +1,5 @@
-// Keeps the controller from moving replicas back to brokers that a task empties. Continuous balancing would fill any of
-// them again, and healing those that are the last of their rack or machine.
+// Prevents the controller from moving replicas back to brokers that a task drains. Continuous balancing would refill
+// any such broker, and healing would refill a broker that is the last one in its rack or machine.
 import { BRIEFLY } from '../cluster/clients.ts'
 import { Refusal } from '../refusal.ts'
 import { ownValue, readBrokers, setOrDelete, withoutSilent } from './layout.ts'
@@ -22,7 +22,7 @@ const CORDONS_LEVEL = 30
 
 interface Emptying {
   isLeaving(brokerId: number): boolean
-  /** All partitions after the task. Healing also spreads those that the task does not move. */
+  /** All partitions after the task, because healing also spreads partitions that the task does not move. */
   readonly targets: readonly Target[]
   /** The brokers keep running after the task. */
   readonly isLasting: boolean
@@ -42,7 +42,8 @@ export async function planCordon(
   const [brokers, running] = await Promise.all([readBrokers(admin), findRunning()])
   const crowdsReplicas = findCrowdedMoves(targets, brokers).size > 0
 
-  // A broker that is down may return, unless it is removed. The others tell whether it would be filled again.
+  // A broker that is down may come back, unless it is removed. The other brokers' settings show if it would be
+  // refilled.
   const leaving = brokers.map(({ id }) => id).filter((id) => isLasting && isLeaving(id))
   const asked = running.filter((id) => isLasting || isLeaving(id)).map(brokerResource)
   const described = admin.describeConfigs(asked, { names: [CORDONED, BALANCES, HEALS_AFTER, SPREADS], ...BRIEFLY })
@@ -62,7 +63,7 @@ export async function planCordon(
   const { finalizedFeatures } = await admin.describeFeatures()
   const level = finalizedFeatures.get('metadata.version')?.maxVersionLevel ?? CORDONS_LEVEL
   if (level < CORDONS_LEVEL) {
-    // A removal outlasts balancing, which lets a moved partition rest. Spreading does not.
+    // Balancing leaves a moved partition alone for longer than a removal takes. Spreading has no such cooldown.
     if (!isLasting && !crowdsReplicas) return undefined
     throw new Refusal(
       'CONFLICT',

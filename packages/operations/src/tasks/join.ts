@@ -1,4 +1,4 @@
-// What a new node learns from the cluster before its first start, and what it asks for when it runs.
+// Joins a node to a cluster: reads what the node needs before its first startup, and requests its vote once it runs.
 
 import { formatAddress, topicPartitionKey, type Uuid } from '@odradek/base'
 import type { ConfigEntry, RaftVoterEndpoint } from '@odradek/client'
@@ -16,9 +16,9 @@ import { ignoring } from './task.ts'
 
 export interface JoinRequest {
   readonly isVoter: boolean
-  /** Default: the next free one. */
+  /** Default: the next free id. */
   readonly id?: number | undefined
-  /** The id is that of a dead node, whose replicas and vote the new one takes over. */
+  /** `id` belongs to a dead node, whose replicas and vote the new node takes over. */
   readonly isReplacing?: boolean
 }
 
@@ -49,7 +49,7 @@ const claimTopic = (id: number): string => `__odradek_joining_${id}`
 export async function planJoin(clients: TaskClients, request: JoinRequest): Promise<Admission> {
   await requireMajority(clients)
   let membership = await readMembership(clients)
-  // A node that is restarted at once still counts as running.
+  // A node that has only just stopped is still listed as running.
   const isReplacedRunning = () => request.isReplacing && membership.nodes.find(({ id }) => id === request.id)?.isRunning
   for (let looks = 0; looks < LOOKS_MAX && isReplacedRunning(); looks++) {
     await sleep(clients.world, LOOK_MS)
@@ -59,7 +59,7 @@ export async function planJoin(clients: TaskClients, request: JoinRequest): Prom
   const { clusterId, nodes, quorum, isStatic } = membership
   const partitions = await readStates(clients.admin, await listVisibleTopics(clients.admin))
   const taken = new Set([...nodes.map(({ id }) => id), ...partitions.flatMap(({ holders }) => holders.map(machineId))])
-  // Controllers without a broker often have a range of their own.
+  // Controller-only nodes often use a separate id range.
   let next = nodes.findLast(({ brokers }) => brokers.length > 0)?.id ?? 1
   while (taken.has(next)) next++
   const id = request.id ?? next
@@ -96,7 +96,7 @@ export async function planJoin(clients: TaskClients, request: JoinRequest): Prom
   }
 }
 
-/** The setting by which a node finds the voters. */
+/** The setting with which a node finds the voters. */
 export function quorumProperties({ quorum, isStatic }: Membership): Record<string, string> {
   const voters = quorum.nodes.filter(({ nodeId }) => quorum.voters.some(({ replicaId }) => replicaId === nodeId))
   const addresses = voters.map(
@@ -105,7 +105,7 @@ export function quorumProperties({ quorum, isStatic }: Membership): Record<strin
   return { [isStatic ? 'controller.quorum.voters' : 'controller.quorum.bootstrap.servers']: addresses.join() }
 }
 
-/** What the node takes over from the others, and all settings of one of them. Rejects if none responds. */
+/** Reads the settings that the node inherits, and all settings of one other node. Rejects if no node responds. */
 export async function readInheritance(
   { admin }: TaskClients,
   node: { readonly id: number; readonly inheritance?: Inheritance },
@@ -130,8 +130,8 @@ export async function readInheritance(
 }
 
 /**
- * Machines that join at the same time see the same free id. Only one can create a topic of a given name, so an empty
- * topic holds the id until the node has registered.
+ * Machines that join concurrently see the same free id. Topic creation is atomic, so an empty topic serves as a lock on
+ * the id until the node has registered.
  */
 export async function claimNodeId(clients: TaskClients, first: number): Promise<number> {
   const { admin } = clients
@@ -148,12 +148,12 @@ export async function claimNodeId(clients: TaskClients, first: number): Promise<
 export interface JoinedNode {
   readonly id: number
   readonly directoryId: Uuid
-  /** Empty for a node that does not ask for a vote. */
+  /** Empty for a node that does not want to become a voter. */
   readonly endpoints: readonly RaftVoterEndpoint[]
 }
 
 /**
- * Returns whether the node has a vote. May be repeated. The vote of an earlier disk with this node's id is replaced.
+ * Returns whether the node is a voter. Idempotent. Replaces a voter with the same node id and an earlier directory id.
  */
 export async function completeJoin(clients: TaskClients, { id, directoryId, endpoints }: JoinedNode): Promise<boolean> {
   const { admin } = clients

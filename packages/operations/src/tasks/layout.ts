@@ -8,7 +8,7 @@ import { Refusal } from '../refusal.ts'
 import { ignoring } from './task.ts'
 
 export interface PartitionState extends BalancedPartition {
-  /** Of a partition that moves, `replicas` are those after the move, and these have the leaving ones too. */
+  /** During a reassignment, `replicas` is the target assignment, and `holders` also includes the outgoing replicas. */
   readonly holders: readonly number[]
   readonly isMoving: boolean
   readonly isr: readonly number[]
@@ -17,7 +17,7 @@ export interface PartitionState extends BalancedPartition {
 
 export interface Layout {
   readonly partitions: readonly PartitionState[]
-  /** All registered brokers. Those that are not usable are closed. */
+  /** All registered brokers. Unusable brokers have `isClosed` set. */
   readonly brokers: readonly BalancedBroker[]
   /** The brokers that respond and have a log directory that accepts replicas. */
   readonly usable: readonly BalancedBroker[]
@@ -25,7 +25,7 @@ export interface Layout {
 
 export const MIN_ISR = 'min.insync.replicas'
 
-/** A topic that is deleted meanwhile is left out, and any other failure is thrown. */
+/** Skips topics that were deleted concurrently, and throws any other error. */
 export function withoutDeleted<T>(outcomes: {
   readonly values: ReadonlyMap<string, T>
   readonly errors: ReadonlyMap<string, Error & { readonly code: string }>
@@ -36,12 +36,12 @@ export function withoutDeleted<T>(outcomes: {
   return [...outcomes.values.values()]
 }
 
-/** For a task that says nothing about the topics that are hidden from its user. */
+/** For a task that makes no claims about topics that are hidden from the user. */
 export async function listVisibleTopics(admin: Admin): Promise<string[]> {
   return [...(await admin.listTopics({ listInternal: true })).keys()]
 }
 
-/** Without sizes. By default of all topics, and it refuses a user who does not see them all. */
+/** Does not read sizes. By default reads all topics, and throws if the user cannot see them all. */
 export async function readStates(admin: Admin, topics?: readonly string[]): Promise<PartitionState[]> {
   const running = await admin.listPartitionReassignments()
   const names = topics ?? (await listAllTopics(admin))
@@ -63,7 +63,7 @@ export async function readStates(admin: Admin, topics?: readonly string[]): Prom
   )
 }
 
-/** All brokers with their racks. Apache Kafka before 4.0 lists only those that run. */
+/** All brokers with their racks. Apache Kafka before 4.0 lists only running brokers. */
 export async function readBrokers(admin: Admin): Promise<BalancedBroker[]> {
   const { nodes } = await admin.describeCluster({ includeFencedBrokers: true }).catch((error) => {
     ignoring('UNSUPPORTED_VERSION')(error)
@@ -137,7 +137,7 @@ export const withoutSilent: typeof withoutDeleted = ({ values, errors }) => {
   return [...values.values()]
 }
 
-/** Empty unless the value is a dynamic setting of this one broker. */
+/** Empty unless the value is a per-broker dynamic setting. */
 export const ownValue = (entry: ConfigEntry | undefined): string =>
   entry?.source === 'DYNAMIC_BROKER_CONFIG' ? (entry.value ?? '') : ''
 

@@ -1,4 +1,5 @@
-// Carries out moves as Kafka's reassignments. A few run at a time, and the next begins when one has ended.
+// Executes moves as Kafka partition reassignments. A limited number run at a time, and the next starts when one
+// completes.
 import { counted, topicPartitionKey } from '@odradek/base'
 import { sleep } from '@odradek/world'
 import { sizeText } from '../checkup/brokers.ts'
@@ -13,10 +14,10 @@ const RUNNING_MAX = 20
 const ROUNDS_MAX = 10
 export const LOOK_MS = 500
 const STALL_MS = 30_000
-/** An empty partition takes some time too. */
+/** A nominal size per move for progress estimates, because even an empty partition takes time. */
 const MOVE_BYTES = 1024
 
-/** An interrupted task has left moves running, and the next one waits for them. */
+/** Adds the moves that an interrupted task left running, so that this task waits for them. */
 export function withRunningMoves(moves: readonly Move[], partitions: readonly PartitionState[]): Move[] {
   const planned = new Set(moves.map(topicPartitionKey))
   const running = partitions.filter((one) => one.isMoving && !planned.has(topicPartitionKey(one)))
@@ -32,7 +33,9 @@ export function withRunningMoves(moves: readonly Move[], partitions: readonly Pa
   ]
 }
 
-/** `replan` finds what is left afterwards: new partitions, and those that somebody else has moved meanwhile. */
+/**
+ * `replan` finds the remaining moves afterwards: new partitions, and partitions that someone else has moved meanwhile.
+ */
 export function moveSteps(
   clients: TaskClients,
   moves: readonly Move[],
@@ -83,7 +86,8 @@ class Mover {
       const replicas = await this.#readReplicas(this.#started)
       const elsewhere = this.#started.filter((move) => replicas(move).join() !== move.to.join())
       unmoved = elsewhere.filter((move) => replicas(move).join() === move.from.join())
-      // A broker that lags still shows the old replicas beside the new ones, and the next plan would keep that many.
+      // A broker with stale metadata still lists both old and new replicas, and the next plan would keep that replica
+      // count.
       return !elsewhere.some((move) => move.from.every((id) => replicas(move).includes(id)))
     })
     if (unmoved.length > 0)
@@ -123,7 +127,7 @@ class Mover {
     if (targets.length > 0) withoutDeleted(await this.#clients.admin.alterPartitionReassignments(targets).outcomes())
   }
 
-  /** A deleted partition has none. */
+  /** A deleted partition has no replicas. */
   async #readReplicas(moves: readonly Move[]): Promise<(move: Move) => readonly number[]> {
     if (moves.length === 0) return () => []
     const states = await readStates(this.#clients.admin, [...new Set(moves.map(({ topic }) => topic))])

@@ -1,4 +1,4 @@
-// The nodes of a cluster: brokers and controllers under one id, with all the brokers of a machine's cores.
+// The nodes of a cluster. A node groups the controller and the broker with one id, and all its per-core brokers.
 
 import { formatAddress, type Uuid, ZERO_UUID } from '@odradek/base'
 import type { QuorumInfo, QuorumReplicaState } from '@odradek/client'
@@ -21,7 +21,7 @@ export interface Membership {
   readonly clusterId: string
   readonly nodes: readonly ClusterNode[]
   readonly quorum: QuorumInfo
-  /** The voters are those of controller.quorum.voters, and cannot change. */
+  /** The voters are fixed by controller.quorum.voters. */
   readonly isStatic: boolean
 }
 
@@ -55,7 +55,7 @@ export async function readMembership({ admin }: TaskClients): Promise<Membership
   return { clusterId, nodes, quorum, isStatic }
 }
 
-/** Empty for a node that is down or has no broker, and `unknown` when its broker does not respond or refuses. */
+/** Empty for a node that is down or has no broker, and `unknown` if its broker times out or rejects the request. */
 export async function readNodeVersion({ admin }: TaskClients, { brokers, isRunning }: ClusterNode): Promise<string> {
   if (!isRunning || brokers.length === 0) return ''
   return await readExtensions(admin, brokers[0], { timeoutMs: VERSION_TIMEOUT_MS }).then(

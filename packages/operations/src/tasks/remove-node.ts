@@ -1,4 +1,4 @@
-// Takes a node out of the cluster, whether it runs or not: its replicas, its vote and its registration.
+// Removes a running or dead node from the cluster: its replicas, its vote and its registration.
 import { counted } from '@odradek/base'
 import { machineId, planDrain } from '@odradek/placement'
 import { sleep } from '@odradek/world'
@@ -49,7 +49,7 @@ export async function planRemoval(clients: TaskClients, removal: Removal): Promi
   const cordon = await planCordon(clients, { isLeaving, targets, isLasting: false })
   if (cordon === undefined) return task
 
-  // The controller drops the cordon when it unregisters the broker, so only an unfinished removal has one to lift.
+  // The controller drops the cordon when it unregisters the broker, so only an unfinished removal must lift it.
   const setCordon = { text: `Keep new replicas off node ${id}`, run: cordon.set }
   return { ...task, steps: [setCordon, ...steps], cleanUp: cordon.lift }
 }
@@ -97,7 +97,7 @@ async function describeSpareNodes({ admin }: TaskClients, targets: readonly Targ
     const tolerance = describeTolerance(targets, (topic) => minimums.get(topic)?.minIsr)
     return tolerance && `After the removal: ${tolerance}`
   } catch (error) {
-    // The removal itself does not need the permission to read the minimums.
+    // The removal itself does not need permission to read the minimum ISR settings.
     if (error instanceof Refusal)
       return `Cannot determine how many node failures the cluster will tolerate afterwards. ${error.message}.`
     throw error
@@ -161,7 +161,7 @@ async function planEmptying({ admin }: TaskClients, { id, successor }: Removal):
       page: 'add a node or change the replication factor, on the Nodes page'
     })
 
-  // The successor takes each partition that it has no replica of, and has enough brokers for.
+  // The successor takes each partition of which it has no replica yet, if it has enough brokers for it.
   const isOfSuccessor = (broker: number): boolean => machineId(broker) === successor
   const ofSuccessor = staying.filter((broker) => isOfSuccessor(broker.id))
   const goesToSuccessor = ({ replicas }: PartitionState): boolean =>
@@ -177,7 +177,7 @@ async function planEmptying({ admin }: TaskClients, { id, successor }: Removal):
   return withRunningMoves(moves, held)
 }
 
-/** New topics may still get replicas on the node, which follow the others. */
+/** New topics may still get replicas on the node while this waits, and those replicas are moved too. */
 function stopStep(clients: TaskClients, removal: Removal): Step {
   const text = `Wait until node ${removal.id} has stopped`
   const run = async (options: TaskOptions): Promise<void> => {
@@ -195,7 +195,7 @@ function stopStep(clients: TaskClients, removal: Removal): Step {
 
 async function unregister(clients: TaskClients, { id, brokers }: ClusterNode): Promise<void> {
   const { admin } = clients
-  // A controller without a broker does not say that it joins by itself, and may have a vote again.
+  // A controller-only node does not report whether it auto-joins, so it may have become a voter again.
   await removeVote(clients, id)
   for (const broker of brokers) await admin.unregisterBroker(broker).catch(ignoring('BROKER_ID_NOT_REGISTERED'))
   await admin.unregisterController(id).catch(ignoring('UNSUPPORTED_VERSION', 'CONTROLLER_ID_NOT_REGISTERED'))

@@ -14,14 +14,14 @@ import { describeTolerance } from './tolerance.ts'
 
 export interface ReplicationChange {
   readonly factor: number
-  /** Default: all, and those that are created later. */
+  /** Default: all topics, including future topics. */
   readonly topics?: readonly string[] | undefined
-  /** Default: internal topics get one that suits the factor, and the others keep theirs. */
+  /** Default: internal topics get a minimum ISR that suits the factor, and other topics keep their value. */
   readonly minIsr?: number | undefined
 }
 
 const DEFAULT_FACTOR = CommandSetting.DEFAULT_FACTOR
-/** Stands for the topics that are created later. No topic has a space in its name. */
+/** A placeholder for future topics. It cannot collide, because topic names have no spaces. */
 const NEW_TOPICS = 'new topics'
 const isInternal = (topic: string): boolean =>
   INTERNAL_TOPICS.has(topic) || topic === '__remote_log_metadata' || topic === '_schemas'

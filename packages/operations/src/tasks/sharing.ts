@@ -1,4 +1,4 @@
-// Finds the replicas that a plan leaves together on a machine or in a rack.
+// Finds the replicas that would share a machine or a rack after a plan.
 import { topicPartitionKey } from '@odradek/base'
 import { type BalancedPartition, type FailureDomain, type LocatedBroker, Spread } from '@odradek/placement'
 import { type Move, namePartitions } from './task.ts'
@@ -11,7 +11,7 @@ export function applyMoves(partitions: readonly BalancedPartition[], moves: read
   return partitions.map((one) => moved.get(topicPartitionKey(one)) ?? { ...one, to: one.replicas })
 }
 
-/** The targets that are less spread than the brokers would allow, if all of them stayed and took replicas. */
+/** The targets that could be spread over more failure domains if all brokers stayed and accepted replicas. */
 export function findCrowdedMoves(
   targets: readonly Target[],
   brokers: readonly LocatedBroker[]

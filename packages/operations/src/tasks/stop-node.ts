@@ -13,7 +13,7 @@ import { namePartitions, type Task, type TaskClients } from './task.ts'
 
 export interface StopObstacle {
   readonly what: string
-  /** False when it would remain with all nodes in sync. */
+  /** False if the obstacle would remain even with all nodes in sync. */
   readonly isPassing: boolean
 }
 
@@ -53,8 +53,8 @@ async function readObstacles(clients: TaskClients, id: number): Promise<StopObst
 }
 
 /**
- * The voters and brokers that fetch metadata after `membership` was read. The ISR is no evidence of life: a broker
- * whose link has just gone down stays in it until its session ends.
+ * The voters and brokers that fetch metadata after `membership` was read. The ISR does not prove liveness: a broker
+ * whose network link has just failed stays in the ISR until its session expires.
  */
 async function findAlive({ admin, world }: TaskClients, { nodes, quorum }: Membership, stoppingId: number) {
   const sinceMs = timeOfLeader(quorum) ?? 0
@@ -100,7 +100,7 @@ async function partitionObstacles(
   })
 }
 
-/** Another replica becomes the preferred leader, so that the controller does not hand the partition back. */
+/** Makes another replica the preferred leader, so that the controller does not move leadership back. */
 export async function planDemotion(clients: TaskClients, id: number): Promise<Task> {
   const { admin } = clients
   findNode(await readMembership(clients), id)

@@ -1,4 +1,4 @@
-// The one task that a console runs for a visitor, between the requests that show it.
+// Holds the single task that the console runs for a user, across the requests that display it.
 import { errorText } from '@odradek/base'
 import { Refusal } from '../refusal.ts'
 import { runTask, type Task, type TaskProgress } from './task.ts'

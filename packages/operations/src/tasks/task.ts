@@ -1,5 +1,5 @@
-// A task of an operator is planned from the state of the cluster, shown, and then run step by step. It keeps no state
-// of its own, so planning it again continues after an interruption.
+// An administrative task is planned from the cluster's state, displayed, and then run step by step. It stores no state,
+// so planning it again resumes it after an interruption.
 import { OdradekError, samplePartitions, topicPartitionKey } from '@odradek/base'
 import type { Admin, TopicPartition } from '@odradek/client'
 import type { Move as PlannedMove } from '@odradek/placement'
@@ -24,7 +24,7 @@ export interface TaskProgress {
 export interface TaskOptions {
   /** Cancels the reassignments in progress. Completed ones are kept. */
   readonly signal: AbortSignal
-  /** The bytes that a broker may copy in a second. */
+  /** The replication limit per broker, in bytes per second. */
   readonly throttle?: number | undefined
   onProgress(progress: TaskProgress): void
 }
@@ -42,7 +42,7 @@ export interface Task {
   readonly note?: string | undefined
   /** Describes the state after the last step. */
   readonly result: string
-  /** Runs after the last step, also after a failed or cancelled one. */
+  /** Runs after the last step, even if that step failed or was cancelled. */
   cleanUp?(options: TaskOptions): Promise<void>
 }
 
@@ -73,7 +73,9 @@ export function progressText(share: number, leftMs: number | undefined): string 
   return `${Math.floor(100 * share)}%${leftMs === undefined ? '' : `, ${left} left`}`
 }
 
-/** Rethrows all but the given errors, such as those of a request that an earlier attempt has carried out. */
+/**
+ * Rethrows all errors except the given codes, such as those for a request that an earlier attempt already completed.
+ */
 export const ignoring =
   (...codes: readonly string[]) =>
   (error: unknown): void => {

@@ -1,6 +1,5 @@
-// Kafka's replication throttle for the moves that run now, so that brokers of Apache Kafka obey it too. The traffic of
-// a throttled replica counts even when it is in sync, so the lists of replicas are derived from the running
-// reassignments.
+// Throttles the running moves with Kafka's replication throttle, so that it also works on Apache Kafka. The traffic of
+// a throttled replica counts even when it is in sync, so the replica lists are derived from the running reassignments.
 //
 // An Odradek broker saves its previous rates in a setting, so the controller can remove the throttle of a killed task.
 
@@ -19,7 +18,7 @@ const EARLIER_RATES = CommandSetting.EARLIER_RATES
 export class Throttle {
   readonly #admin: Admin
   readonly #rate: number | undefined
-  /** By the id of each broker that has got the rate. */
+  /** The previous rates of each broker on which the throttle was set, by broker id. */
   readonly #earlierRates = new Map<string, string>()
   #moves: readonly Move[] = []
 
@@ -40,7 +39,7 @@ export class Throttle {
     if (moves.length > 0) await this.#setRates(String(this.#rate))
   }
 
-  /** Also removes what an interrupted task has left. The rates stay while any throttled move runs. */
+  /** Also removes a throttle that an interrupted task left behind. The rates are kept while any throttled move runs. */
   async remove(): Promise<void> {
     if (this.#rate === undefined) return
     await this.limit([])
@@ -84,7 +83,7 @@ export class Throttle {
     return changes.some(({ ops }) => ops.some((op) => 'value' in op))
   }
 
-  /** A rate that an operator changes during the task stays until its end. One that was removed is set again. */
+  /** A rate that an operator changes during the task is kept until the task finishes. A removed rate is set again. */
   async #setRates(rate: string): Promise<void> {
     const lacking = (await this.#readBrokers()).filter(
       ({ name, entries }) => !this.#earlierRates.has(name) || ownValue(entries.get(RATES[0])) === ''

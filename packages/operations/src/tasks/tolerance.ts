@@ -1,4 +1,4 @@
-// How many nodes may stop before a partition refuses writes with acks=all.
+// Computes how many nodes can fail before a partition rejects writes with acks=all.
 import { counted } from '@odradek/base'
 import { machineId } from '@odradek/placement'
 import type { Target } from './sharing.ts'
@@ -17,7 +17,7 @@ function countSpareNodes(replicas: readonly number[], minIsr: number): number {
   return spare
 }
 
-/** Names the weakest topics unless all are equal. Undefined without partitions. */
+/** Lists the least tolerant topics, unless all are equal. Undefined if there are no partitions. */
 export function describeTolerance(
   targets: readonly Target[],
   findMinIsr: (topic: string) => number | undefined

@@ -1,4 +1,4 @@
-// The ACLs of declared users: their wording, the checks that Kafka lacks, and the order of their writes.
+// Formats the ACLs of declared users, adds validation that Kafka does not do, and orders the writes.
 import type { AclBinding } from '@odradek/client'
 import { aclKey } from '@odradek/client/admin'
 import { CLUSTER_NAME, javaAddress, parseSubnet } from '@odradek/security'
@@ -31,7 +31,7 @@ export function formatAcl({ permission, operation, resourceType, patternType, re
   return `${rule} on ${resource}${patternType === 'PREFIXED' ? ' (prefix)' : ''}${host === '*' ? '' : ` from ${host}`}`
 }
 
-/** Kafka stores these ACLs, and no request matches them. */
+/** Explains why an ACL can never match a request. Kafka would store such an ACL without an error. */
 export function explainIneffectiveAcl({ resourceType, resourceName, patternType, host }: Acl): string | undefined {
   const hostProblem = host === '*' || host.includes('/') ? undefined : explainInvalidHost(host)
   if (hostProblem !== undefined) return hostProblem
@@ -42,12 +42,12 @@ export function explainIneffectiveAcl({ resourceType, resourceName, patternType,
     return '* is a wildcard only as a whole literal name, so write the prefix with patternType: prefix'
   }
 
-  // `.` is no topic, but begins the names of some.
+  // `.` is not a valid topic name, but is a valid prefix.
   const isOfNoTopic = resourceType === 'TOPIC' && !(isPrefix && /^\.\.?$/.test(resourceName))
   return isOfNoTopic ? findTopicNameProblem(resourceName) : undefined
 }
 
-/** A broker compares the host as text with the client's address, as Java prints that. */
+/** A broker compares the host string with the client's address as Java formats it. */
 function explainInvalidHost(host: string): string | undefined {
   const [address] = host.split('%')
   if (parseSubnet(`${address}/0`) === undefined) return 'a host must be an IP address, without a port'

@@ -1,5 +1,5 @@
-// Plans the connectors. The settings of a file replace those of the connector, as in Connect's own interface. Only
-// secrets that the file does not name stay, because an export has none.
+// Plans the connectors. The declared settings replace all settings of the connector, as in Connect's REST API. Only
+// undeclared secrets are kept, because an export omits secrets.
 import { findDifferences, toPresent } from '@odradek/client/admin'
 import { isSecret } from '../../secrets.ts'
 import type { DeclaredConnector } from '../declarations.ts'
@@ -11,7 +11,7 @@ type TargetState = keyof typeof ACTIONS
 
 /** Such as `topics`, `kafka.topic` and `errors.deadletterqueue.topic.name`. */
 const TOPIC_SETTING = /(^|\.)topics?(\.name)?$/
-/** An alias such as `maskPassword` indicates a secret only if the setting after it can hold one. */
+/** In a name with an alias such as `maskPassword`, the alias indicates a secret only if the setting can hold one. */
 const ALIAS = /^(transforms|predicates|topic\.creation)\.[^.]+\.(?!.*(value|key|salt|replacement))/
 
 /** A config provider reference is not a secret, because the worker resolves it. */
@@ -29,7 +29,7 @@ export async function planConnectors(draft: Draft, connectors: readonly Declared
 
   const worker = new Worker(connectUrl, world)
 
-  // This only shows that a worker responds. Each connector is read by name, since a list may hide some.
+  // This only checks that a worker responds. Each connector is read by name, because the list may hide some.
   const names = await worker.listNames().catch(operational)
   if (names instanceof Error) return draft.fail(first, 'cannot read the connectors', names)
 
@@ -47,13 +47,13 @@ export async function planConnectors(draft: Draft, connectors: readonly Declared
   noteRenamings(draft)
 }
 
-/** A complete connector runs unless it declares another state, and has no undeclared secrets. */
+/** With --complete, a connector runs unless it declares another state, and its undeclared secrets are removed. */
 function withDefaults(connector: DeclaredConnector, present: Connector | undefined): DeclaredConnector {
   const resets = Object.fromEntries(Object.keys(present?.configs ?? {}).map((setting) => [setting, null]))
   return { ...connector, state: connector.state ?? 'running', configs: { ...resets, ...connector.configs } }
 }
 
-/** Offsets belong to the name of a connector. */
+/** Adds a note for a possible rename, because offsets are stored under the connector's name. */
 function noteRenamings({ changes, notes }: Draft): void {
   const listNames = (action: Change['action']) =>
     changes.filter((change) => change.kind === 'connector' && change.action === action).map(({ name }) => name)
@@ -68,12 +68,12 @@ interface Planning {
   readonly present: Connector | undefined
 }
 
-/** The deletion of a topic that a connector still reads or writes needs consent to a loss. */
+/** Deleting a topic that a connector still reads or writes counts as a loss, and needs consent. */
 async function markDeletedTopics(draft: Draft, connector: DeclaredConnector, { worker, present }: Planning) {
   const deletions = draft.changes.filter(({ kind, action }) => kind === 'topic' && action === 'delete')
   if (deletions.length === 0) return
 
-  // A sink uses only what its settings name, and a source may choose its topics itself.
+  // A sink uses only the topics in its settings, but a source may choose its topics at runtime.
   const isSink = Boolean(connector.configs.topics || connector.configs['topics.regex'])
   const active = present === undefined || isSink ? [] : await worker.listActiveTopics(connector.name)
 
@@ -90,13 +90,13 @@ function namesTopic({ configs }: DeclaredConnector, topic: string): boolean {
     try {
       return setting === 'topics.regex' && new RegExp(`^(?:${value})$`).test(topic)
     } catch {
-      // A pattern that only Java reads may match any topic.
+      // A pattern that is valid only in Java may match any topic.
       return true
     }
   })
 }
 
-/** The settings that a connector gets, the names of the secrets that stay, and the settings that change. */
+/** Returns the connector's new settings, the names of the retained secrets, and the changed settings. */
 function mergeConfigs(connector: DeclaredConnector, before: Connector['configs']) {
   const unnamed = Object.entries(before).filter(([setting]) => !Object.hasOwn(connector.configs, setting))
   const kept = unnamed.filter(([setting, value]) => isHidden(setting, value))
@@ -162,7 +162,7 @@ async function planConnector(draft: Draft, connector: DeclaredConnector, { worke
   })
 }
 
-/** A connector that has failed or waits for a worker is meant to run. */
+/** The target state of a failed or unassigned connector is `running`. */
 function toTargetState(present: Connector | undefined): TargetState {
   return present?.state === 'paused' || present?.state === 'stopped' ? present.state : 'running'
 }
@@ -179,7 +179,7 @@ async function changeConnector(
   const setState = (state: TargetState) =>
     attempt(`make the connector ${name} ${state}`, () => worker.call('PUT', connectorPath(name, ACTIONS[state])))
 
-  // Somebody may have paused it, or changed a secret, since the plan was made.
+  // The connector may have been paused, or a secret changed, since planning.
   const current = (await worker.read(name)) ?? present
   const from = toTargetState(current)
   const to = connector.state ?? from

@@ -1,4 +1,4 @@
-// The parts of a plan, and the draft to which the planner of each kind adds them.
+// The types of a plan, and `Draft`, which collects the output of the planners for all resource kinds.
 import { errorText, OdradekError } from '@odradek/base'
 import type { Outcomes, Queue, QueueOptions } from '@odradek/client'
 import { firstCause } from '../../cluster/groups.ts'
@@ -33,7 +33,7 @@ export interface ApplyClients extends TaskClients {
   /** Returns a new client, which the run closes. */
   openQueue(name: string, shape: Pick<QueueOptions, 'partitions' | 'replicationFactor' | 'failedRetentionMs'>): Queue
   readonly registry?: Registry | undefined
-  /** The REST interface of a Kafka Connect worker. */
+  /** The URL of a Kafka Connect worker's REST API. */
   readonly connectUrl?: string | undefined
   /** The principal of `admin`, such as `User:alice`, if it can be derived from the login. */
   readonly caller?: string | undefined
@@ -79,7 +79,7 @@ export const STAGES = [
   'connectors',
   'revocations',
   'deletions',
-  // These follow the check of the result, because one of them may be the caller's own.
+  // Passwords are set after the result is verified, because one of them may be the caller's own.
   'passwords'
 ] as const
 
@@ -88,12 +88,12 @@ export interface Step {
   run(report: Report, options: TaskOptions): Promise<void>
 }
 
-/** A declared connector as the run leaves it. */
+/** The state of a declared connector after the run. */
 export interface PlannedConnector {
   readonly name: string
-  /** With the secrets that stay. */
+  /** Includes the retained secrets. */
   readonly configs: Readonly<Record<string, string>>
-  /** The names of those secrets. */
+  /** The names of the retained secrets. */
   readonly secrets: readonly string[]
   /** New tasks authenticate again. Paused or resumed tasks keep their session. */
   readonly startsTasks: boolean
@@ -137,7 +137,7 @@ export class Draft {
     return isMade
   }
 
-  /** For one of `changes`. */
+  /** Adds a loss to an entry of `changes`. */
   addLoss({ kind, name }: Change, loss: string): void {
     const index = this.changes.findIndex((change) => change.kind === kind && change.name === name)
     this.changes[index] = { ...this.changes[index], losses: [...this.changes[index].losses, loss] }
@@ -147,7 +147,7 @@ export class Draft {
     this.problems.push({ place: fieldPlace(declared, field), text })
   }
 
-  /** `what` could not be read or is not accepted. */
+  /** Records a problem for a failed read or a rejected validation. `what` starts the message. */
   fail(declared: Declared, what: string, error: unknown): void {
     this.problems.push(toProblem(declared, what, error))
   }
@@ -157,12 +157,15 @@ export class Draft {
   }
 }
 
-/** What a run has done, and what has failed. */
+/** Collects the completed actions and the failures of a run. */
 export class Report {
   readonly done: string[] = []
   readonly failures: Problem[] = []
 
-  /** `what` is a command, such as `create the topic orders`. The codes in `overtaken` tell that another run was faster. */
+  /**
+   * Records the outcome of an action. `what` is imperative, such as `create the topic orders`. The error codes in
+   * `overtaken` indicate that a concurrent run did it first, and are ignored.
+   */
   add(declared: Declared, what: string, error: unknown, overtaken: readonly string[] = []): void {
     if (error === undefined) this.done.push(what)
     else if (!overtaken.includes(firstCause(error).code))
@@ -180,7 +183,7 @@ export function operational(error: unknown): OdradekError {
   throw error
 }
 
-/** The line is that of the setting which the error names. */
+/** Locates the problem at the setting that the error message mentions, if any. */
 function toProblem(declared: Declared, what: string, error: unknown): Problem {
   const cause = firstCause(error)
   const message = errorText(cause)
@@ -199,10 +202,10 @@ export function registryLoginHint(error: object): string {
   return '. To log in to the registry with your Kafka credentials, add -X basic.auth.credentials.source=SASL_INHERIT'
 }
 
-/** A controller takes at most 10,000 records at once. */
+/** A controller accepts at most 10,000 metadata records per request. */
 const BATCH_WEIGHT_MAX = 4000
 
-/** Makes one call for many items, in batches. `weigh` estimates the records of an item. */
+/** Splits a call for many items into batches. `weigh` estimates the number of metadata records for an item. */
 export async function inBatches<T, V>(
   items: readonly T[],
   call: (batch: T[]) => { outcomes(): Promise<Outcomes<V>> },

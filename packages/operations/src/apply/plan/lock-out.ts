@@ -30,7 +30,7 @@ function formatPermission({ operation, resourceType, resourceName }: Right): str
   return `${strimziName(ACL_OPERATIONS, operation)} on ${resource}`
 }
 
-/** Returns the risks that need consent, by the user whose change has them. */
+/** Returns the lockout risks that need consent, keyed by the user whose change causes them. */
 export async function checkLockOut(draft: Draft, aclPlan: AclPlan): Promise<Map<DeclaredUser, string[]>> {
   const { caller } = draft.clients
   const { acls, changes, topics } = aclPlan
@@ -48,7 +48,7 @@ export async function checkLockOut(draft: Draft, aclPlan: AclPlan): Promise<Map<
   const before = createAclRules(acls)
   const after = createAclRules([...findLackingAcls(acls, removed), ...added])
 
-  // The address of the caller is unknown too, so each one that an ACL names is tried.
+  // The caller's address is unknown too, so try each host that appears in an ACL.
   const hosts = [...new Set(['', ...[...acls, ...added].map(({ host = '*' }) => host)])]
   const findLost = (principal: string, right: Right) =>
     hosts.flatMap((host) => {

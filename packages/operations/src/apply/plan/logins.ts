@@ -1,5 +1,5 @@
-// The logins of users: their passwords, the connectors that use them, and their delegation tokens. Kafka cannot show a
-// password, so each run sets it.
+// Plans the credentials of users: their passwords, the connectors that use them, and their delegation tokens. A
+// password cannot be read back from Kafka, so each run sets it.
 import { counted } from '@odradek/base'
 import type { ScramCredentialInfo, ScramMechanismName } from '@odradek/client'
 import { Refusal } from '../../refusal.ts'
@@ -15,13 +15,13 @@ export interface Login {
 const LOGIN_SETTING = /(jaas\.config|user\.info)$/
 const LOGIN_NAME = /\busername\s*=\s*["']?([^"';\s]+)|^([^\s:]+):/
 
-/** For the users that have a password already. It follows the plan of the connectors. */
+/** Plans the password updates of users that already have a password. Must run after the connectors are planned. */
 export function planPasswordUpdates(draft: Draft, logins: readonly Login[]): void {
   const { caller, callerPassword } = draft.clients
   const early = new Set<Login>()
 
   for (const connector of draft.connectors) {
-    // A name that the worker gets from a config provider may be anybody's.
+    // A user name that comes from a config provider could belong to any user.
     const names = listLoginNames(connector)
     const used = logins.filter(({ user }) => names.some((name) => name === user.name || name.includes('${')))
     if (used.length === 0) continue
@@ -34,7 +34,7 @@ export function planPasswordUpdates(draft: Draft, logins: readonly Login[]): voi
     }
     if (!connector.startsTasks) continue
 
-    // It logs in at once, but the run's own login must last to its end.
+    // The connector logs in immediately, but the caller's own password must stay valid until the run finishes.
     for (const login of used) {
       const { user } = login
       if (`User:${user.name}` !== caller) early.add(login)
@@ -90,7 +90,7 @@ export async function writePasswords(
   report: Report,
   mechanisms: readonly ScramMechanismName[] = ['SCRAM-SHA-256', 'SCRAM-SHA-512']
 ): Promise<void> {
-  // A request may name a user only once.
+  // A user may appear only once in a request.
   for (const mechanism of mechanisms) {
     const writes = changes.flatMap(({ user, state }) => {
       const { password } = user
@@ -110,7 +110,7 @@ export async function writePasswords(
   }
 }
 
-/** Only its owner, requester and renewers can end a token, so the deletion of such a user needs consent. */
+/** Only a token's owner, requester and renewers can expire it, so deleting a user who has tokens needs consent. */
 export async function markDelegationTokens(draft: Draft): Promise<void> {
   const { admin, world } = draft.clients
   const deletions = listUserDeletions(draft)

@@ -16,12 +16,12 @@ export interface Plan {
   /** The differences that `onlyMissing` leaves unchanged. */
   readonly differences: readonly Change[]
   readonly notes: readonly Note[]
-  /** With any of them, a run changes nothing. */
+  /** If there is any problem, a run changes nothing. */
   readonly problems: readonly Problem[]
   readonly faults: readonly Fault[]
   readonly skipped: readonly Problem[]
   readonly unchangedCount: number
-  /** The existing passwords that a run sets, which cannot be compared. */
+  /** The number of existing passwords that a run sets again, because passwords cannot be compared. */
   readonly passwordCount: number
   readonly steps: readonly Step[]
   readonly world: ApplyClients['world']

@@ -1,4 +1,5 @@
-// Plans the queues. Their own set-up makes the changes, so that a declared queue equals one that a program creates.
+// Plans the queues. The queue client's setup makes the changes, so that a declared queue is identical to a queue that a
+// program creates.
 
 import { setAsideTopic } from '@odradek/base'
 import { queueLayout } from '@odradek/client'
@@ -31,7 +32,8 @@ export async function planQueues(
     const [jobs, failed] = toTopics(queue).map((topic) => ({ ...topic, configs: {}, isQueueTopic: true }))
     shaped.push(...[jobs, { ...failed, partitions: undefined }].filter(({ name }) => states.get(name) !== MISSING))
 
-    // A worker creates this one when it needs it, and it has the only copy of some jobs. A hidden one is refused later.
+    // A worker creates this topic on demand, and it holds the only copy of parked jobs. If hidden, it is rejected
+    // later.
     const name = setAsideTopic(jobs.name)
     const configs = findNeeds(name, {})?.configs ?? {}
     if ([...existing, ...forbidden].includes(name)) shaped.push({ ...jobs, name, partitions: undefined, configs })
@@ -39,7 +41,9 @@ export async function planQueues(
   return shaped
 }
 
-/** A complete queue keeps its failed jobs forever, unless it or its failed-jobs topic declares a retention. */
+/**
+ * With --complete, a queue keeps failed jobs forever, unless the queue or its failed-jobs topic declares a retention.
+ */
 function withDefaultRetention(queue: DeclaredQueue, states: States, topics: readonly DeclaredTopic[]): DeclaredQueue {
   const { failedTopic } = queueLayout(queue.name)
   const state = states.get(failedTopic)

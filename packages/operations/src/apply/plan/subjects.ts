@@ -127,7 +127,9 @@ async function findNextVersion(registry: Registry, name: string): Promise<number
   return ((await unlessAbsent(registry.versions(name, { deleted: true })))?.at(-1) ?? 0) + 1
 }
 
-/** Returns a subject whose referenced version is not registered yet, and refuses one that will not be either. */
+/**
+ * Returns a referenced subject whose version is not registered yet. Adds a problem if this run will not register it.
+ */
 async function findAwaitedReference(draft: Draft, subject: DeclaredSubject, { registry, coming }: Planning) {
   let awaited: string | undefined
 
@@ -144,7 +146,7 @@ async function findAwaitedReference(draft: Draft, subject: DeclaredSubject, { re
   return awaited
 }
 
-/** A registry tests a schema only by the level that the subject has now. */
+/** A registry checks a schema only against the subject's current compatibility level. */
 async function checkSchema(
   draft: Draft,
   subject: DeclaredSubject,
@@ -174,7 +176,7 @@ function describeDifference(...schemas: [DeclaredSubject['schema'], DeclaredSubj
   return hiddenCount > 0 ? [...lines.slice(0, SHOWN_LINES_MAX), `and ${counted(hiddenCount, 'more line')}`] : lines
 }
 
-/** A registry refuses to delete a subject that another one refers to, so the referring ones go first. */
+/** A registry does not delete a subject that is still referenced, so referring subjects are deleted first. */
 async function planDeletions(draft: Draft, declared: readonly DeclaredSubject[], registry: Registry): Promise<void> {
   const subjects = declared.filter(({ isDeleted }) => isDeleted)
   const names = subjects.length === 0 ? [] : await registry.subjects()
@@ -215,7 +217,7 @@ async function planDeletions(draft: Draft, declared: readonly DeclaredSubject[],
   }
 }
 
-/** The list of subjects lacks those that the user may not see, so only a 404 proves that one is deleted. */
+/** The subject list omits subjects that the user may not see, so only a 404 proves that a subject is deleted. */
 async function requireAbsent(draft: Draft, subject: DeclaredSubject, registry: Registry): Promise<void> {
   const what = `cannot delete the subject ${subject.name}`
   const found = await unlessAbsent(registry.versions(subject.name)).catch(operational)

@@ -17,7 +17,7 @@ import type { TopicState } from './topic-state.ts'
 import { formatRecords } from './wording.ts'
 
 export interface RiskyChange {
-  /** Its entries have their synonyms. */
+  /** Its config entries must include synonyms. */
   readonly state: TopicState
   readonly settings: Readonly<Record<string, string | null>>
   readonly movesKeys: boolean

@@ -1,5 +1,5 @@
-// Reads declared topics in a few requests, however many there are. A topic that cannot be read is neither missing nor
-// different.
+// Reads the state of any number of declared topics in a few requests. An unreadable topic is never treated as missing
+// or as different.
 import { topicPartitionKey } from '@odradek/base'
 import type { Admin, ConfigEntry, TopicDescription } from '@odradek/client'
 import { ownSettings } from '@odradek/client/admin'
@@ -13,11 +13,11 @@ export interface TopicState extends TopicDescription {
 }
 
 export interface Replicas {
-  /** The different numbers of replicas of the partitions, after their moves. */
+  /** The distinct replica counts of the partitions, after their reassignments. */
   readonly counts: readonly number[]
-  /** The same without the replicas that are still being copied. */
+  /** Like `counts`, excluding the replicas that are still being copied. */
   readonly presentCounts: readonly number[]
-  /** The numbers to which the running moves lead. */
+  /** The target replica counts of the running reassignments. */
   readonly movingCounts: readonly number[]
 }
 
@@ -28,7 +28,7 @@ export const toResource = ({ name }: { readonly name: string }) => ({ type: 'TOP
 export const isBeingRestored = ({ entries }: Pick<TopicState, 'entries'>): boolean =>
   isRestoreMark(Number(entries.get('retention.ms')?.value))
 
-/** Has no entry for a topic that cannot be read, whose cause is added to the draft. */
+/** An unreadable topic has no entry in the result, and its error is added to the draft. */
 export async function readTopicStates(
   draft: Draft,
   topics: readonly Declared[]
@@ -59,7 +59,7 @@ export async function readTopicStates(
   return states
 }
 
-/** Returns a function for the replicas of a topic, and the error if the running moves cannot be read. */
+/** Returns a function that looks up a topic's replica counts, and the error if reassignments cannot be listed. */
 export async function readReplicas(admin: Admin) {
   const moves = await admin.listPartitionReassignments().catch(operational)
 

@@ -19,14 +19,14 @@ export interface TopicChange {
   readonly state: TopicState
   /** The declared settings that differ. */
   readonly settings: Readonly<Record<string, string | null>>
-  /** The declared number, if it differs. */
+  /** The declared partition count, if it differs from the current count. */
   readonly partitions: number | undefined
   readonly isMoving: boolean
-  /** The present ones, if they differ. */
+  /** The current replica counts, if they differ from the declared count. */
   readonly replicas: (Replicas & { readonly error: Error | undefined }) | undefined
 }
 
-/** For a topic that leaves the number to the broker. */
+/** The assumed partition count of a topic that uses the broker's default. */
 const PARTITIONS_GUESS = 20
 
 /** Kafka's authorization error does not include the missing permission. */
@@ -47,7 +47,7 @@ function refuse(draft: Draft, topic: DeclaredTopic, refusal: { what: string; rig
   draft.fail(isOfReplicas ? { ...topic, place: fieldPlace(topic, 'replicas') } : topic, `cannot ${what}`, error)
 }
 
-/** The reset of a setting that a topic lacks is never sent, so the cluster cannot refuse a wrong name in it. */
+/** A reset of a setting that has no override is never sent, so the cluster cannot reject a misspelled name. */
 export function refuseUnknownResets(draft: Draft, topic: DeclaredTopic, known: readonly string[]): void {
   for (const [name, value] of Object.entries(topic.configs)) {
     if (value !== null || topicConfigDefinitions.has(name) || known.includes(name)) continue
@@ -55,7 +55,7 @@ export function refuseUnknownResets(draft: Draft, topic: DeclaredTopic, known: r
   }
 }
 
-/** Adds what the cluster would refuse to the draft. */
+/** Validates the creations with the cluster, and adds any rejections to the draft. */
 export async function validateCreations(draft: Draft, topics: readonly DeclaredTopic[]): Promise<void> {
   const { values, errors } = await create(draft.clients.admin, topics, { validateOnly: true })
 
@@ -129,7 +129,7 @@ export async function planMoves(draft: Draft, changes: readonly TopicChange[]): 
       draft.fail(atReplicas, `cannot ${what}`, operational(error))
     })
 
-    // The moves are planned again, because the brokers may have changed while the plan waited for consent.
+    // Replan the reassignments, because the brokers may have changed while the plan waited for consent.
     draft.step('replicas', (report, options) =>
       report.attempt(atReplicas, what, async () => runTask(await planReplicationFactor(clients, change), options))
     )
@@ -168,7 +168,7 @@ const describeSettings = ({ topic, settings }: SettingsChange): string =>
 
 function alter(admin: Admin, changes: readonly SettingsChange[], options: { readonly validateOnly: boolean }) {
   const toRequest = ({ topic, settings }: SettingsChange) => {
-    // A policy and a retention are written together, so that two runs at once leave the pair of one of them.
+    // Write the cleanup policy and the retention together, so that two concurrent runs cannot mix their values.
     const declared = RETENTION.filter((name) => Object.hasOwn(topic.configs, name))
     const pair = declared.some((name) => name in settings) ? declared : []
 
@@ -179,7 +179,7 @@ function alter(admin: Admin, changes: readonly SettingsChange[], options: { read
   return inBatches(changes, (batch) => admin.incrementalAlterConfigs(batch.map(toRequest), options), weigh)
 }
 
-/** Adds what the cluster would refuse to the draft. */
+/** Validates the settings with the cluster, and adds any rejections to the draft. */
 export async function validateSettings(draft: Draft, changes: readonly SettingsChange[]): Promise<void> {
   const { errors } = await alter(draft.clients.admin, changes, { validateOnly: true })
 
@@ -229,7 +229,7 @@ async function findStale(admin: Admin, changes: readonly TopicChange[]): Promise
   return stale
 }
 
-/** A topic is deleted by its id, so that a new one of the same name stays. Before Kafka 2.8 it has none. */
+/** Deletes topics by id, so that a recreated topic with the same name survives. Topics have no id before Kafka 2.8. */
 export function planDeletions(draft: Draft, deletions: readonly Pick<TopicChange, 'topic' | 'state'>[]): void {
   const { admin } = draft.clients
   const hasIds = deletions.every(({ state }) => state.topicId !== ZERO_UUID)

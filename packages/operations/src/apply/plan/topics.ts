@@ -1,4 +1,4 @@
-// Plans the topics. A topic is created, changed in place, or deleted by its name; it is never created again.
+// Plans the topics. A topic is created, changed in place, or explicitly deleted. It is never recreated.
 
 import { counted, holdsBrokerState, SCHEMAS_TOPIC } from '@odradek/base'
 import { findDifferences } from '@odradek/client/admin'
@@ -88,13 +88,13 @@ export function describeShape({ partitions, replicas }: Pick<DeclaredTopic, 'par
   ].join(', ')
 }
 
-/** The topic with which this one would be a queue. */
+/** The other topic that would form a queue together with this topic. */
 function findQueueSibling(name: string): string | undefined {
   if (name.endsWith('.jobs')) return `${name}.failed`
   return name.endsWith('.jobs.failed') ? name.slice(0, -'.failed'.length) : undefined
 }
 
-/** Returns the topics as they are to be created. */
+/** Returns the topics to create, with the settings that their owners require. */
 async function addCreations(draft: Draft, missing: readonly DeclaredTopic[]): Promise<DeclaredTopic[]> {
   const names = missing.map(({ name }) => name)
   const siblings = names.flatMap((name) => findQueueSibling(name) ?? [])
@@ -138,7 +138,7 @@ function hasOtherPartitions({ topic, state }: Pick<TopicChange, 'topic' | 'state
   return topic.partitions !== undefined && topic.partitions !== state.partitions.length
 }
 
-/** Undefined for a topic that is as declared. */
+/** Undefined if the topic matches its declaration. */
 function compare(
   draft: Draft,
   { topic, state }: Pick<TopicChange, 'topic' | 'state'>,
@@ -159,7 +159,7 @@ function compare(
   refuseUnknownResets(draft, topic, [...state.entries.keys()])
   for (const { cause } of findUnrepairedNeeds({ topic, state })) note(`it ${cause}`)
 
-  // A replica counts when it has been copied, so that a run continues one that was killed.
+  // A replica counts only once it has been copied, so that this run resumes a run that was killed.
   const replicas = view?.find(state)
   const isMoving = replicas !== undefined && replicas.movingCounts.length > 0
   const counts =
@@ -190,7 +190,7 @@ function findUnrepairedNeeds({ topic, state }: Pick<TopicChange, 'topic' | 'stat
   return findUnmetNeeds(needs, { partitions: state.partitions.length, configs: Object.fromEntries(after) })
 }
 
-/** Only the synonyms of a setting tell what applies after its reset. */
+/** Loads the synonyms of the settings, which show the value that applies after a reset. */
 async function withSynonyms(draft: Draft, changes: readonly TopicChange[]): Promise<TopicChange[]> {
   const resetting = changes.filter(({ settings }) => Object.values(settings).includes(null))
   const resources = resetting.map(({ topic }) => toResource(topic))
@@ -208,7 +208,7 @@ async function withSynonyms(draft: Draft, changes: readonly TopicChange[]): Prom
   })
 }
 
-/** Adds the brokers' retention to the synonyms that lack it. Without it the loss of a reset is unknown. */
+/** Adds the brokers' default retention where the synonyms omit it. It is needed to compute the loss from a reset. */
 async function withDefaultRetention(draft: Draft, changes: readonly TopicChange[]): Promise<readonly TopicChange[]> {
   const name = 'retention.ms'
   const needsIt = ({ state, settings }: TopicChange) => needsDefaultRetention(state.entries, settings)
@@ -247,12 +247,12 @@ function toRisks(change: TopicChange): RiskyChange {
   const { topic, state, partitions } = change
   const movesKeys = partitions !== undefined && !topic.isQueueTopic
 
-  // The settings that a queue needs keep its jobs.
+  // The settings that a queue requires never lose jobs.
   const settings = topic.isQueueTopic ? {} : change.settings
   return { state, settings, movesKeys, removesReplicas: removesReplicas(change) }
 }
 
-/** An empty topic needs no consent, but may get records while the run waits for a person or for moves. */
+/** An empty topic needs no consent, but may receive records while the run waits for confirmation or reassignments. */
 function planRecounts(draft: Draft, changes: readonly TopicChange[]): void {
   const marked = draft.changes.filter(({ kind, losses }) => kind === 'topic' && losses.length > 0)
   const markedNames = new Set(marked.map(({ name }) => name))
@@ -312,7 +312,7 @@ function findObstacles(change: TopicChange): Obstacle[] {
     add('partitions', `has ${count} partitions, and Kafka cannot remove any: declare ${count} or more`)
   }
 
-  // Kafka gives new partitions as many replicas as the first one has, which during a move are the old and the new ones.
+  // New partitions get as many replicas as the first partition, which during a reassignment has both old and new ones.
   const waitsForMoves = replicas !== undefined
   if (partitions !== undefined && change.isMoving && !waitsForMoves) add('partitions', IS_MOVING)
 
@@ -340,7 +340,10 @@ function findObstacles(change: TopicChange): Obstacle[] {
   return obstacles
 }
 
-/** A higher minimum stops producers with acks=all until enough replicas are in sync, as after an interrupted move. */
+/**
+ * A higher minimum ISR blocks acks=all producers until enough replicas are in sync, as after an interrupted
+ * reassignment.
+ */
 function checkMinIsr(draft: Draft, change: TopicChange): Obstacle[] {
   const { topic, state, settings, replicas, isMoving } = change
   const [before, after] = [{}, settings].map((each) => Number(valueAfter(MIN_ISR, state.entries, each)))
@@ -364,7 +367,7 @@ async function checkOwner(
   const changed = RETENTION.filter((name) => changesValue(name, change))
   if (changed.length === 0 && partitions === undefined) return { obstacles: [], warnings: [] }
 
-  // A topic whose queue cannot be looked up is treated as a queue's.
+  // If the queue lookup fails, assume that the topic belongs to a queue.
   const found = await findOwningQueue(clients.admin, topic.name).catch(operational)
   const queue = found instanceof Error ? topic.name.replace(/\.jobs(\.failed)?$/, '') : found
   const needs = findNeeds(topic.name, { queue })
@@ -392,7 +395,7 @@ async function addDeletion(draft: Draft, { topic, state }: { topic: DeclaredTopi
 }
 
 async function findDeletionObstacle({ clients }: Draft, state: TopicState): Promise<string | undefined> {
-  // Only a deletion repairs the topic of a registry that was created with too many partitions.
+  // A registry topic that was created with too many partitions can only be repaired by deleting it.
   const isMisshapen = state.name === SCHEMAS_TOPIC && state.partitions.length > 1
   const isRepair = isMisshapen && (await countTopicRecords(clients, state)) === 0
 

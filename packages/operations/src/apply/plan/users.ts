@@ -1,5 +1,5 @@
-// Plans the users. A declared user is complete: ACLs and quotas that its file lacks are removed. Those of other
-// principals stay, and so do ACLs that the format cannot express.
+// Plans the users. A user's declaration is complete, so undeclared ACLs and quotas of that user are removed. Other
+// principals are not touched, and neither are ACLs that the format cannot express.
 import type { OdradekError } from '@odradek/base'
 import type { ScramCredentialInfo } from '@odradek/client'
 import { findDifferences, findLackingAcls, quotaEntityKey, toPresent } from '@odradek/client/admin'
@@ -33,8 +33,8 @@ interface UserChange extends AclChange {
 }
 
 /**
- * Returns the users whose password is set although they have one. `topics` are the declared ones, which the caller must
- * still be able to read afterwards.
+ * Returns the users whose existing password is set again. `topics` are the declared topics, which the caller must still
+ * be able to read afterwards.
  */
 export async function planUsers(
   draft: Draft,
@@ -149,8 +149,8 @@ const isPresent = ({ acls, quotas, credentials }: UserState): boolean =>
   acls.length + Object.keys(quotas).length + credentials.length > 0
 
 /**
- * One resource stands for `ann` or for `CN=ann`, by its authentication. So a change of that must not leave the other
- * one behind. Returns those that a deletion without an authentication includes.
+ * A resource declares the principal `ann` or `CN=ann`, depending on its authentication type. Changing the type must not
+ * leave the other principal behind. Returns the alternate principals that a deletion without a type also deletes.
  */
 function findAlternatePrincipals(draft: Draft, users: readonly DeclaredUser[], access: Access): DeclaredUser[] {
   const declared = new Set(users.map(({ name }) => name))
@@ -243,7 +243,7 @@ function checkPassword(draft: Draft, user: DeclaredUser, state: UserState): void
   }
 }
 
-/** Undefined for a user that is as declared. */
+/** Undefined if the user matches its declaration. */
 function outline(change: UserChange) {
   const { user, state, added, removed, quotas } = change
   const details = [
@@ -265,7 +265,7 @@ function outline(change: UserChange) {
 
 interface Writes {
   readonly changes: readonly UserChange[]
-  /** The users whose password is set although they have one. */
+  /** The users whose existing password is set again. */
   readonly renewed: readonly UserChange[]
 }
 
@@ -288,7 +288,7 @@ async function validate(draft: Draft, { changes, renewed }: Writes): Promise<voi
     if (error !== undefined) draft.fail(user, `cannot set the quotas of ${user.name}`, error)
   }
 
-  // Kafka cannot validate ACLs and passwords.
+  // Kafka has no validate-only mode for ACLs and passwords.
   const needsAlter = ({ user, state, added, removed, losesPassword }: UserChange) =>
     losesPassword ||
     added.length + removed.length > 0 ||
@@ -314,7 +314,7 @@ function addSteps(draft: Draft, changes: readonly UserChange[]): void {
   draft.step('grants', (report) => writePasswords(draft, changes.filter(isFirstPassword), report))
   draft.step('grants', (report) => writePasswords(draft, changes.filter(gainsSha512), report, ['SCRAM-SHA-512']))
 
-  // A deleted user must not log in without its denials.
+  // Delete the password first, so that a deleted user cannot log in after its DENY entries are gone.
   const deleted = changes.filter(({ user, losesPassword }) => user.isDeleted || losesPassword)
   draft.step('revocations', (report) => writePasswords(draft, deleted, report))
   addRevocations(draft, changes)

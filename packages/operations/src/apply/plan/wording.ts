@@ -1,11 +1,11 @@
-// Settings and numbers as a plan shows them.
+// Formats settings and numbers for a plan.
 import { closest, counted } from '@odradek/base'
 import { topicConfigDefinitions } from '@odradek/config'
 
 const TIMES = { day: 86_400_000, hour: 3_600_000, minute: 60_000, second: 1000 }
 const SIZES = { TiB: 2 ** 40, GiB: 2 ** 30, MiB: 2 ** 20, KiB: 2 ** 10 }
 
-/** `604800000 (7 days)`, so that a missing zero is seen. */
+/** For example, `604800000 (7 days)`, which makes a missing zero easy to spot. */
 export function formatSetting(name: string, value: string): string {
   const number = Number(value)
   const units = name.endsWith('.ms') ? TIMES : name.endsWith('.bytes') ? SIZES : {}
@@ -16,7 +16,7 @@ export function formatSetting(name: string, value: string): string {
   return `${value} (${units === TIMES ? counted(amount, unit) : `${amount} ${unit}`})`
 }
 
-/** Undefined stands for a number that cannot be read. */
+/** Undefined means that the count could not be read. */
 export function formatRecords(count: number | undefined): string {
   if (count === undefined) return 'an unknown number of records'
   return counted(count, 'record').replace(/\d(?=(\d{3})+ )/g, '$&,')

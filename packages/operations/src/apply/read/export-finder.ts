@@ -1,12 +1,12 @@
-// Finds the topics and queues in all that a module exports, and calls none of its functions. The class runs in the
-// module's thread, which gets it as text. So it must use no value that is imported or declared beside it.
+// Finds the topics and queues among a module's exports, without calling its functions. The class is sent as source text
+// to the module's thread, so it must not use imports or any other value from this file.
 import type { OfflineThread } from '@odradek/world/offline-thread'
 import type { ShownSchema } from '../../schema-difference.ts'
 import type { QueueObject, TopicObject } from './objects.ts'
 
 export interface Search {
   readonly url: string
-  /** The names of the symbols under which a queue has its options, and under which serdes report their schemas. */
+  /** The keys of the symbols under which a queue stores its options, and under which serdes report their schemas. */
   readonly queueKey: string
   readonly collectorKey: string
   readonly itemsMax: number
@@ -19,7 +19,7 @@ export interface Exports {
   readonly topics: TopicObject[]
   readonly queues: QueueObject[]
   readonly subjects: Subject[]
-  /** The exports that may stand for a topic or queue, and declare none. */
+  /** The exports that look like a topic or queue, but do not declare one. */
   readonly skipped: string[]
 }
 
@@ -48,7 +48,7 @@ export class ExportFinder {
     Reflect.set(globalThis, Symbol.for(collectorKey), (subject: Subject) => this.#found.subjects.push(subject))
     this.#add(await this.#thread.load(url), { path: '', isInherited: false })
 
-    // The loop also reaches the objects that it adds.
+    // The loop also visits the objects that it adds.
     for (const [value, origin] of this.#objects) {
       if (this.#objects.size > objectsMax) throw new Error('it exports too many objects')
 
@@ -73,7 +73,7 @@ export class ExportFinder {
 
     if (queue !== undefined) this.#found.queues.push(queue)
     else if (this.#isTopic(value)) this.#found.topics.push(this.#copyTopic(value))
-    // A promise that is pending when the thread has nothing left to do never gets a value.
+    // A promise that is still pending when the thread becomes idle will never resolve.
     else if (value instanceof Promise) this.#add(await Promise.race([value, this.#thread.untilIdle()]), origin)
     else if (value instanceof Map || value instanceof Set) this.#add([...value], origin)
     else if (value instanceof Iterator) this.#add(value.take(this.#search.itemsMax).toArray(), origin)
@@ -94,14 +94,14 @@ export class ExportFinder {
     return typeof value.name === 'string' && Boolean(value.key && value.value && value.config)
   }
 
-  /** A copy to the other thread would make any object look plain, without what it inherits. */
+  /** Checks the prototype here, because cloning to the other thread drops it and makes any object look plain. */
   #copyTopic({ name, config }: TopicObject): TopicObject {
     const { configs } = config
     const isPlain = Object(configs) !== configs || [Object.prototype, null].includes(Object.getPrototypeOf(configs))
     return { name, config: isPlain ? config : { ...config, configs: false } }
   }
 
-  /** Why an export that may stand for a topic or queue declares none. */
+  /** If an export looks like a topic or queue but does not declare one, returns the reason. */
   #findDoubt(value: Fields): string | undefined {
     if (value[Symbol.toStringTag] === 'AsyncGenerator') return 'is an asynchronous generator, which is not run'
 
@@ -119,7 +119,7 @@ export class ExportFinder {
     if (typeof value === 'function') ignored.push('prototype', 'caller', 'arguments')
     else if (this.#isTopic(value)) ignored.push('key', 'value', 'config')
 
-    // A getter of a library may return a new object each time, so the getters that its result inherits are not read.
+    // A library's getter may return a new object each time, so skip the inherited getters of a getter's result.
     const readsInherited = !isInherited && this.#readQueue(value) === undefined
     const own = Reflect.ownKeys(value)
     const names = [...own, ...(readsInherited ? this.#listInherited(value) : [])]

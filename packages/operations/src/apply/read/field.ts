@@ -1,5 +1,5 @@
-// A value in a YAML document, with its line. Scalars keep the text of the file, so that 007 and 9223372036854775807
-// stay as they are. A wrong value adds a problem and reads as absent, so that one run reports all mistakes.
+// A value in a YAML document, with its line number. Scalars keep their source text, so that 007 and 9223372036854775807
+// are preserved. An invalid value adds a problem and reads as absent, so that one run reports all errors.
 import { closest } from '@odradek/base'
 import { type Document, isAlias, isMap, isNode, isScalar, isSeq, type LineCounter, visit } from 'yaml'
 import type { Place, Problem } from '../declarations.ts'
@@ -20,7 +20,7 @@ interface Position {
 /** An anchor may be merged into itself. */
 const MERGES_MAX = 100
 const COUNT_MAX = 2 ** 31 - 1
-/** The tags that leave a value as it is written. `!!binary` and `!!set` do not. */
+/** The tags that do not transform a value, unlike `!!binary` and `!!set`. */
 const PLAIN_TAG = /^(!|tag:yaml\.org,2002:(str|int|float|bool|null|map|seq|merge))$/
 
 export class Field {
@@ -45,12 +45,12 @@ export class Field {
     return { file: this.#origin.file, line: this.#origin.lineCounter.linePos(this.#position.offset).line }
   }
 
-  /** Also true for null, and for a name without a value. */
+  /** Also true for null, and for a key without a value. */
   get isAbsent(): boolean {
     return this.#node === undefined || this.#node === null || (isScalar(this.#node) && this.#node.value === null)
   }
 
-  /** True only for a null that is written. */
+  /** True only for an explicit null. */
   get isNull(): boolean {
     return this.isAbsent && this.#node !== undefined && !this.#isBlank
   }
@@ -68,7 +68,7 @@ export class Field {
     return isScalar(this.#node) && typeof this.#node.value === 'number'
   }
 
-  /** `cause` follows the name of the field. */
+  /** Adds a problem whose message is the field's path followed by `cause`. */
   refuse(cause: string): undefined {
     this.#origin.problems.push({ place: this.place, text: `${this.#position.path || 'the document'} ${cause}` })
     return undefined
@@ -79,7 +79,7 @@ export class Field {
     return this
   }
 
-  /** For a map or list whose emptiness removes something. */
+  /** Rejects a blank value, for a map or list where an empty value removes something. */
   filled(empty: '[]' | '{}'): this {
     if (this.#isBlank) this.refuse(`has no value: write ${empty} to make it empty`)
     return this
@@ -135,7 +135,7 @@ export class Field {
     const entries = new Map<string, Field>()
     const waiting: Field[] = this.isAbsent ? [] : [this]
 
-    // The keys of a map win over those that it merges. A merged map, with all that it merges, wins over the next one.
+    // A map's own keys override merged keys. An earlier merged map, including its own merges, overrides a later one.
     for (let count = 0; waiting.length > 0; count++) {
       const [map] = waiting.splice(0, 1)
       if (count > MERGES_MAX) {
@@ -177,7 +177,8 @@ export class Field {
       const field = this.#child(key, value, parent.#pathOf(name))
       const isMerge = name === '<<' && scalar.type === 'PLAIN'
 
-      // The parser misses `1` beside `"1"`, an alias as a name, and a second `<<`, which readers resolve differently.
+      // The parser misses these duplicates: `1` and `"1"`, an alias as a key, and a second `<<`. Readers disagree on
+      // them.
       if (isMerge && merged !== undefined) field.refuse('is given twice: write <<: [*first, *second]')
       else if (isMerge) merged = field.isList ? field.items() : [field]
       else if (own.has(name)) field.refuse('is given twice')
@@ -191,7 +192,7 @@ export class Field {
     return found ?? this.#child(undefined, undefined, this.#pathOf(name))
   }
 
-  /** Refuses other fields. `hints` has the right names for those of other tools. */
+  /** Rejects unknown fields. `hints` maps the field names of other tools to the correct names. */
   fields<N extends string>(names: readonly N[], hints: Readonly<Record<string, string>> = {}): Record<N, Field> {
     const entries = this.entries()
 
@@ -235,7 +236,7 @@ export class Field {
     if (!isMap(this.#node) && !isSeq(this.#node)) return this.text()
 
     try {
-      // This throws for an anchor that contains itself, and for aliases that multiply without bounds.
+      // This throws for a recursive anchor, and for aliases that expand without bounds.
       JSON.stringify(this.#node.toJS(this.#origin.document))
     } catch (error) {
       return this.refuse(`must be given as text, after a |: ${(error as Error).message}`)
@@ -259,7 +260,7 @@ export class Field {
     return this.#position.path === '' ? name : `${this.#position.path}.${name}`
   }
 
-  /** The line is that of `start`, or else that of this field. */
+  /** The child gets the line of `start`, falling back to this field's line. */
   #child(start: unknown, node: unknown, path: string): Field {
     const offset = (start as { range?: readonly number[] } | null | undefined)?.range?.[0] ?? this.#position.offset
     return new Field(this.#origin, node, { path, offset })

@@ -1,4 +1,4 @@
-// Reads declarations from files, folders and standard input. All mistakes are reported together.
+// Reads declarations from files, folders and standard input. All errors are reported together.
 import { join, resolve } from 'node:path'
 import { errorText, fileText } from '@odradek/base'
 import type { ProviderSources } from '@odradek/config'
@@ -11,13 +11,13 @@ import { readResources, type Text } from './resources.ts'
 import type { SeenFiles } from './seen-files.ts'
 
 export interface ReadContext {
-  /** The folder of relative paths. */
+  /** The base directory for relative paths. */
   readonly cwd: string
-  /** For passwords, and for a module. */
+  /** The environment in which passwords are resolved and modules run. */
   readonly env: Readonly<Record<string, string | undefined>>
-  /** What the path `-` stands for. */
+  /** The input for the path `-`. */
   readonly input?: AsyncIterable<Uint8Array>
-  /** Gets each file that is read, also those of passwords and schemas. */
+  /** Records each file that is read, including password and schema files. */
   readonly seen?: SeenFiles
   /** An unavailable password is an error only if the plan needs it. */
   readonly defersPasswords?: boolean
@@ -26,7 +26,7 @@ export interface ReadContext {
 const MODULE = /\.[cm]?[jt]s$/i
 const RESOURCES = /\.(ya?ml|json)$/i
 const FILE_BYTES_MAX = 64 * 2 ** 20
-/** A link may lead back to its own folder. */
+/** Limits recursion, because a symbolic link may point back to its own folder. */
 const FOLDER_DEPTH_MAX = 16
 
 /** Reads declarations from YAML or JSON strings. */

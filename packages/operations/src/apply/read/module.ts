@@ -1,5 +1,5 @@
-// The topics, queues and schemas of a TypeScript or JavaScript module. It is loaded in a thread that has no network, so
-// loading writes nothing to a cluster or a registry, and the program that asks keeps its own instance of the module.
+// Reads the topics, queues and schemas of a TypeScript or JavaScript module. The module is loaded in a thread without
+// network access, so it cannot write to a cluster or a registry, and the caller's module cache is not affected.
 import { pathToFileURL } from 'node:url'
 import { errorText, QUEUE_OPTIONS, SCHEMA_COLLECTOR } from '@odradek/base'
 import { runOffline } from '@odradek/world/offline-thread'
@@ -8,7 +8,7 @@ import { ExportFinder, type Exports } from './export-finder.ts'
 import { toQueue, toTopic } from './objects.ts'
 
 const TIMEOUT_MS = 60_000
-/** An iterator may have no end, and a getter may return a new object each time. */
+/** An iterator may be infinite, and a getter may return a new object each time. */
 const LIMITS = { itemsMax: 100_000, objectsMax: 1_000_000 }
 
 export interface Module {

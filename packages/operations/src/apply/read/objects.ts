@@ -1,4 +1,4 @@
-// The objects of a program as declarations: those of `topic()` and of `kafka.queue()`.
+// Converts the objects that `topic()` and `kafka.queue()` return into declarations.
 import { closest } from '@odradek/base'
 import {
   type Declarations,
@@ -33,7 +33,7 @@ type Refuse = (cause: string) => undefined
 const CONFIG_NAMES = ['numPartitions', 'replicationFactor', 'configs']
 const SCALARS = ['string', 'number', 'bigint', 'boolean']
 
-/** Refuses wrong values, and two topics of one name that differ. */
+/** Rejects invalid values, and conflicting topics with the same name. */
 export function declareTopics(topics: readonly TopicObject[], place: Place): Declarations {
   const problems: Problem[] = []
   const declared = topics.map((topic) => toTopic(topic, place, problems))
@@ -80,13 +80,13 @@ export function toQueue(queue: QueueObject, place: Place, problems: Problem[]): 
   }
 }
 
-/** A test runner may have its own `Object`, so the prototype is known by having none itself. */
+/** A test runner may have its own `Object`, so recognize `Object.prototype` by its null prototype. */
 function isPlainObject(value: unknown): value is object {
   if (typeof value !== 'object' || value === null) return false
   return Object.getPrototypeOf(Object.getPrototypeOf(value) ?? Object.prototype) === null
 }
 
-/** -1 stands for the broker's default, as in `createTopics`. */
+/** -1 means the broker's default, as in `createTopics`. */
 function toCount(field: string, value: number | undefined, refuse: Refuse): number | undefined {
   if (value === undefined || value === -1) return undefined
   if (Number.isInteger(value) && value >= 1 && value < 2 ** 31) return value
@@ -99,7 +99,7 @@ function toSetting(name: string, value: unknown, refuse: Refuse): string | null 
     return refuse(`${name} must be a string, a number, a boolean or an array of these`) ?? null
   }
 
-  // JavaScript has rounded such a number, and only the largest long is known for sure.
+  // JavaScript has rounded an unsafe integer. Only Long.MAX_VALUE can be recovered with certainty.
   const isLongMax = value === 2 ** 63
   if (Number.isInteger(value) && !Number.isSafeInteger(value) && !isLongMax) {
     return refuse(`${name} has more digits than a number can hold: write it as a string`) ?? null

@@ -1,5 +1,5 @@
-// The documents of YAML files: Strimzi's KafkaTopic, KafkaUser and KafkaConnector, and Jikkou's SchemaRegistrySubject.
-// Other kinds are skipped by name. An unknown field is refused, because it is usually a wrong indentation.
+// Reads YAML documents: Strimzi's KafkaTopic, KafkaUser and KafkaConnector, and Jikkou's SchemaRegistrySubject. Other
+// kinds are reported as skipped. An unknown field is an error, because it usually indicates incorrect indentation.
 import { closest } from '@odradek/base'
 import type { ProviderSources } from '@odradek/config'
 import { LineCounter, parseAllDocuments, type YAMLError } from 'yaml'
@@ -13,7 +13,7 @@ import { readUser } from './users.ts'
 export interface Text {
   readonly file: string
   readonly text: string
-  /** A folder may have other files, such as schemas or the values of a chart. */
+  /** A folder may contain unrelated files, such as schemas or the values of a Helm chart. */
   readonly isInFolder?: boolean
 }
 
@@ -32,7 +32,7 @@ const METADATA = [
   'namespace',
   'labels',
   'annotations',
-  // Kubernetes adds these to what it prints.
+  // Kubernetes adds these fields to its output.
   'creationTimestamp',
   'deletionGracePeriodSeconds',
   'deletionTimestamp',
@@ -112,7 +112,7 @@ function unwrapConfigMap(document: Field, findings: Findings): Field[] {
 }
 
 function parseDocuments({ file, text, isInFolder }: Text, { problems, skipped }: Findings): Field[] {
-  // Files that were joined have a byte order mark at the start of each.
+  // Concatenated files may each start with a byte order mark.
   const plain = text.replace(/\r\n?/g, '\n').replace(/^\uFEFF/gm, '')
   if (isInFolder && !isKustomizationFile(file) && !/\b(apiVersion|kind)["']?\s*:/.test(plain)) {
     const unrendered = findUnrendered({ type: 'text', file, text: plain, documents: [] })
@@ -158,7 +158,7 @@ function describeSyntaxError({ code, message }: YAMLError): string {
   if (code === 'TAB_AS_INDENT') return 'the line is indented with a tab, and YAML needs spaces'
   if (code === 'DUPLICATE_KEY') return 'this name is given twice; if another resource begins here, put --- before it'
 
-  // After a colon the message quotes the file, which may have a password there.
+  // After a colon, the message quotes the file, which may contain a password.
   // Foreign text: the message comes from the YAML parser.
   return `this is not valid YAML: ${message.replace(/(?<! ): .*/s, '')}`
 }
@@ -173,7 +173,7 @@ function listItems(document: Field, depth: number): Field[] {
   return items.items().flatMap((item) => listItems(item, depth + 1))
 }
 
-/** Undefined for a document that is skipped or wrong. */
+/** Undefined for a skipped or invalid document. */
 function readResource(document: Field, { problems, skipped }: Findings): Resource | undefined {
   if (!document.isMap) return document.refuse('is not a resource, which has apiVersion, kind, metadata and spec')
 
@@ -222,7 +222,7 @@ function readResource(document: Field, { problems, skipped }: Findings): Resourc
   return { kind, declared, name, spec, annotations, cluster: labels.get('strimzi.io/cluster') }
 }
 
-/** The label of a connector names a cluster of Connect, and that of a topic or user one of Kafka. */
+/** A connector's label identifies a Connect cluster, whereas a topic's or user's label identifies a Kafka cluster. */
 function findOtherClusters(resources: readonly Resource[]): Problem[] {
   const labelled = resources.filter(({ cluster }) => !cluster.isAbsent)
 

@@ -6,13 +6,13 @@ import { createNodeProviderSources, nodeDisk } from '@odradek/world/node'
 export class SeenFiles {
   readonly #texts = new Map<string, string>()
 
-  /** Leaves out pipes and /dev/stdin, which can be read only once. */
+  /** Ignores pipes and /dev/stdin, which can be read only once. */
   add(path: string, text: string): void {
     const isDescriptor = /^\/dev\/(stdin|fd\/)/.test(path)
     if (!isDescriptor && createNodeProviderSources().kindOf(path) === 'file') this.#texts.set(path, text)
   }
 
-  /** A file that is gone counts as changed. */
+  /** A deleted file counts as changed. */
   async findChanged(): Promise<string | undefined> {
     for (const [path, before] of this.#texts) {
       const bytes = await nodeDisk.readFile(path).catch(() => undefined)

@@ -28,7 +28,7 @@ export function listLines(fields: Iterable<readonly [string, Field]>): Record<st
   return Object.fromEntries(Array.from(fields, ([name, { place }]) => [name, place.line]))
 }
 
-/** A list stands for its items with commas between them. */
+/** A list is converted to a comma-separated string. */
 function settingText(field: Field): string | undefined {
   if (!field.isList) return field.text()
 
@@ -61,7 +61,7 @@ export function readTopic({ declared, name, spec }: Resource): DeclaredTopic {
 }
 
 export function readConnector({ declared, spec }: Resource): DeclaredConnector {
-  // The last three are for Strimzi's operator, and change nothing in a worker.
+  // The last three fields are for Strimzi's operator, and have no effect on a worker.
   const fields = spec.fields([
     'class',
     'tasksMax',
@@ -139,7 +139,7 @@ export function readSubject({ declared, spec, annotations }: Resource, sources: 
   }
 }
 
-/** A path is relative to the file that has it, or else to the working directory, as in Jikkou. */
+/** A path is resolved relative to the declaring file, and then to the working directory, as in Jikkou. */
 function readSchema(schema: Field, sources: ProviderSources): string | undefined {
   const reference = schema.get('$ref')
   if (reference.isAbsent || schema.entries().size > 1) return schema.json()

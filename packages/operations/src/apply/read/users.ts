@@ -36,7 +36,7 @@ const PROVIDERS = {
 const namesIn = <T extends object>(table: T) => Object.keys(table) as (keyof T & string)[]
 
 export function readUser({ declared, spec, cluster }: Resource, secrets: Secrets): DeclaredUser {
-  // A template shapes the Secret that Strimzi's operator writes.
+  // `template` only customizes the Secret that Strimzi's operator writes.
   const fields = spec.fields(['authentication', 'authorization', 'quotas', 'template'], { acls: 'authorization.acls' })
 
   const { type, password, ...periods } = fields.authentication.fields([
@@ -78,7 +78,9 @@ export function readUser({ declared, spec, cluster }: Resource, secrets: Secrets
 
 interface RuleContext {
   readonly principal: string
-  /** What people call the cluster in a rule. Strimzi ignores any name there, but another one suggests a wrong type. */
+  /**
+   * Plausible names for the cluster resource. Strimzi ignores the name, but any other name suggests a mistaken type.
+   */
   readonly clusterNames: readonly (string | undefined)[]
 }
 

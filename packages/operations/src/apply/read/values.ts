@@ -1,10 +1,10 @@
-// The names of topics and the values of their settings, as files and modules give them.
+// Validates topic names and setting values from files and modules.
 import { errorText } from '@odradek/base'
 import { parseValue, topicConfigDefinitions } from '@odradek/config'
 import { isRestoreMark } from '@odradek/protocol'
 import { parseSettingValue } from '../../typed-values.ts'
 
-/** The digits of an integer, also of `2.197152e+07`, which Helm writes. Undefined for other texts. */
+/** Normalizes an integer, including a form such as `2.197152e+07`, which Helm writes. Undefined for other strings. */
 export function exactInteger(text: string): string | undefined {
   const [, sign, whole, fraction = '', exponent = '0'] =
     /^([+-]?)(\d+)(?:\.(\d+))?(?:e\+?(\d{1,2}))?$/i.exec(text) ?? []
@@ -32,7 +32,7 @@ export function findTopicNameProblem(name: string): string | undefined {
 
 /**
  * Checks only the type of a value, because the names and ranges of settings differ between versions and vendors. The
- * cluster judges those.
+ * cluster validates names and ranges.
  */
 export function parseTopicSetting(name: string, given: string): { value: string } | { cause: string } {
   const definition = topicConfigDefinitions.get(name)
