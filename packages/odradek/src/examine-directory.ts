@@ -25,7 +25,7 @@ interface Segment {
   readonly baseOffset: number
   /** The base offset of the next segment; infinity for the last one. */
   readonly endOffset: number
-  /** The gaps that compaction has left between the segments of its log; undefined where nobody has noted them. */
+  /** The gaps that compaction left between the log's segments. Undefined if they were not recorded. */
   readonly gaps: readonly OffsetSpan[] | undefined
   readonly isCompacted: boolean
 }
@@ -64,7 +64,7 @@ export async function examineDirectories(
   }
 }
 
-/** A backup, and `odradek start --brokers 3`, keep a folder for each node. */
+/** A backup and `odradek start --brokers 3` both keep one folder per node. */
 async function listFolders(disk: Disk, path: string): Promise<string[]> {
   const names = await disk.readdir(path).catch((error: Error) => {
     throw new OdradekError('FILE_UNREADABLE', `${path} cannot be read: ${error.message}`, { cause: error })
@@ -75,7 +75,7 @@ async function listFolders(disk: Disk, path: string): Promise<string[]> {
   for (const name of names) {
     if (await disk.exists(`${path}/${name}/${META_PROPERTIES}`).catch(() => false)) formatted.push(name)
   }
-  // An empty `data-3` beside `data-1` is reported, not left out.
+  // An empty `data-3` next to `data-1` is reported instead of skipped.
   const stem = (name: string): string => name.replace(/\d+$/, '#')
   const stems = new Set(['node-#', ...formatted.map(stem)])
   const nodes = names.filter((name) => stems.has(stem(name)))
@@ -170,7 +170,7 @@ async function listSegments(disk: Disk, folder: string, cleanerOffset: number | 
   }))
 }
 
-/** Partitions and segments are deleted while a node runs. */
+/** A running node may delete partitions and segments at any time. */
 function unlessGone(error: { readonly code?: string }): never[] {
   if (error.code === 'ENOENT') return []
   throw error

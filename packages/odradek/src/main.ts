@@ -1,5 +1,5 @@
-// The odradek command: starts a broker, and works with topics, records, groups and settings. Each part is loaded on
-// first use.
+// The odradek command: starts a broker, and works with topics, records, groups and settings. Each subcommand is loaded
+// lazily.
 import { closest, OdradekError, VERSION } from '@odradek/base'
 import { type CommandIo, processIo } from './commands/support/io.ts'
 

@@ -1,5 +1,6 @@
-// Reads the committed records of a log that no broker serves: its folder, and the older segments in a remote store.
-// It changes no file. The first pass finds damage and the outcome of transactions, before the second yields a record.
+// Reads the committed records of a log that no broker serves, from its folder and from older segments in a remote
+// store. It modifies no file. A first pass finds damage and the outcome of each transaction, and a second pass yields
+// the records.
 import { basename } from 'node:path'
 import { OdradekError, type OffsetSpan, type Uuid } from '@odradek/base'
 import { epochGeneration } from '@odradek/metadata'
@@ -17,7 +18,7 @@ import type { Disk } from '@odradek/world'
 
 export interface SalvageSource {
   readonly disk: Disk
-  /** It need not exist if `store` and `topicId` are given. Its name tells the topic and the partition. */
+  /** The folder need not exist if `store` and `topicId` are given. Its name determines the topic and partition. */
   readonly folder: string
   readonly store?: RemoteStorage | undefined
   readonly topicId?: Uuid | undefined
@@ -101,7 +102,10 @@ export async function openSalvage(given: SalvageSource): Promise<SalvagedLog> {
   return { ...summary, partition: named.partition, records }
 }
 
-/** Refuses to guess: a segment stays whole until all its records are deleted, and a store may keep it longer. */
+/**
+ * Never guesses the start offset: a segment still contains deleted records until all of its records are deleted, and a
+ * remote store may keep it even longer.
+ */
 function chooseStart({ folder, fromOffset }: SalvageSource, { startOffset }: LogBounds): number {
   if (fromOffset === undefined && startOffset === undefined) {
     throw refused(
@@ -123,7 +127,7 @@ interface EndEvidence {
 
 /** Undefined when a checkpoint confirms that the segments reach the end, and nothing contradicts it. */
 function describeLostEnd({ reachedOffset, lastEpoch, bounds, files, stored }: EndEvidence): string | undefined {
-  // After a recovery, the store may continue with the other records of a leader that lacked these.
+  // After a quorum recovery, the store may continue with different records, from a leader that did not have these.
   const continues = ({ leaderEpochs }: RemoteSegment) =>
     epochGeneration(leaderEpochs[0].leaderEpoch) === epochGeneration(lastEpoch)
   const ends = [
@@ -144,7 +148,7 @@ function describeLostEnd({ reachedOffset, lastEpoch, bounds, files, stored }: En
   return undefined
 }
 
-/** The offsets in the names of the files of one kind, ascending. */
+/** The offsets in the names of the files with this extension, ascending. */
 function baseOffsets(files: readonly string[], kind: 'log' | 'index' | 'snapshot'): number[] {
   const names = files.filter((name) => /^\d{20}\.\w+$/.test(name) && name.endsWith(`.${kind}`))
   return names.map((name) => Number.parseInt(name, 10))
@@ -173,7 +177,7 @@ async function scan(segments: readonly SegmentReader[], source: SalvageSource, c
       leftOut.push(
         `The offsets ${offsets}, which are not in any segment. Unless they were compacted, use another replica.`
       )
-      // The hole may have had an abort marker, so a later commit does not count for earlier batches.
+      // The gap may have contained an abort marker, so a later commit marker does not apply to earlier batches.
       giveUpOpen()
     }
   })
@@ -203,7 +207,7 @@ async function scan(segments: readonly SegmentReader[], source: SalvageSource, c
   return { uncommitted, leftOut, oldestMs, endOffset, lastEpoch }
 }
 
-/** Each offset once, although remote segments may overlap. */
+/** Yields each offset once, even if remote segments overlap. */
 async function* readBatches(
   segments: readonly SegmentReader[],
   source: SalvageSource,
@@ -281,7 +285,7 @@ async function findStoredSegments(
   return await store.findSegments({ topic, partition, topicId }, new Set(), signal)
 }
 
-/** The segments below the local log. They are chosen from the end, so that the copy of the latest leader counts. */
+/** The segments below the local log. They are chosen backwards from the end, so that the latest leader's copy wins. */
 function remoteSegments(source: SalvageSource, found: readonly RemoteSegment[], localStart: number): SegmentReader[] {
   const { store, signal, fromOffset = 0 } = source
   if (store === undefined) return []

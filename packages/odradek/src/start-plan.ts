@@ -21,7 +21,7 @@ export interface StartPlan {
   readonly options: StartOptions
   /** The settings of `options`, with those that --secure and --host add for a single node. */
   readonly overrides: StartOptions['overrides']
-  /** The properties of the admin's client, with --secure. */
+  /** With --secure, the properties file of the admin user's client. */
   readonly clientFile: string | undefined
   readonly warnings: readonly string[]
 }
@@ -96,14 +96,14 @@ function readOptions(args: readonly string[]): StartOptions {
   ]
   return {
     config: values.config,
-    // explicit options override environment variables
+    // Explicit options override environment variables.
     overrides: brokers > 1 ? overrides : new Map([...names.map((name) => [name, typed[name]] as const), ...overrides]),
     data,
     port,
     ...readMembership(values),
     hostToCheck: overrides.has('advertised.listeners') || isWildcard(values.host ?? '') ? undefined : values.host,
     brokers,
-    // A broker on a random port may be one of many, so it does not take the console's default port either.
+    // A broker on a random port may be one of many, so its console and registry use random ports too.
     defaultConsole: { ...DEFAULT_CONSOLE_ADDRESS, ...(port === 0 ? { port } : { isDefault: true }) },
     defaultRegistry: { ...DEFAULT_REGISTRY_ADDRESS, ...(port === 0 ? { port } : { isDefault: true }) },
     isEphemeral: values.ephemeral ?? false,
@@ -181,7 +181,7 @@ function checkCores(text: string, brokers: number): string {
 
 function tierUrl(text: string): string {
   if (text.trim() === '') throw new OdradekError('USAGE', '--tier must be s3://bucket/prefix or a folder')
-  // As absolute paths, `~/archive` and `s3:/bucket` would pass the check of the setting.
+  // Resolved to absolute paths, `~/archive` and `s3:/bucket` would wrongly pass the setting's validation.
   return /^~|^s3:|:\/\//i.test(text) ? text : resolve(text)
 }
 

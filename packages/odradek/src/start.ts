@@ -1,4 +1,4 @@
-// odradek start: starts a broker without any preparation.
+// odradek start: starts a broker with no prior setup.
 import { OdradekError } from '@odradek/base'
 import { variablesInForce } from '@odradek/config'
 import type { Started } from '@odradek/server/start-options'
@@ -47,7 +47,7 @@ async function run({ options, overrides, clientFile, warnings }: StartPlan): Pro
 
 interface StartSettings {
   readonly variables: readonly string[]
-  /** The properties of the admin's client. */
+  /** The properties file of the admin user's client. */
   readonly clientFile: string | undefined
   readonly isEphemeral: boolean
   readonly tier: string | undefined

@@ -1,4 +1,4 @@
-// odradek acl why: the rule that decides whether a user may do something.
+// odradek acl why: shows the rule that allows or denies an operation for a user.
 import type { AclBinding } from '@odradek/client'
 import { AclOperation, AclPermissionType, PatternType, ResourceType } from '@odradek/protocol'
 import {
@@ -45,7 +45,7 @@ const why: Verb = {
       const [type, name] = parseResource(resource)
       const ofBroker = await brokerSettings(args, io)
       const acls = await kafka.admin(await adminSettings(settings)).describeAcls()
-      // Without the broker's settings, the default tells whether the resource has any ACL.
+      // If the broker's settings are unreadable, the `default` rule still shows whether the resource has any ACL.
       const rules = new StandardAuthorizer(ofBroker ?? { superUsers: new Set(), allowsWithoutAcl: true })
       for (const [index, binding] of acls.entries()) rules.setAcl(String(index), aclRow(binding))
       const identity = new Identity({ principal, host: args.text('host') ?? '', proof: 'none' })
@@ -114,7 +114,7 @@ function aclRow({
 }
 
 function numberIn(table: Readonly<Record<string, number>>, name: string): number {
-  // kafka-acls writes DescribeConfigs, the log of the authorizer DESCRIBE_CONFIGS.
+  // Accept both spellings: kafka-acls uses DescribeConfigs, and the authorizer log uses DESCRIBE_CONFIGS.
   const letters = (text: string): string => text.toUpperCase().replace(/[-_]/g, '')
   const found = Object.entries(table).find(([key, value]) => value > 1 && letters(key) === letters(name))
   if (found !== undefined) return found[1]

@@ -44,7 +44,7 @@ export const spec: CommandSpec = {
 }
 
 const BACKUP_OPTIONS = ['topic', 'exclude', 'keep', 'full', 'dry-run']
-/** The options that select another action than a backup, each with the backup options that it accepts. */
+/** The options that select an action other than a backup, each with the backup options that it accepts. */
 const MODES: Record<string, readonly string[]> = {
   list: [],
   verify: [],

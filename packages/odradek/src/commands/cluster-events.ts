@@ -1,4 +1,4 @@
-// odradek cluster events: the history of a cluster in words, from its metadata log.
+// odradek cluster events: a readable history of a cluster, from its metadata log.
 import { resolve } from 'node:path'
 import type { DatedEvent } from '@odradek/metadata'
 import { type Arguments, outputOption, usageError, type Verb } from './support/arguments.ts'
@@ -77,7 +77,7 @@ async function printEvents(
   for await (const { timestampMs, ...event } of all) {
     if (timestampMs < sinceMs || (args.has('warnings') && event.level !== 'WARN')) continue
     const time = new Date(timestampMs).toISOString()
-    // Names of users and groups may contain characters that control a terminal.
+    // User and group names may contain terminal control characters.
     const message = event.message.replace(/\p{Cc}/gu, (character) => JSON.stringify(character).slice(1, -1))
     if (form === 'table' || form === 'wide')
       io.out(`${time}  ${event.level}  ${form === 'wide' ? `${event.offset}  ` : ''}${message}\n`)

@@ -1,6 +1,6 @@
-// odradek completion SHELL prints a script for the shell, which then calls `odradek __complete WORDS…` for suggestions:
-// commands, options and their values, names of topics and groups. Names are left out when the cluster does not respond
-// within a second.
+// odradek completion SHELL prints a shell script that calls `odradek __complete WORDS…` for suggestions: commands,
+// options and their values, and topic and group names. Names are omitted if the cluster does not respond within a
+// second.
 import { readdirSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { resolve } from 'node:path'
@@ -9,7 +9,7 @@ import { adminSettings, withKafka } from './support/connect.ts'
 import { formatHelp } from './support/help.ts'
 import type { CommandIo } from './support/io.ts'
 
-// Bash also splits words at = and :. Its last word is then only the end of the real one, and the responses must be
+// Bash also splits words at = and :. Its last word is then only a suffix of the real word, so the suggestions must be
 // shortened in the same way.
 const scripts: Readonly<Record<string, string>> = {
   bash: `_odradek() {
@@ -112,7 +112,7 @@ async function choices(before: readonly string[], typed: string, io: CommandIo):
   return Object.hasOwn(verbs, verb) ? await completeArguments(`${command} ${verb}`, before.slice(2), typed, io) : []
 }
 
-/** Options, their values, and the other arguments of the command. */
+/** Completes a command's options, option values and positional arguments. */
 async function completeArguments(
   command: string,
   before: readonly string[],
@@ -169,7 +169,7 @@ interface Line {
   readonly rest: readonly string[]
 }
 
-/** Parses the words before the incomplete one, and ignores mistakes. */
+/** Parses the words before the incomplete word, and ignores errors. */
 function read(options: Options, before: readonly string[]): Line {
   const values: Record<string, string | string[]> = {}
   const rest: string[] = []
@@ -237,7 +237,7 @@ function filesAt(typed: string, isFolder: boolean, io: CommandIo): readonly stri
   )
 }
 
-/** The cluster in the options of the command line. */
+/** The connection options from the command line, with short timeouts. */
 function target({ values }: Line): Arguments {
   const { brokers, profile, 'command-config': file, set = [] } = values
   const quick = [`default.api.timeout.ms=${CALL_MS}`, `request.timeout.ms=${CALL_MS}`]

@@ -1,4 +1,4 @@
-// odradek config: ls, set, unset: dynamic settings of topics, brokers and groups.
+// odradek config: ls, set and unset, for the dynamic settings of topics, brokers and groups.
 import { closest } from '@odradek/base'
 import type { ConfigResource } from '@odradek/client'
 import { type Arguments, outputOption, runVerb, usageError, type Verb } from './support/arguments.ts'
@@ -18,7 +18,7 @@ function parseResource(args: Arguments): ConfigResource {
   return { type: known, name: known === 'BROKER' && name === 'default' ? '' : name }
 }
 
-/** True for a setting that was set on this resource, and is not inherited from the brokers. */
+/** True for an override on this resource, as opposed to a value inherited from the brokers. */
 const isOwn = ({ type }: ConfigResource, source: string): boolean =>
   source.startsWith('DYNAMIC') && (type === 'BROKER' || !source.endsWith('BROKER_CONFIG'))
 

@@ -1,4 +1,4 @@
-// odradek console: pages for a cluster in the browser.
+// odradek console: serves the web console for a cluster.
 import { once } from 'node:events'
 import { resolve } from 'node:path'
 import { inheritsLogin, registryOptions } from '@odradek/cli/registry-access'

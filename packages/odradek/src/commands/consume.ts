@@ -40,7 +40,7 @@ export const spec: CommandSpec = {
   most: 100
 }
 
-/** The ends of the partitions when the command started; partitions that were read to there are removed. */
+/** The end offsets at the time the command started. A partition is removed once it has been read to that offset. */
 type Ends = Map<string, { readonly one: TopicPartition; readonly end: number }>
 
 const POLL_MS = 500
@@ -89,7 +89,7 @@ export async function consume(argv: readonly string[], io: CommandIo): Promise<n
   })
 }
 
-/** Programs read the lines of `-o json`, which therefore keep the raw form. */
+/** `-o json` is read by programs, so it defaults to the raw JSON form. */
 function chooseFormat(args: Arguments, io: CommandIo): { format: Format; jsonForm: Form } {
   const text = args.text('format')
   const form = args.choice('output', ['json', 'value'])
@@ -101,7 +101,7 @@ function chooseFormat(args: Arguments, io: CommandIo): { format: Format; jsonFor
   return { format: (record) => Buffer.from(`${toJson(record, mark)}\n`), jsonForm }
 }
 
-/** A member of a group waits for its topics, since they may be created later. */
+/** A group member waits for missing topics, because they may be created later. */
 async function warnOfMissingTopics(args: Arguments, io: CommandIo, consumer: Consumer): Promise<void> {
   for (const name of args.rest) {
     const partitions = await consumer.partitionsFor(name)
@@ -128,7 +128,7 @@ async function assign(args: Arguments, io: CommandIo, consumer: Consumer): Promi
   const place = where.startsWith('@') ? { timestamp: parseTime(where.slice(1), '--offset @TIME', warnTo(io)) } : where
   await seek(consumer, partitions, place, { ends, io })
   if (!args.has('exit-at-end')) return undefined
-  // Partitions that are already at their end are left out.
+  // Skip partitions that are already at their end.
   const starts = await Promise.all(partitions.map((one) => consumer.position(one)))
   return new Map(
     partitions.flatMap((one, index) => {
@@ -193,7 +193,7 @@ async function printAll(
     }
     if (pieces.length > 0) io.out(Buffer.concat(pieces))
     if (!(await io.drained())) return
-    // transaction markers and aborted records also advance the position
+    // Compare positions, because transaction markers and aborted records also advance the position.
     for (const [key, { one, end }] of ends ?? []) {
       if ((await consumer.position(one)) >= end) ends?.delete(key)
     }

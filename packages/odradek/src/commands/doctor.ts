@@ -1,4 +1,4 @@
-// odradek doctor: the problems of a cluster or a data directory, with advice.
+// odradek doctor: reports the problems of a cluster or a data directory, with advice.
 import { randomUUID } from 'node:crypto'
 import { resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -54,7 +54,7 @@ export async function doctor(argv: readonly string[], io: CommandIo): Promise<nu
   const ignored = new Set(args.texts('ignore').flatMap((names) => names.split(',')))
   const isShown = ({ check }: Pick<Finding, 'check'>) => !ignored.has(check)
   const found = { ...all, findings: all.findings.filter(isShown), notices: all.notices?.filter(isShown) ?? [] }
-  // A mistyped name leaves its finding in place, and the text form does not show names.
+  // Print the check names, because a mistyped name ignores nothing and the text output does not show them.
   if (ignored.size > 0 && found.findings.length > 0)
     io.err(`Not ignored: ${[...new Set(found.findings.map(({ check }) => check))].join(', ')}\n`)
 
@@ -94,7 +94,7 @@ async function examineTheCluster(args: Arguments, io: CommandIo): Promise<Checku
     )
     found = { ...found, unknown: [...unchecked, ...found.unknown] }
 
-    // The checkup has reported it if the setting cannot be read.
+    // If the setting cannot be read, the checkup has already reported that.
     const lastBackup = await describeLastBackup(clients).catch(() => undefined)
     const isOverdue = found.findings.some(({ check }) => check === 'backup-overdue')
     if (lastBackup !== undefined && !isOverdue) io.err(`${lastBackup}.\n`)

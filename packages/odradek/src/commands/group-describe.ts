@@ -1,5 +1,5 @@
-// The output of `odradek group describe` for groups of every kind: partitions with offsets, lag and member, and members
-// without partitions.
+// The output of `odradek group describe` for all group types: each partition with its offset, lag and member, and the
+// members without partitions.
 import type { Admin } from '@odradek/client'
 import { describeGroup, groupPartitions } from '@odradek/operations/groups'
 import type { Listing } from './support/output.ts'

@@ -147,7 +147,7 @@ const remove: Verb = {
     })
 }
 
-/** Returns the same errors as a deletion. */
+/** Simulates the deletion for a dry run, and returns the same errors as a real deletion. */
 async function emptyOnes(admin: Admin, groupIds: readonly string[]) {
   const [values, errors] = [new Map<string, unknown>(), new Map<string, { message: string; code: string }>()]
   for (const groupId of groupIds) {

@@ -1,4 +1,4 @@
-// odradek migrate zookeeper: converts a stopped cluster of Kafka 2 or 3 to one without ZooKeeper, on the same log
+// odradek migrate zookeeper: converts a stopped Kafka 2 or 3 cluster from ZooKeeper to KRaft, in its existing log
 // directories.
 import { resolve } from 'node:path'
 import { type BrokerConfig, loadBrokerConfig, settingsFromEnvironment } from '@odradek/config'

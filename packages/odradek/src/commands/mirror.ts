@@ -1,4 +1,4 @@
-// odradek mirror: the health of MirrorMaker's flows, and whether applications can move to the target cluster.
+// odradek mirror: reports the health of MirrorMaker's flows, and whether applications can switch to the target cluster.
 import { resolve } from 'node:path'
 import { outputOption, runVerb, type Verb } from './support/arguments.ts'
 import type { CommandIo } from './support/io.ts'

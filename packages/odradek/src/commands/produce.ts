@@ -59,7 +59,7 @@ const PROGRESS_MS = 200
 /** Lines of this length or more are not checked for being blank. */
 const BLANK_MAX = 16
 
-/** The record of a line; lines are counted from 1 on. */
+/** Parses one input line into a record. Line numbers start at 1. */
 type Read = (line: Buffer, lineNumber: number) => InputRecord
 
 export async function produce(argv: readonly string[], io: CommandIo): Promise<number> {
@@ -100,7 +100,7 @@ export async function produce(argv: readonly string[], io: CommandIo): Promise<n
   })
 }
 
-/** A line is a value, or key, separator, value. */
+/** A line is either a value, or a key and a value with a separator between them. */
 function lineReader(args: Arguments): Read {
   const separator = args.text('key-separator')
   if (separator === '') throw usageError('--key-separator must not be empty')
@@ -108,7 +108,7 @@ function lineReader(args: Arguments): Read {
   const valueIn = (bytes: Buffer): Buffer | null => (bytes.length === 0 && args.has('tombstone') ? null : bytes)
   if (separator === undefined) return (line) => ({ value: valueIn(line) })
   return (line, lineNumber) => {
-    // The input may contain a backslash and a letter where a tab could be meant.
+    // A separator such as `\t` matches its literal characters if the line contains them, and otherwise a tab.
     const found = separators.findLast((bytes) => line.includes(bytes))
     if (found === undefined)
       throw usageError(`Line ${lineNumber} has no ${JSON.stringify(separator)} between key and value`)
@@ -170,7 +170,7 @@ async function sendAll(
       io.err(`\r${counted(counts.read, 'record')}`)
     }
   } catch (error) {
-    // records read before the user's interrupt, or before an invalid line, are still sent
+    // Records that were read before an interrupt or an invalid line are still sent.
     if (!io.signal.aborted && !(error instanceof OdradekError)) throw error
     if (!io.signal.aborted) failure ??= error as Error
   }

@@ -1,4 +1,4 @@
-// odradek cluster recover and odradek node rejoin: the commands for a lost quorum. Both work on a stopped node's files.
+// odradek cluster recover and odradek node rejoin: recovery from a lost quorum. Both work on a stopped node's files.
 import { resolve } from 'node:path'
 import type { RecoveryPlan } from '@odradek/metadata/recovery'
 import { corePath, markedCores } from '@odradek/server/core-markers'

@@ -1,4 +1,4 @@
-// odradek topic replicas and odradek cluster replicas. Their work is loaded late, because `topic ls` should start
+// odradek topic replicas and odradek cluster replicas. The implementation loads lazily, so that `topic ls` starts
 // quickly.
 import { type Arguments, outputOption, type Verb } from './support/arguments.ts'
 import type { CommandIo } from './support/io.ts'

@@ -83,19 +83,19 @@ export async function restore(argv: readonly string[], io: CommandIo): Promise<n
 const quote = (words: readonly string[]): string =>
   words.map((word) => (/^[\w./-][\w.,:=/@+-]*$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`)).join(' ')
 
-/** The command with which a refused restore succeeds. */
+/** Suggests a command line that would let a blocked restore succeed. */
 function suggestCommand(
   { findings, addedArguments, isResolved }: ErrorReasons['RESTORE_BLOCKED'],
   { argv, args, options }: { argv: readonly string[]; args: Arguments; options: RestoreOptions }
 ): string {
   if (addedArguments.length === 0) return ''
   const intro = isResolved ? 'To proceed' : 'After you fix the problems that no option resolves'
-  // The output may end up in a log.
+  // Do not echo secrets, because the output may end up in a log.
   if (Object.keys(args.pairs('set')).some((name) => /password|secret|jaas|token|key$/i.test(name))) {
     return `${intro}, repeat the command with: ${quote(addedArguments)}\n`
   }
 
-  // A new backup reaches the requested time, which --partial would give up.
+  // A new backup would cover the requested time, whereas --partial would accept the gap.
   const gaps = findings.filter(({ isGap }) => isGap)
   const needsBackup =
     gaps.length > 0 && gaps.every(({ cause }) => cause === 'noBackup') && Number(options.asOfMs) < Date.now()

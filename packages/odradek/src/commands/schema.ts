@@ -1,4 +1,4 @@
-// odradek schema: the subjects of a schema registry, Odradek's or another.
+// odradek schema: manages the subjects of Odradek's schema registry or a compatible one.
 
 import { extname } from 'node:path'
 import { fileText } from '@odradek/base'
@@ -164,7 +164,7 @@ export const verbs: Readonly<Record<string, Verb>> = {
         throw usageError(`The compatibility level must be one of ${LEVELS.join(', ')}, not ${args.rest[1]}`)
       const registry = await open(args, io)
       if (level !== undefined) await registry.setCompatibilityLevel(subject, { level })
-      // A level may come before the first version, but more often the name is mistyped.
+      // A level can be set before the first version exists, but a missing subject is more often a typo, so warn.
       await registry.versions(subject).catch((error) => io.err(`${error.message}\n`))
       io.out(`${await registry.compatibilityLevel(subject)}\n`)
       return 0

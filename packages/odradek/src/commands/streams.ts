@@ -12,7 +12,7 @@ interface Drawn {
   readonly describe?: () => TopologyDescription
 }
 
-/** A flowchart for Mermaid, which Markdown pages and mermaid.live draw. */
+/** Renders a Mermaid flowchart, for Markdown pages and mermaid.live. */
 function drawTopology({ subtopologies }: TopologyDescription): string {
   const lines = ['flowchart TB']
   const ids = new Map(

@@ -1,4 +1,4 @@
-// odradek table: follows a topic into an Iceberg table, with the sink of Connect but without a worker.
+// odradek table: streams a topic into an Iceberg table, using the Connect sink without a worker.
 import { randomUUID } from 'node:crypto'
 import { tmpdir } from 'node:os'
 import { join, resolve, sep } from 'node:path'
@@ -74,7 +74,7 @@ export const spec: CommandSpec = {
 
 function sinkSettings(args: Arguments, io: CommandIo): Record<string, string> {
   const catalog = args.text('catalog')
-  // No table is in this folder, so a preview shows a new one.
+  // This folder contains no table, so the preview shows a new table.
   const to =
     args.text('to') ?? (args.has('preview') && !catalog ? join(tmpdir(), `odradek-${randomUUID()}`) : undefined)
   if (!to && !catalog) throw usageError('Specify the table location with --to or --catalog')
@@ -151,7 +151,7 @@ function toOption([name, value]: readonly [string, string]): string {
 
 const advise: Advise = (...settings) => `add ${settings.map(toOption).join(' ')}`
 
-/** The sink's errors refer to settings, which are options of this command. */
+/** The sink's errors refer to connector settings, so translate them to this command's options. */
 function describeError(error: unknown): string {
   if (hasReason(error, 'UPSERT_KEY_MISSING')) return 'Upserts need --key COLUMNS, or records whose keys have fields'
   if (hasReason(error, 'SETTING_INVALID') && error.details.setting in SETTING_OPTIONS) {
@@ -160,7 +160,7 @@ function describeError(error: unknown): string {
   return errorText(error)
 }
 
-/** A reader finds the current version of a folder's table itself. */
+/** For a table in a folder, a reader finds the current version by itself. */
 function readerLines(
   { location, metadataLocation }: { location: string; metadataLocation: string },
   settings: Record<string, string>
@@ -204,7 +204,7 @@ export async function table(argv: readonly string[], io: CommandIo): Promise<num
       Object.fromEntries(Object.entries(client).filter(([name]) => definitions.has(name)))
     const resets: TopicPartitionOffset[] = []
     const consumerOptions = {
-      // Requests for offsets queue behind a fetch that waits for records, and a run to the end needs no later ones.
+      // Offset requests queue behind a long-polling fetch, and with --exit-at-end there is no need to wait for records.
       ...(args.has('exit-at-end') && { 'fetch.max.wait.ms': 20 }),
       ...known(consumerConfigDefinitions),
       'allow.auto.create.topics': false,

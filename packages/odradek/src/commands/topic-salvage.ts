@@ -1,4 +1,4 @@
-// odradek topic salvage: sends the records of a log that no broker serves to a topic.
+// odradek topic salvage: reads a log that no broker serves, and sends its records to a topic.
 import { resolve } from 'node:path'
 import { OdradekError } from '@odradek/base'
 import type { Admin, Producer, ProducerRecord } from '@odradek/client'
@@ -8,7 +8,7 @@ import { usageError, type Verb } from './support/arguments.ts'
 import { adminSettings, withKafka } from './support/connect.ts'
 
 const RECORD_BYTES_MAX = 32 * 1024 * 1024
-/** The records that are sent before their acknowledgements are awaited. */
+/** Limits the records that are in flight before their acknowledgements are awaited. */
 const WINDOW = { records: 10_000, bytes: 4 * 1024 * 1024 }
 
 export const salvage: Verb = {
@@ -91,7 +91,7 @@ async function checkTarget(admin: Admin, target: { topic: string; partition: num
   }
 }
 
-/** The records keep their timestamps, so a short retention would delete them right after their salvage. */
+/** The records keep their timestamps, so a short retention would delete them right after they are salvaged. */
 async function checkRetention(admin: Admin, topic: string, ageMs: number): Promise<void> {
   const [{ entries }] = (await admin.describeConfigs([{ type: 'TOPIC', name: topic }])).values()
   const retentionMs = Number(entries.get('retention.ms')?.value ?? -1)

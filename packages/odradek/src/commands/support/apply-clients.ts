@@ -1,4 +1,4 @@
-// The clients of odradek apply and odradek export: those of the cluster, its schema registry and a Connect worker.
+// Creates the clients for odradek apply and odradek export: Kafka, the schema registry and a Connect worker.
 import { clientEnvironment } from '@odradek/cli/tool'
 import { Kafka } from '@odradek/client'
 import type { ApplyClients } from '@odradek/operations/apply'
@@ -23,7 +23,7 @@ export function withApplyClients(
   return withKafka(args, io, async (kafka, settings, brokers) => {
     const adminConfig = await adminSettings(settings)
 
-    // A queue has the settings of its Kafka, and would warn of each change that the plan has shown.
+    // Queues use a separate, silent `Kafka`, because they would warn about each change that the plan already showed.
     const silent = { isEnabled: () => false, log() {} }
     await using queueKafka = new Kafka({ ...adminConfig, brokers, ...clientEnvironment(io, silent) })
 
@@ -39,7 +39,7 @@ export function withApplyClients(
   })
 }
 
-/** Empty where the broker derives the principal: from a certificate, a ticket or a token. */
+/** Empty if the broker derives the principal from a certificate, a Kerberos ticket or a token. */
 function findCaller(settings: Readonly<Record<string, string>>): Pick<ApplyClients, 'caller' | 'callerPassword'> {
   const protocol = settings['security.protocol']?.toUpperCase() ?? 'PLAINTEXT'
   if (protocol === 'PLAINTEXT') return { caller: 'User:ANONYMOUS' }

@@ -1,4 +1,4 @@
-// The arguments of one command: its own options and the common ones. An unknown option is an error with a suggestion.
+// Parses a command's own options and the shared options. An unknown option is an error with a suggestion.
 import { parseArgs } from 'node:util'
 import { closest, OdradekError } from '@odradek/base'
 import { type CommandHelp, formatHelp, type OptionSpec, wrapText } from './help.ts'
@@ -102,7 +102,7 @@ export function parsePattern(text: string | undefined): RegExp {
   }
 }
 
-/** Undefined when the help was requested, and printed. */
+/** Returns undefined if --help was given, after printing the help. */
 export function readArguments(spec: CommandSpec, args: readonly string[], io: CommandIo): Arguments | undefined {
   const options = { ...sharedOptions, ...spec.options }
   for (const arg of args) {
@@ -164,8 +164,8 @@ function withNegatives(options: Readonly<Record<string, OptionSpec>>, args: read
 }
 
 /**
- * Moves shared options after the command: `-b HOST:PORT topic ls` becomes `topic ls -b HOST:PORT`. Unchanged for other
- * options, or without a command.
+ * Moves shared options after the command: `-b HOST:PORT topic ls` becomes `topic ls -b HOST:PORT`. The arguments are
+ * returned unchanged if other options come first, or if there is no command.
  */
 export function withWordFirst(args: readonly string[]): readonly string[] {
   let at = 0
@@ -176,7 +176,7 @@ export function withWordFirst(args: readonly string[]): readonly string[] {
     : [word, ...args.slice(0, at), ...args.slice(at + 1)]
 }
 
-/** The number of arguments of a shared option, including itself; 0 when `arg` is not one. */
+/** The number of arguments that a shared option occupies, including itself. 0 if `arg` is not a shared option. */
 function argumentWidth(arg: string): 0 | 1 | 2 {
   const isLong = arg.startsWith('--')
   const [name] = arg.slice(2).split('=')

@@ -1,4 +1,4 @@
-// What `odradek backup` and `odradek restore` share: the location, the connection, progress and cancelling.
+// Shared setup for `odradek backup` and `odradek restore`: the location, the connection, progress and cancellation.
 import { addAbortListener } from 'node:events'
 import { resolve, sep } from 'node:path'
 import { type Job, openArchive, type Reporter } from '@odradek/backup'
@@ -9,7 +9,7 @@ import { adminSettings, createLogger, withKafka } from './connect.ts'
 import type { CommandIo } from './io.ts'
 import { createProgressBar } from './progress.ts'
 
-/** A long copy outlasts the election of a leader. */
+/** Long enough for a call to survive a leader election during a long copy. */
 const CALL_TIMEOUT_MS = 60_000
 
 export function createReporter(io: CommandIo): Reporter & { clear(): void } {
@@ -21,7 +21,7 @@ export function createReporter(io: CommandIo): Reporter & { clear(): void } {
     note: say,
     progress(step, { done, total }) {
       if (step !== begun.step || done <= begun.done) begun = { step, atMs: Date.now(), done }
-      // What an earlier run has done says nothing about the speed.
+      // Exclude the work of an earlier run from the speed estimate.
       const leftMs = ((Date.now() - begun.atMs) * (total - done)) / (done - begun.done)
       if (done === total) clear()
       else if (done > begun.done) show({ label: step, share: done / total, leftMs })

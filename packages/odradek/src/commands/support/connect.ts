@@ -1,4 +1,5 @@
-// The cluster that a command talks to: --brokers, --profile, ODRADEK_BROKERS, the current profile, localhost:9092.
+// Connects a command to its cluster. The address comes from the first of: --brokers, --profile, ODRADEK_BROKERS, the
+// current profile, and localhost:9092.
 import { readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { closest, OdradekError } from '@odradek/base'
@@ -11,8 +12,8 @@ import { failureLines } from './missing-topic.ts'
 import { type Profile, readProfiles } from './profiles.ts'
 
 /**
- * On a terminal the user sees why the client is waiting; a program only gets the final error, and the warning of a read
- * that has none.
+ * On a terminal, shows why the client is waiting. A script gets only the final error, plus fetch warnings, because a
+ * stalled read has no final error.
  */
 export function createLogger(io: CommandIo): Logger {
   const isReported: Logger['isEnabled'] = (_level, name) =>
@@ -23,7 +24,7 @@ export function createLogger(io: CommandIo): Logger {
   }
 }
 
-/** Settings of clients by Kafka's names, and the brokers. */
+/** Returns the broker addresses, and the client settings under their Kafka names. */
 export async function connectionSettings(
   args: Arguments,
   io: CommandIo,
@@ -47,7 +48,7 @@ export async function connectionSettings(
   }
 }
 
-/** The same settings with resolved references (config.providers). Profiles are saved with the references themselves. */
+/** Resolves config provider references in the settings. Profiles are saved with the references unresolved. */
 export async function lookedUp(
   { brokers, settings }: Awaited<ReturnType<typeof connectionSettings>>,
   io: CommandIo
@@ -58,8 +59,8 @@ export async function lookedUp(
 }
 
 /**
- * A setting that no client knows is a mistake. Settings of other kinds of clients are accepted, because profiles and
- * files contain them too.
+ * Rejects a setting that no client knows. Settings for other client types are accepted, because profiles and files
+ * contain them too.
  */
 async function checkNames(names: readonly string[]): Promise<void> {
   const { adminConfigDefinitions, consumerConfigDefinitions, producerConfigDefinitions } = await import(
@@ -97,7 +98,7 @@ export function readBytes(path: string, io: CommandIo): Uint8Array {
   }
 }
 
-/** Connects to a cluster for the duration of `use`. Errors name the cluster and a solution. */
+/** Connects to a cluster for the duration of `use`. Errors identify the cluster and suggest a fix. */
 export async function withKafka<T>(
   args: Arguments,
   io: CommandIo,
@@ -107,7 +108,7 @@ export async function withKafka<T>(
   const { Kafka, PartialFailureError } = await import('@odradek/client')
   const advertised = watchAdvertised(brokers)
   const withDefaults = { 'default.api.timeout.ms': '15000', ...settings }
-  // A queue makes its clients from the settings of its Kafka.
+  // A queue creates its clients from the settings of its `Kafka` instance.
   const shared = await adminSettings(withDefaults)
   await using kafka = new Kafka({ ...shared, brokers, ...clientEnvironment(io, createLogger(io)) })
   try {
@@ -132,7 +133,7 @@ export async function withKafka<T>(
   }
 }
 
-/** Only the admin's settings: a profile may also contain those of producers and consumers. */
+/** Selects the admin client's settings, because a profile may also contain producer and consumer settings. */
 export async function adminSettings(settings: Readonly<Record<string, string>>): Promise<Record<string, string>> {
   const { adminConfigDefinitions } = await import('@odradek/config')
   return Object.fromEntries(Object.entries(settings).filter(([name]) => adminConfigDefinitions.has(name)))

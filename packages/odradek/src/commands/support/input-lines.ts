@@ -1,5 +1,5 @@
-// Splits a stream of bytes into lines. Bytes that are not UTF-8 remain unchanged, and only \n (or \r\n) ends a line,
-// not the other line breaks of Unicode, which JSON does not escape.
+// Splits a byte stream into lines. Bytes that are not UTF-8 are preserved. Only LF or CRLF terminates a line, because
+// JSON does not escape the other line breaks of Unicode.
 import { OdradekError } from '@odradek/base'
 
 /** In bytes. Longer lines could not be sent. */

@@ -1,4 +1,4 @@
-// The input and output of commands, which tests replace to run them in their own process.
+// The input and output of commands. Tests replace it to run commands in-process.
 import type { ToolIo } from '@odradek/cli/tool'
 import { processIo as toolIo } from '@odradek/cli/tool'
 

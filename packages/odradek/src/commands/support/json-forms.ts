@@ -1,5 +1,6 @@
-// Decoded records have two forms of JSON, and a few strings are valid in both: the decimal "1234" is a number or base64,
-// and the null of a Protobuf Value is set or unset. Input of an unknown form is read both ways, and must agree.
+// Decoded records have two JSON forms, logical and raw, and a few inputs are valid in both: the decimal "1234" is a
+// number or base64, and a null Protobuf Value is set or unset. Input of unknown form is parsed both ways, and the
+// results must agree.
 import { errorText, isJsonObject, parseExactJson } from '@odradek/base'
 import type { ResolvedSchema } from '@odradek/schema-registry'
 import { type Arguments, usageError } from './arguments.ts'
@@ -26,7 +27,7 @@ interface EncoderOptions {
   readonly form: Form | undefined
 }
 
-/** `printed` is the form in which `consume` has printed the text, which wins over that of the options. */
+/** `printed` is the form in which `consume` printed the input. It takes precedence over the form in the options. */
 export async function createEncoder(
   schema: ResolvedSchema,
   options: EncoderOptions
@@ -52,7 +53,7 @@ export async function createEncoder(
   }
 }
 
-/** The result, or the reason why there is none. */
+/** Returns the result, or the error message. */
 function attempt<T>(run: () => T): T | string {
   try {
     return run()

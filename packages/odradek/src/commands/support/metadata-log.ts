@@ -18,7 +18,7 @@ import { parseSnapshotFileName, type SnapshotId } from '@odradek/raft'
 import type { Logger } from '@odradek/world'
 
 const FETCH_BYTES = 4 << 20
-/** The number of epochs in which the oldest snapshot is looked for. */
+/** The maximum number of epochs to search for the oldest snapshot. */
 const EPOCHS_MAX = 200
 
 const failure = (message: string, cause?: unknown) => new OdradekError('METADATA_LOG_UNREADABLE', message, { cause })
@@ -51,7 +51,7 @@ export interface ControllerAccess {
   readonly logger: Logger
 }
 
-/** Fetches as a reader without a replica id, which the quorum does not count as an observer. */
+/** Fetches without a replica id, so that the quorum does not count this client as an observer. */
 export async function* eventsAtController(access: ControllerAccess): AsyncIterable<DatedEvent> {
   const { quorum, address, settings, logger } = access
   const cluster = openCluster({ ...settings, 'bootstrap.controllers': address }, logger)
@@ -114,7 +114,7 @@ class MetadataLogReader {
     return partition
   }
 
-  /** The controller names only its newest snapshot. The log begins at the oldest one, whose epoch is unknown. */
+  /** The controller reports only its newest snapshot. The log starts at the oldest snapshot, whose epoch is unknown. */
   async oldestSnapshot(newest: SnapshotId, logStartOffset: number): Promise<{ id: SnapshotId; bytes: Buffer }> {
     const epochs = Array.from({ length: Math.min(newest.epoch + 1, EPOCHS_MAX) }, (_, index) => newest.epoch - index)
     const older = logStartOffset > 0 ? epochs.map((epoch) => ({ offset: logStartOffset, epoch })) : []

@@ -1,4 +1,4 @@
-// One line for each failure, with a suggestion for a missing topic.
+// Formats one line for each failure, with a suggestion for a missing topic.
 import { closest } from '@odradek/base'
 import type { Admin } from '@odradek/client'
 
@@ -7,7 +7,7 @@ export function noSuchTopic(name: string, topics: readonly string[]): string {
   return `There is no topic ${name}: ${meant === undefined ? 'odradek topic ls lists the topics' : `did you mean ${meant}?`}`
 }
 
-/** By topic, configuration (`TOPIC:orders`) or another subject of the call. */
+/** `errors` is keyed by topic, config resource (`TOPIC:orders`) or another item of the call. */
 export async function failureLines(
   errors: ReadonlyMap<string, { readonly code: string; readonly message: string }>,
   admin: Admin
@@ -18,14 +18,14 @@ export async function failureLines(
     const name = key.replace(/^TOPIC:/, '')
     if (code === 'UNKNOWN_TOPIC_OR_PARTITION') topics ??= topicNames(admin)
     const known = code === 'UNKNOWN_TOPIC_OR_PARTITION' ? await topics : undefined
-    // the error is about a partition, and its topic may exist
+    // The error may be about a missing partition of an existing topic.
     const isThere = known === undefined || known.includes(name) || known.includes(name.replace(/-\d+$/, ''))
     lines.push(isThere ? `${key}: ${message} (${code})` : noSuchTopic(name, known))
   }
   return lines
 }
 
-/** Returns no names when they are not available, because the failure must be printed in any case. */
+/** Returns an empty list if the topics cannot be listed, because the original failure must still be printed. */
 async function topicNames(admin: Admin): Promise<string[]> {
   try {
     return [...(await admin.listTopics()).keys()]

@@ -34,7 +34,7 @@ export function print(listing: Listing, form: Form, io: CommandIo): void {
   }
 }
 
-/** Prints the result of `load`, once or every two seconds until the user ends it. */
+/** Prints the result of `load` once, or with --watch every two seconds until the user interrupts it. */
 export async function show(args: Arguments, io: CommandIo, load: () => Promise<Listing>): Promise<number> {
   const form = outputForm(args, io)
   for (;;) {
@@ -42,7 +42,7 @@ export async function show(args: Arguments, io: CommandIo, load: () => Promise<L
     if (args.has('watch') && io.isOutputTerminal) io.out('\u001b[2J\u001b[H')
     print(listing, form, io)
     if (!args.has('watch')) return 0
-    // rejects when the user ends the command
+    // The timer rejects when the user interrupts the command.
     await setTimeout(WATCH_MS, undefined, { signal: io.signal }).catch(() => {})
     if (io.signal.aborted || !(await io.drained())) return 0
   }
@@ -72,8 +72,8 @@ function cell(value: unknown): string {
 }
 
 /**
- * The part of YAML that rows need. Strings that YAML would read as something else are quoted as JSON quotes them, which
- * is YAML too.
+ * A minimal YAML writer for rows. Strings that YAML would read as another type are quoted with JSON syntax, which is
+ * also valid YAML.
  */
 function yaml(value: unknown, indent: string): string {
   if (Array.isArray(value)) {

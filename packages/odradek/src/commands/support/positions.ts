@@ -1,8 +1,6 @@
-// Partitions and times as the commands name them. Small, so that help and completion need not load the client for them.
+// Parses offsets and times on the command line. Kept small, so that help and completion do not load the client.
 import { usageError } from './arguments.ts'
 import type { CommandIo } from './io.ts'
-
-/** The key of a partition in the client's results. */
 
 /** Parses a non-negative integer. Returns NaN for anything else, including an empty string (`--offset "$UNSET"`). */
 export function wholeNumber(text: string): number {
@@ -15,13 +13,13 @@ const words: Readonly<Record<string, string>> = { earliest: 'start', beginning: 
 /** Accepts Kafka's names for start and end too. */
 export const normalizePosition = (text: string): string => words[text] ?? text
 
-/** An offset with the digits of a time, far beyond the end, was probably meant as @TIME. */
+/** An offset that looks like a timestamp and is beyond all end offsets was probably meant as @TIME. */
 export function checkIsNoTime(offset: number, ends: Iterable<number>, option: string): void {
   if (offset >= OLDEST_TIME && [...ends].every((end) => offset > end))
     throw usageError(`${option} ${offset} is beyond all offsets: for a timestamp, use @${offset}`)
 }
 
-/** In ms this is 11 days after the beginning of 1970, in seconds the year 2001. */
+/** As milliseconds, this is 12 January 1970. As seconds, it is in 2001. */
 const OLDEST_TIME = 1e9
 
 /** Prints notes about the interpretation of arguments to standard error. */
@@ -32,15 +30,16 @@ export const warnTo =
 
 const DATE = /^(\d{4})-(\d\d)-(\d\d)(?:[T ](\d\d:\d\d(?::\d\d)?)(?:[.,](\d+))?(?: ?(Z|[+-]\d\d)(?::?(\d\d))?)?)?$/i
 
-/** 20240305 and 202403051000, which would be times in the 1970s as ms. */
+/** Matches 20240305 and 202403051000, which as milliseconds would be times in the 1970s. */
 const COMPACT_DATE = /^(19|20)\d\d(0[1-9]|1[0-2])([0-2]\d|3[01])([0-2]\d[0-5]\d)?$/
 
 /** A number of ten digits is read as seconds, as `date +%s` prints them. As ms it would be a time in 1970. */
 export const areSeconds = (text: string): boolean => /^\d{10}$/.test(text)
 
 /**
- * Converts `1700000000000` or `2026-11-21T10:00:00Z` to ms. `report` reports how an ambiguous text was read: seconds,
- * and times without a zone. Other formats are refused, because JavaScript would accept almost any text as a date.
+ * Converts `1700000000000` or `2026-11-21T10:00:00Z` to epoch milliseconds. `report` explains how ambiguous input was
+ * interpreted: seconds, and times without a zone. Other formats are rejected, because JavaScript would accept almost
+ * any string as a date.
  */
 export function parseTime(text: string, option: string, report: (message: string) => void = () => {}): number {
   const given = text.trim()
@@ -60,7 +59,7 @@ function guessUnit(digits: string): string | undefined {
   return digits.length === 11 || digits.length === 12 ? 'ms' : undefined
 }
 
-/** Undefined when the text names its zone, or the local time is UTC. */
+/** Undefined if the string specifies its time zone, or if the local zone is UTC. */
 function describeZone(text: string, time: number): string | undefined {
   if (new Date(time).getTimezoneOffset() === 0) return undefined
   if (!text.includes(':')) return 'midnight in UTC'

@@ -1,4 +1,4 @@
-// Clusters by name, in a file that only its owner can read, because settings may contain passwords.
+// Named connection profiles. Only the owner can read their file, because the settings may contain passwords.
 import { chmodSync, existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { dirname, join } from 'node:path'

@@ -1,4 +1,4 @@
-// The progress of a long command. A terminal gets one bar that changes, and a log gets a line now and then.
+// Shows the progress of a long command: a progress bar on a terminal, and otherwise a periodic log line.
 import { progressText } from '@odradek/operations/tasks'
 import type { CommandIo } from './io.ts'
 

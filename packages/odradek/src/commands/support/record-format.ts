@@ -1,4 +1,4 @@
-// The format strings of `odradek consume -f`, with the letters of kcat and rpk.
+// The format strings of `odradek consume -f`, with the same placeholders as kcat and rpk.
 import type { ConsumerRecord } from '@odradek/client'
 import { usageError } from './arguments.ts'
 
@@ -23,7 +23,7 @@ const letters: Readonly<Record<string, (record: Shown) => string | Buffer>> = {
   h: headersText,
   H: ({ headers }) => String(headers.length),
   T: ({ timestamp }) => String(timestamp),
-  // A timestamp in nanoseconds is beyond the last date.
+  // A timestamp in nanoseconds is outside the range of `Date`.
   d: ({ timestamp }) => new Date(timestamp).toJSON() ?? String(timestamp),
   e: ({ leaderEpoch }) => String(leaderEpoch ?? -1),
   '%': () => '%'

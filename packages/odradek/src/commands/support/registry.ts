@@ -1,4 +1,4 @@
-// The schema registry of a command.
+// Opens the schema registry client for a command.
 import { once } from 'node:events'
 import { connect } from 'node:net'
 import { checkSameCluster, connectRegistry, DEFAULT_REGISTRY, isDefaultCluster } from '@odradek/cli/registry-access'

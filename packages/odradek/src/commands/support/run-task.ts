@@ -1,4 +1,4 @@
-// Shows the plan of a task, and runs it with a progress bar until it ends or Ctrl-C cancels it.
+// Shows the plan of a task, and runs it with a progress bar until it finishes or Ctrl-C cancels it.
 import { requireMajority, runTask, type Task, type TaskClients, type TaskProgress } from '@odradek/operations/tasks'
 import { createNodeWorld } from '@odradek/world/node'
 import type { Arguments } from './arguments.ts'

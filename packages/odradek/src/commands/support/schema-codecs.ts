@@ -1,4 +1,4 @@
-// The options with which `odradek produce` encodes JSON by a registered schema, and `odradek consume` decodes to JSON.
+// The options that make `odradek produce` encode JSON with a registered schema, and `odradek consume` decode to JSON.
 import { isUtf8 } from 'node:buffer'
 import { OdradekError } from '@odradek/base'
 import type { ConsumerRecord } from '@odradek/client'
@@ -56,7 +56,7 @@ function chosenParts(args: Arguments, option: string, dependents: readonly strin
 
 export interface RecordEncoder {
   encode(record: InputRecord, lineNumber: number, printed?: Form): InputRecord
-  /** For the cells of a table. */
+  /** Describes the numeric columns of CSV input. */
   readonly numbers: NumberColumns
 }
 
@@ -97,7 +97,7 @@ export async function recordEncoder(args: Arguments, io: CommandIo): Promise<Rec
         const message = `${unit} ${lineNumber}: the ${part} does not fit ${subject}: ${(error as Error).message}`
         throw new OdradekError('INPUT_INVALID', message)
       }
-      // The header of a copied record names its old schema, and would win over the new id.
+      // The header of a copied record refers to its old schema, and would take precedence over the new id.
       if (Array.isArray(record.headers))
         record.headers = record.headers.filter(({ key }) => key !== `__${part}_schema_id`)
     }
@@ -108,7 +108,7 @@ export async function recordEncoder(args: Arguments, io: CommandIo): Promise<Rec
 }
 
 export interface RecordDecoder {
-  /** A part that does not decode stays as it is, and is reported. */
+  /** A key or value that cannot be decoded is left unchanged, and is reported. */
   decode(record: AnyRecord): Promise<AnyRecord>
   hasFailed: boolean
 }

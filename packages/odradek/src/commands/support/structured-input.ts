@@ -1,4 +1,4 @@
-// The input of `odradek produce` that has fields: JSON values, and CSV as spreadsheets save it.
+// Structured input for `odradek produce`: JSON values, and CSV as spreadsheets save it.
 import { isUtf8 } from 'node:buffer'
 import { Readable } from 'node:stream'
 import { closest, counted, OdradekError, parseExactJson } from '@odradek/base'
@@ -10,7 +10,7 @@ const NOT_UTF8 = 'it is not UTF-8 (it may be Windows-1252): save the file as UTF
 
 const invalid = (message: string, cause?: unknown) => new OdradekError('INPUT_INVALID', message, { cause })
 
-/** Each line is checked, and sent unchanged. */
+/** Validates each line, and sends it unchanged. */
 export function objectReader(
   keyField: string | undefined,
   report: (message: string) => void = () => {}
@@ -19,7 +19,7 @@ export function objectReader(
     if (!isUtf8(line)) throw invalid(`Line ${lineNumber}: ${NOT_UTF8}`)
     let fields: Record<string, unknown> | null
     try {
-      // A number that is the key keeps its digits.
+      // Preserve the exact digits of a numeric key.
       fields =
         keyField === undefined ? JSON.parse(line.toString()) : parseExactJson(line.toString(), (digits) => digits)
     } catch (error) {
@@ -44,8 +44,8 @@ export function objectReader(
 }
 
 /**
- * Passes JSON lines on. If the first line only opens an object or an array, the input is indented JSON: each of its
- * values, or each element of its arrays, becomes a line. So does each object of an array that is the only line.
+ * Passes JSON lines through. If the first line only opens an object or array, the input is pretty-printed JSON, and
+ * each top-level value or array element becomes a line. An array of objects on a single line is split in the same way.
  */
 export async function* objectLines(input: AsyncIterable<readonly Buffer[]>): AsyncGenerator<readonly Buffer[]> {
   let splitter: JsonSplitter | undefined
@@ -73,7 +73,7 @@ export async function* objectLines(input: AsyncIterable<readonly Buffer[]>): Asy
   splitter?.end()
 }
 
-/** Finds the ends of values, and keeps their digits. `objectReader` checks the rest. */
+/** Finds the boundaries of JSON values without altering numbers. `objectReader` does the validation. */
 class JsonSplitter {
   #value = ''
   #last = ''
@@ -94,7 +94,7 @@ class JsonSplitter {
         finish()
         continue
       }
-      // Two numbers without a comma must not become one.
+      // Two numbers without a comma between them must not be merged into one.
       const isJoined = /^[\w.+-]/.test(token) && /[\w.+-]/.test(this.#last)
       this.#value += isJoined ? ` ${token}` : token
       this.#last = token.slice(-1)
@@ -114,8 +114,8 @@ class JsonSplitter {
 }
 
 /**
- * A JSON object for each row, with the names of the first row. All cells stay text, so that 007 and 1.10 keep their
- * digits.
+ * Yields a JSON object for each row, with keys from the header row. Cells stay strings, so that 007 and 1.10 are
+ * preserved.
  */
 export async function* csvLines(
   input: AsyncIterable<Uint8Array>,
@@ -181,7 +181,7 @@ export interface NumberColumns {
   readonly decimalMark: string | undefined
 }
 
-/** Regions write 1234.5 as 1,234.5 or 1.234,5, and those with a decimal comma do not put commas between cells. */
+/** Locales write 1234.5 as 1,234.5 or 1.234,5. Locales with a decimal comma do not use commas as delimiters. */
 function plainNumber(
   cell: string,
   { mark, delimiter, where }: { mark: string | undefined; delimiter: string; where: string }
@@ -202,7 +202,7 @@ function plainNumber(
   return readings[0] ?? cell
 }
 
-/** A title has no delimiter, so each row below it would become one cell. */
+/** A title line above the header has no delimiter, so each row below it would be read as one cell. */
 function refuseTitle(cell: string, delimiter: string): void {
   const other = DELIMITERS.find((each) => each !== delimiter && cell.includes(each))
   if (other !== undefined)
@@ -221,7 +221,7 @@ function columnNames(cells: readonly string[]): string[] {
   return names
 }
 
-/** The delimiter is named by Excel's line `sep=;`, or is the one that the first row has most often outside quotes. */
+/** The delimiter comes from Excel's `sep=;` line, or else is the most frequent unquoted delimiter in the first row. */
 async function readHead(
   chunks: AsyncIterator<Uint8Array>
 ): Promise<{ head: Buffer; delimiter: string; isNamed: boolean }> {
