@@ -1,4 +1,4 @@
-// Connectors, through the REST interface of a Kafka Connect worker of Odradek or of Apache Kafka.
+// Manages connectors through the REST API of a Kafka Connect worker (Odradek or Apache Kafka).
 
 import { type Clients, isSecret, withoutLogin, withoutSecrets } from '@odradek/operations'
 import { HttpError } from './http.ts'
@@ -21,7 +21,7 @@ export interface ConnectorRow {
   readonly config: Readonly<Record<string, string>>
 }
 
-/** A setting as the connector describes it, with the errors in its value. */
+/** A setting as the connector describes it, with its validation errors. */
 export interface ConnectorSetting {
   readonly name: string
   readonly value: string
@@ -132,7 +132,7 @@ export async function connectorSettings(
     choices: (value?.recommended_values ?? []).map(String),
     errors: (value?.errors ?? []).map((error) => withoutSecrets(String(error), given))
   }))
-  // A class does not describe the settings of converters and clients, and a form without them would delete them.
+  // A connector class does not describe converter and client settings, and a form without them would delete them.
   const further = Object.entries(given).filter(([name]) => !defined.some((one) => one.name === name))
   const plain = { defaultValue: '', isRequired: false, isImportant: false, documentation: '', choices: [], errors: [] }
   return [...defined, ...further.map(([name, value]) => ({ ...plain, name, value, isPassword: isSecret(name, value) }))]

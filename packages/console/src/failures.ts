@@ -1,4 +1,4 @@
-// Turns an error into a status with a message for programs, and into a page for people.
+// Converts an error to an HTTP status and message for the API, and to an error page for the browser.
 import { OdradekError } from '@odradek/base'
 import { firstCause, Refusal, type RefusalCode } from '@odradek/operations'
 import { HttpError } from './http.ts'
@@ -9,7 +9,7 @@ export interface Failure {
   readonly status: number
   readonly code: string
   readonly message: string
-  /** Replaces the message and the code on a page. Kafka's errors have none, because people search for their codes. */
+  /** Replaces the message and code on a page. Not set for Kafka errors, because users search for their codes. */
   readonly pageMessage?: string
 }
 

@@ -3,14 +3,14 @@ import { type Credentials, HttpError, OriginGuard, parseBasicCredentials, readHe
 
 export interface ConsoleRequest {
   readonly method: string
-  /** Path and query, as in the first line of the request. */
+  /** The path and query, as in the request line. */
   readonly url: string
-  /** By names in lower case. */
+  /** Keyed by lowercase name. */
   readonly headers: Readonly<Record<string, string | readonly string[] | undefined>>
   readonly body: string
-  /** The limit of the server, if the body is longer and has been dropped. */
+  /** The server's size limit. Set if the body exceeded it and was dropped. */
   readonly exceededBytes?: number
-  /** True for the handshake of a WebSocket: each piece of the response is then one message. */
+  /** True for a WebSocket handshake. Each chunk of the response is then sent as one message. */
   readonly isSocket?: boolean
   /** The IP address of the client. */
   readonly address?: string | undefined
@@ -21,7 +21,7 @@ export interface ConsoleRequest {
 export interface ConsoleResponse {
   readonly status: number
   readonly headers: Readonly<Record<string, string>>
-  /** The next piece is requested when the client has read the previous one. */
+  /** The next chunk is requested only after the client has read the previous one. */
   readonly body: string | AsyncIterable<string | Uint8Array>
 }
 
@@ -29,7 +29,7 @@ export { HttpError, readHeader }
 
 const IP_ADDRESS = /^(\d+\.\d+\.\d+\.\d+|\[[\da-f:.]+\])$/i
 
-/** Pages of other sites may only link to the console. */
+/** Rejects cross-site requests. Other sites may only link to the console. */
 export function requireOwnPage(request: ConsoleRequest, hostNames: readonly string[]): void {
   const servesHost = (name: string) => name === 'localhost' || IP_ADDRESS.test(name) || hostNames.includes(name)
   const { kind, hostName: name } = new OriginGuard({ servesHost }).classify(request)
@@ -46,7 +46,7 @@ export function requireOwnPage(request: ConsoleRequest, hostNames: readonly stri
     )
 }
 
-/** A switch of the query; a checkbox without a value of its own sends `on`. */
+/** Parses a boolean query parameter. A checkbox without a `value` attribute sends `on`. */
 export function readFlag(query: URLSearchParams, name: string): boolean {
   const text = query.get(name) ?? 'false'
   if (!['true', 'on', 'false'].includes(text))
@@ -56,7 +56,7 @@ export function readFlag(query: URLSearchParams, name: string): boolean {
 
 export type { Credentials }
 
-/** Only those that SASL can carry. */
+/** Returns the Basic credentials, unless SASL cannot represent them. */
 export function readCredentials(request: ConsoleRequest): Credentials | undefined {
   const given = parseBasicCredentials(request.headers.authorization)
   return given && [given.username, given.password].every((text) => /^[^\0]+$/.test(text)) ? given : undefined

@@ -1,6 +1,5 @@
-// A console for a Kafka cluster, of Odradek or of Apache Kafka: pages for people, and an HTTP interface for programs.
-// It answers requests that an HTTP server passes to it. All data comes from the cluster, with the permissions of its
-// clients.
+// A console for an Odradek or Apache Kafka cluster: web pages and an HTTP API. It handles the requests that an HTTP
+// server passes to it. All data comes from the cluster, with the permissions of the given clients.
 
 import { Shares } from '@odradek/base'
 import { Router } from '@odradek/http'
@@ -28,11 +27,14 @@ const apiRouter = new Router(apiRoutes)
 const pageRouter = new Router(pageRoutes)
 
 export interface ConsoleOptions extends Pick<Frame, 'name' | 'clusters' | 'isReadOnly' | 'basePath'> {
-  /** The clients of all visitors, or a login that gives each visitor's own, and undefined for a wrong password. */
+  /**
+   * The clients that all users share, or a login function that returns a user's clients (undefined for a wrong
+   * password).
+   */
   readonly clients:
     | Clients
     | ((credentials: Credentials, address?: string, signal?: AbortSignal) => Promise<Clients | undefined>)
-  /** Further names of this machine in the browser, beside localhost and IP addresses. */
+  /** Additional allowed host names, besides localhost and IP addresses. */
   readonly hostNames?: readonly string[]
 }
 
@@ -56,8 +58,8 @@ const assets: Readonly<Record<string, ConsoleResponse>> = {
 }
 
 /**
- * These requests hold a consumer with its fetched records. Streams have a limit of their own, so that they leave room
- * for pages.
+ * These requests hold a consumer and its fetched records. Streams have a separate limit, so that they cannot starve
+ * page requests.
  */
 const READS_RECORDS = /^(\/api)?\/(topics|groups)\/[^/]+\/(records|replay|rebalances|checkup|skip)/
 const IS_STREAM = /^\/api\/topics\/[^/]+\/(live|export)$/
@@ -165,7 +167,7 @@ async function serveApi(call: Omit<Call, 'params'>, path: string): Promise<Conso
   if (events === undefined) return json(successStatus(route), body)
   return {
     status: 200,
-    // The last header keeps nginx from holding events back.
+    // The last header stops nginx from buffering the events.
     headers: { ...guards, 'content-type': 'text/event-stream', 'cache-control': 'no-store', 'x-accel-buffering': 'no' },
     body: encodeEvents(events, call.request)
   }

@@ -1,4 +1,4 @@
-// Finds the handler of a request: paths with `{names}`, whose values are passed decoded.
+// Routes a request to its handler. A path may contain `{name}` parameters, whose values are passed decoded.
 import type { Router } from '@odradek/http'
 import type { Clients } from '@odradek/operations'
 import { type ConsoleRequest, HttpError } from './http.ts'
@@ -20,7 +20,7 @@ export function findRoute<R extends Omit<Route<unknown>, 'run'>>(
   router: Router<R>,
   { method, path }: { method: string; path: string }
 ): { readonly route: R; readonly params: Readonly<Record<string, string>> } {
-  // Node also accepts `*/topics`, which the limits on paths would not recognize.
+  // Node also accepts a path such as `*/topics`, which would bypass the path-based limits.
   if (!path.startsWith('/')) throw new HttpError(404, `There is nothing at ${path}`)
   const segments = path.split('/').slice(1)
   const found = router.find(method, segments)

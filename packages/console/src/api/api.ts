@@ -1,4 +1,5 @@
-// The HTTP interface: JSON in and out, and events for new records. `openApi` describes it from the same table.
+// The HTTP API: JSON requests and responses, and server-sent events for new records. `openApi` generates its
+// description from the same route table.
 
 import type { OdradekError } from '@odradek/base'
 import {
@@ -161,7 +162,7 @@ export const apiRoutes: readonly ApiRoute[] = [
       if (group !== undefined && (kind !== 'lag' || topic !== undefined))
         throw new HttpError(400, 'A group has only its lag in all topics')
       if (topic !== undefined && kind !== 'records') throw new HttpError(400, 'A topic has only the kind records')
-      // All visitors share the samples, so the cluster is asked whether this one may see the group or the topic.
+      // All users share the samples, so check with the cluster that this user may see the group or topic.
       if (group !== undefined) await describeGroup(clients.admin, group)
       else if (topic !== undefined) await clients.admin.describeTopics([topic])
       const found = await readSeries(clients, { kind, name: group ?? topic })
@@ -602,10 +603,9 @@ export const apiRoutes: readonly ApiRoute[] = [
   ...queueApiRoutes
 ]
 
-/** True for temporary errors. */
 const isPassing = ({ code, retriable }: OdradekError): boolean => retriable === true || code === 'REQUEST_TIMED_OUT'
 
-/** Closes the consumer too when a reader stops after the first event. */
+/** Also closes the consumer if the reader stops after the first event. */
 async function* joined<T>(first: T, rest: AsyncGenerator<T>): AsyncGenerator<T> {
   try {
     yield first

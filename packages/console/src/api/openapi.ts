@@ -1,5 +1,4 @@
-// The OpenAPI description of the HTTP interface, made from its table of routes, and the checks of requests against that
-// table.
+// Generates the OpenAPI description of the HTTP API from its route table, and validates requests against that table.
 import { closest } from '@odradek/base'
 import { type ConsoleRequest, HttpError } from '../http.ts'
 import type { Route } from '../router.ts'
@@ -10,10 +9,10 @@ export type Fields = Readonly<Record<string, unknown>>
 export interface Operation extends Omit<Route<unknown>, 'run'> {
   readonly about: string
   readonly query?: Readonly<Record<string, Schema>>
-  /** Fields of the JSON that is sent. */
+  /** The fields of the JSON request body. */
   readonly fields?: Readonly<Record<string, Schema>>
   readonly required?: readonly string[]
-  /** Fields of which the body needs exactly one. */
+  /** The body must have exactly one of these fields. */
   readonly alternatives?: readonly string[]
   /** The JSON of a successful response, or of each event in a stream. Without it the response is empty. */
   readonly response?: Schema
@@ -83,8 +82,8 @@ export function openApi(operations: readonly Operation[]): object {
 }
 
 /**
- * A misspelt `committed` would silently give other records. Other unknown parameters are ignored, because proxies and
- * browsers add some.
+ * Rejects misspelled parameters, because a typo in `committed` would silently return different records. Other unknown
+ * parameters are ignored, because proxies and browsers add some.
  */
 export function refuseMisspelt({ query: known = {} }: Operation, query: URLSearchParams): void {
   for (const name of query.keys()) {
@@ -93,7 +92,7 @@ export function refuseMisspelt({ query: known = {} }: Operation, query: URLSearc
   }
 }
 
-/** Unknown fields are refused, because a misspelt `isDryRun` or `permission` would reverse the meaning of a request. */
+/** Rejects unknown fields, because a misspelled `isDryRun` or `permission` would reverse the meaning of a request. */
 export function readFields({ fields: known, required = [] }: Operation, { headers, body }: ConsoleRequest): Fields {
   if (known === undefined) return {}
   if (body !== '' && !String(headers['content-type']).startsWith('application/json'))

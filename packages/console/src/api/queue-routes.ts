@@ -1,4 +1,4 @@
-// The job queues in the HTTP interface.
+// The HTTP API routes for job queues.
 import { wholeNumber } from '@odradek/operations'
 import {
   countQueues,

@@ -1,4 +1,4 @@
-// Reads the parameters and fields of requests, for the pages and the HTTP interface.
+// Parses request parameters and fields, for the pages and the HTTP API.
 import { parseStartPosition, type RecordToSend, readRecord, type Skip, wholeNumber } from '@odradek/operations'
 import { HttpError, readFlag } from '../http.ts'
 import type { Call } from '../router.ts'

@@ -1,5 +1,5 @@
-// JSON Schemas of the responses of the HTTP interface. The compiler checks that each has exactly the fields of its
-// type, and the same optional ones. Unknown values are left out of a response, and later releases may add fields.
+// JSON Schemas for the responses of the HTTP API. The compiler checks that each schema has exactly the required and
+// optional fields of its type. Unknown values are omitted from a response, and later releases may add fields.
 
 import type { AclBinding, ClientQuota, GroupListing, QuorumInfo } from '@odradek/client'
 import type {
@@ -120,7 +120,7 @@ const clusterSchemas = {
       })
     )
   }),
-  // The interface always lists the cluster anew, so its responses have no age.
+  // The API never uses a cached listing, so its responses omit the cache fields.
   Cluster: objectOf<Omit<ClusterView, 'listedAtMs' | 'isOutdated'>>({
     clusterId: text,
     brokers: listOf(

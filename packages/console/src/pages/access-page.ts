@@ -22,13 +22,13 @@ import { action, empty, number, type Page, parseForm, type Redirect, risky, tabl
 
 type Form = (name: string) => string
 
-/** A form that leads back to the page. */
+/** A form handler that redirects back to the page. */
 const change = (path: string, run: (clients: Clients, field: Form) => Promise<unknown>): Route<Redirect> => ({
   method: 'POST',
   path: `/access/${path}`,
   run: async ({ clients, request }) => {
     const form = parseForm(request.body)
-    // Blanks are part of a password, and of a name that the cluster has listed.
+    // Do not trim a password, or a name that the cluster listed, because whitespace is significant in both.
     await run(
       clients,
       (name) => (name === 'password' || path.endsWith('/remove') ? form.get(name) : form.get(name)?.trim()) ?? ''
@@ -63,7 +63,7 @@ function presetAcls(field: Form): Required<AclBinding>[] {
     .flatMap(([resourceType, allowed]) =>
       allowed.map((operation) => {
         const resourceName = field(resourceType)
-        // As a prefix, * would stand only for names that begin with it.
+        // As a prefix, * would match only names that begin with a literal *.
         const patternType = resourceName === '*' ? 'LITERAL' : field('patternType')
         const own: Record<string, string> = { resourceType, resourceName, patternType, operation }
         return parseAcl((name) => own[name] ?? field(name))

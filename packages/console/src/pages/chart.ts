@@ -1,11 +1,11 @@
-// Charts of a day as SVG, rendered on the server, so that the browser needs no script.
+// Charts of up to one day, rendered as SVG on the server so that the browser needs no script.
 import type { Series } from '@odradek/operations'
 import { type Html, html, timeAt } from './html.ts'
 import { byteSize, number, withQuery } from './page-parts.ts'
 
 const WIDTH = 288
 const HEIGHT = 60
-/** Charts of a young broker show less than a day, so that their first points are visible. */
+/** Charts of a recently started broker span less than a day, so that their first points are visible. */
 const SPANS = [
   [15, '15 minutes'],
   [60, 'an hour'],
@@ -72,7 +72,7 @@ function roundedUp(most: number): number {
 
 export const rounded = (value: number): string => number(value < 10 ? Math.round(value * 10) / 10 : Math.round(value))
 
-/** A point is the highest value of up to five minutes, so that short peaks stay visible; a gap ends a line. */
+/** Each point is the maximum of up to five minutes, so that short peaks stay visible. A gap breaks the line. */
 function chartLines(values: readonly (number | null)[], top: number): (readonly [x: number, y: number])[][] {
   const size = Math.ceil(values.length / WIDTH)
   const lines: [number, number][][] = [[]]

@@ -31,12 +31,12 @@ import {
 import { failedJobNotes } from './queue-pages.ts'
 import { settingsTable } from './settings-table.ts'
 
-/** The catalog renews a listing one second after a page has asked for it. */
+/** The catalog refreshes its listing one second after a page requests it. */
 const RELOAD_SECONDS = 2
 /** Voters fetch several times a second. */
 const AWAY_MS = 3000
 const TOP_ROWS = 5
-/** The overview reads the offsets of all groups, and renews itself. */
+/** Limits the cost of the overview, which reads the offsets of all groups and refreshes automatically. */
 const GROUPS_MAX = 2000
 
 export const clusterRoutes: readonly Route<Page | Redirect>[] = [
@@ -145,7 +145,7 @@ function stuckNote(group: GroupLag): Html {
   return html`<p class="note warning"><strong>The group ${groupLink(group)} is stuck.</strong> ${wait} ${why}</p>`
 }
 
-/** The groups that are most behind, and the busiest topics. */
+/** The groups with the most lag, and the busiest topics. */
 function leaders(lags: readonly GroupLag[] | undefined, busiest: readonly (readonly [string, number])[]): Html {
   const behind = (lags ?? []).filter(({ lag = 0 }) => lag > 0).sort((a, b) => (b.lag ?? 0) - (a.lag ?? 0))
   const groups = behind

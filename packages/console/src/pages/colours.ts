@@ -1,4 +1,4 @@
-// Colours for a line of JSON or of a .proto file. The line may end anywhere.
+// Syntax highlighting for one line of JSON or of a .proto file. The line may be truncated anywhere.
 import { html, type Part } from './html.ts'
 
 const TOKEN = /("[^"\\]*(?:\\.[^"\\]*)*"?|\/\/.*|[\w.+-]+)/

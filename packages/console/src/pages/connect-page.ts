@@ -1,4 +1,4 @@
-// The pages about connectors. The form of a connector comes from the settings of its class.
+// The connector pages. A connector's form is generated from the setting definitions of its class.
 import { parseRecordSuffix } from '@odradek/base'
 import {
   type ConnectorRow,
@@ -62,7 +62,7 @@ export const connectRoutes: readonly Route<Page | Redirect>[] = [
   }
 ]
 
-/** The path names the connector that is changed; a new one never replaces another. */
+/** An edit has the connector's name in its path. Creating a connector never replaces an existing one. */
 async function save({ clients, params, request }: Call): Promise<Page | Redirect> {
   const isNew = params.name === undefined
   const old = isNew ? {} : (await readConnector(clients, params.name)).config
@@ -86,9 +86,12 @@ async function save({ clients, params, request }: Call): Promise<Page | Redirect
   return { location: address('connectors', name) }
 }
 
-/** The field for settings that the class does not describe; names of settings have no blanks. */
+/**
+ * The form field for settings that the class does not describe. It cannot collide, because setting names have no
+ * spaces.
+ */
 const FURTHER = 'further settings'
-/** Stands in a form for a stored password, which the browser does not get. */
+/** The form's placeholder for a stored password, which is never sent to the browser. */
 const KEPT = '(unchanged)'
 
 const withoutSecrets = (
@@ -102,7 +105,7 @@ const withoutSecrets = (
 /** `org.apache.kafka.connect.file.FileStreamSourceConnector` → `FileStreamSourceConnector` */
 const short = (className: string): string => className.split('.').at(-1) ?? className
 
-/** Several vendors have classes of one name. */
+/** Adds the package if classes from several vendors have the same simple name. */
 const classLabel = (name: string, classes: readonly string[]): string =>
   classes.some((other) => other !== name && short(other) === short(name))
     ? `${short(name)} (${name.split('.').slice(0, -1).join('.')})`
@@ -136,7 +139,7 @@ function settingField({
   errors
 }: ConnectorSetting): Html {
   const attributes = html`name="${name}" placeholder="${defaultValue}"${isRequired && html` required`}`
-  // An input would drop the line ends of a query or a key.
+  // An <input> would drop the line breaks of a query or a key.
   const input = value.includes('\n')
     ? html`<textarea ${attributes}>\n${value}</textarea>`
     : choices.length > 0
@@ -175,7 +178,7 @@ const connectorPage = (connector: ConnectorRow, settings: readonly ConnectorSett
   main: html`${statusPart(connector)}<h2>Settings</h2>${settingsForm({ ...connector, isNew: false }, settings)}`
 })
 
-/** The states in which a step has an effect. */
+/** The states in which each action has an effect. */
 const STATES = {
   pause: /RUNNING/,
   resume: /PAUSED|STOPPED/,
@@ -184,7 +187,7 @@ const STATES = {
   delete: /./
 }
 
-/** The script renews this part alone, so that typed settings stay and the worker does not validate them again. */
+/** The script refreshes only this part, so that edits to the form survive and the worker does not revalidate them. */
 function statusPart({ name, className, type, state, trace, tasks }: ConnectorRow): Html {
   const buttons = connectorActions
     .filter((action) => STATES[action].test(state))
@@ -203,7 +206,7 @@ ${trace && failure(trace)}${tasks.map((task) => task.trace && failure(task.trace
 <div class="buttons">${buttons}</div>${table(['Task', 'State', 'Worker'], rows, 'The connector has no tasks.')}</div>`
 }
 
-/** The innermost cause comes first. Only Odradek's workers name the record. */
+/** Shows the root cause first. Only Odradek's workers identify the failed record. */
 function failure(trace: string, task?: number): Html {
   // Foreign text: Connect's REST API reports a failure only as a stack trace in Java's format.
   const messages = trace

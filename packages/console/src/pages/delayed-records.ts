@@ -1,4 +1,5 @@
-// Records that wait for their deliverAt. They have offsets, but no reader gets them yet.
+// Shows delayed records, which wait for their `deliverAt` time. They have offsets, but consumers do not receive them
+// yet.
 import type { Backlog } from '@odradek/client'
 import type { Clients, Setting } from '@odradek/operations'
 import { PREVIEW_BYTES, toContent } from '@odradek/operations/contents'
@@ -9,7 +10,7 @@ import { shown } from './record-row.ts'
 
 const SHOWN_MAX = 10
 
-/** A topic whose delays were turned off may still have waiting records, so any value of its own counts. */
+/** A topic on which delayed delivery was turned off may still have pending records, so any explicit value counts. */
 export function mayDelay(settings: readonly Setting[] = []): boolean {
   return settings.some(({ name, source }) => name === 'odradek.deliver.at.enable' && source !== 'DEFAULT_CONFIG')
 }

@@ -1,16 +1,16 @@
-// The frame of every page: the name of the cluster, the menu, and the way to the page.
+// The layout of every page: the cluster name, the menu and the breadcrumbs.
 import type { Clients } from '@odradek/operations'
 import { type Html, html, ROOT, rooted } from './html.ts'
 import type { Page } from './page-parts.ts'
 
 export interface Frame {
-  /** The path below which a proxy shows the console, such as `/kafka`. The proxy may pass it on or remove it. */
+  /** The path prefix under which a proxy serves the console, such as `/kafka`. The proxy may forward or strip it. */
   readonly basePath?: string
   /** The name of the cluster. */
   readonly name?: string
-  /** All clusters that this address shows, with the whole paths of their consoles. */
+  /** All clusters that are served at this address, with the full paths of their consoles. */
   readonly clusters?: readonly { readonly name: string; readonly path: string }[]
-  /** Refuses every change, and hides the forms for them. */
+  /** Rejects all changes, and hides their forms. */
   readonly isReadOnly?: boolean | undefined
   readonly path: string
   readonly clients: Clients | undefined
@@ -60,7 +60,7 @@ export function framed({ title, main, isLive }: Page, { name, clusters = [], isR
   const links = entries.map(
     ([to, label]) => html`<a href="${rooted(to)}"${to === menuEntry(path) && html` aria-current="page"`}>${label}</a>`
   )
-  // A visitor who has not logged in learns nothing about the cluster.
+  // Reveal nothing about the cluster to a user who has not logged in.
   const cluster =
     clients !== undefined &&
     (clusters.length > 1

@@ -1,4 +1,4 @@
-// The list of groups, those that are most behind first.
+// The list of groups, sorted by descending lag.
 
 import { describeGroup, type GroupLag, paginate, sorted, wholeNumber } from '@odradek/operations'
 import { requireNoQueueGroups } from '@odradek/operations/queues'
@@ -71,7 +71,7 @@ async function groupsPage({ clients, query }: Call): Promise<Page> {
   const { items, ...paging } = paginate(ordered, wholeNumber(query.get('page'), 'page', { least: 1 }) ?? 1)
   const rows = items.map(async (group) => {
     const isEmpty = group.groupState === 'Empty'
-    // A listed group may be deleted by now, or closed to this user.
+    // A listed group may have been deleted since, or this user may not be allowed to describe it.
     const members = isEmpty
       ? 0
       : (await describeGroup(clients.admin, group.groupId).catch(() => undefined))?.members.length

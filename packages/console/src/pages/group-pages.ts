@@ -1,4 +1,4 @@
-// One group with its lag and its rebalances.
+// The pages of one group: its lag and its rebalances.
 
 import { topicPartitionKey } from '@odradek/base'
 import {
@@ -55,14 +55,14 @@ export const groupRoutes: readonly Route<Page | Redirect>[] = [
         groupPartitions(clients.admin, group),
         readSeries(clients, { kind: 'lag', name: params.group })
       ])
-      // A lag of 1 is often the marker of a transaction.
+      // A lag of 1 is often just a transaction marker.
       const behind = partitions.filter(({ member, lag = 0 }) => member !== undefined && lag > 1)
       const late = await longWaiting(
         clients,
         behind.map((one) => ({ ...one, from: one.offset ?? 0 })),
         BRIEFLY
       )
-      // The markers of transactions have offsets too, so a group that has read everything may have a small lag.
+      // Transaction markers also occupy offsets, so a group that has read everything may still have a small lag.
       const lagging = partitions.filter(({ lag = 0 }) => lag > 0)
       const isSmall = lagging.length <= OBSTACLES_MAX && lagging.every(({ lag = 0 }) => lag <= MARKERS_MAX)
       const hasOnlyMarkers =
@@ -112,7 +112,7 @@ function rebalancesPage(name: string, { rebalances, sinceMs }: Rebalances): Page
 interface GroupDetails {
   readonly partitions: readonly GroupPartition[]
   readonly lags: Series | undefined
-  /** Partitions of members where a record has waited for long. */
+  /** The assigned partitions whose first unread record is old. */
   readonly late: readonly Partition[]
   readonly hasOnlyMarkers: boolean
   readonly query: URLSearchParams
@@ -195,7 +195,7 @@ const showAssignment = (partitions: readonly Partition[]): Part =>
         ([topic, own]) => html`<div>${topic} <small>${own.map(({ partition }) => partition).join(', ')}</small></div>`
       )
 
-/** Explains lag, as far as offsets and members show the reason. */
+/** Explains the lag, as far as the offsets and members reveal its cause. */
 function standstill(
   members: number,
   lag: number | undefined,

@@ -1,5 +1,5 @@
-// Creates HTML from templates. Inserted texts are escaped, so that the content of a topic never becomes part of the
-// page.
+// Creates HTML from templates. Interpolated strings are escaped, so that the content of a topic can never inject
+// markup.
 
 /** Text that is already HTML. */
 export class Html {
@@ -9,19 +9,21 @@ export class Html {
     this.text = text
   }
 
-  /** `basePath` is the path below which a proxy shows the console. */
+  /** `basePath` is the path prefix under which a proxy serves the console. */
   render(basePath = ''): string {
     return this.text.replaceAll(ROOT.text, () => renderPart(basePath))
   }
 }
 
-/** Stands for the base path until the page is rendered. No inserted text can contain it, because `<` is escaped. */
+/**
+ * A placeholder for the base path until the page is rendered. No interpolated string can contain it: `<` is escaped.
+ */
 export const ROOT = new Html('<base-path>')
 
-/** An address of the console, for an attribute. */
+/** Prefixes an absolute path with the base path, for use in an attribute. */
 export const rooted = (address: string): Html => html`${address.startsWith('/') && ROOT}${address}`
 
-/** `undefined` and `false` become nothing. */
+/** `undefined` and `false` render as nothing. */
 export type Part = Html | string | number | undefined | false | readonly Part[]
 
 const entities: Readonly<Record<string, string>> = {
@@ -43,7 +45,7 @@ function renderPart(part: Part): string {
   return String(part).replace(/[&<>"']/g, (character) => entities[character])
 }
 
-/** The script shows it in the zone of the browser. */
+/** The browser script converts the time to the local time zone. */
 export function timeAt(timestamp: number, hasMilliseconds = false): Html | string {
   if (timestamp < 0 || timestamp > 8.64e15) return String(timestamp)
   const text = new Date(timestamp).toISOString()

@@ -1,4 +1,4 @@
-// Nodes and the tasks of an operator. GET shows the plan of a task, and POST to the same path runs it.
+// The pages for nodes and administrative tasks. GET shows the plan of a task, and POST to the same path runs it.
 import { isLocalOnly, splitAddress, topicPartitionKey } from '@odradek/base'
 import { type Clients, wholeNumber } from '@odradek/operations'
 import {
@@ -22,7 +22,7 @@ type Planner = (clients: Clients, fields: URLSearchParams) => Promise<readonly [
 const ROWS_MAX = 500
 export const MEASURE_MS = 1000
 
-/** Errors name a field by its label. */
+/** Error messages refer to a field by its label. */
 const LABELS = {
   factor: 'Replicas',
   minIsr: 'Minimum ISR',
@@ -174,7 +174,7 @@ function taskPage({ clients }: Call): Page | Redirect {
   const { step, share, leftMs, obstacle } = progress ?? {}
   return {
     title,
-    // Unlike a live page this also loads in a hidden tab, which keeps the visitor's clients open.
+    // Unlike a live page, this also reloads in a hidden tab, which keeps the user's clients open.
     reloadSeconds: 3,
     main: html`<h1>${title}</h1><p>${step}</p>
 ${share !== undefined && html`<p><progress aria-label="Copied" max="1" value="${share}"></progress> ${progressText(share, leftMs)}</p>`}

@@ -11,7 +11,7 @@ export interface Page {
   readonly status?: number
   /** The browser loads the page again after this time. */
   readonly reloadSeconds?: number
-  /** The script renews the page in place while it is visible. */
+  /** The script refreshes the page in place while it is visible. */
   readonly isLive?: boolean
 }
 
@@ -24,7 +24,7 @@ export const address = (...steps: readonly (string | number)[]): string => `/${s
 export const counted = (count: number, noun: string): string => `${number(count)} ${noun}${count === 1 ? '' : 's'}`
 export const number = (value: number | undefined): string =>
   value === undefined ? '?' : String(value).replace(/\B(?=(\d{3})+(?!\d))(?<!\.\d*)/g, ',')
-/** Browsers end the lines of a form with CR and LF, whatever was typed. */
+/** Browsers submit all line breaks in a form as CRLF. */
 export const parseForm = (body: string): URLSearchParams => new URLSearchParams(body.replaceAll('%0D%0A', '%0A'))
 
 export const empty = (text: string): Html => html`<p class="empty">${text}</p>`
@@ -37,8 +37,8 @@ export interface Sorting {
 }
 
 /**
- * A `#` marks a column of numbers. A table with a nameless column of buttons, or a wide one, becomes a list of cards on
- * a narrow screen. The script sorts and filters a table that has all its rows; one page of a list has `sorting`
+ * A `#` marks a numeric column. On a narrow screen, a wide table or a table with an untitled button column becomes a
+ * list of cards. The script sorts and filters a complete table in the browser. A paginated table passes `sorting`
  * instead.
  */
 export function table(
@@ -69,13 +69,13 @@ export function table(
   return html`<div class="scroll"${sorting === undefined && html` data-whole`}><table class="${isStacked && 'stacked'}"><thead><tr>${head}</tr></thead><tbody>${body}</tbody></table></div>`
 }
 
-/** A box that adds its row to the form with the id `selection`. */
+/** A checkbox that adds its row to the form with the id `selection`. */
 export const selectBox = (name: string): Html =>
   html`<input type="checkbox" form="selection" name="selected" value="${name}" aria-label="Select ${name}">`
 
 interface Question {
   readonly title: string
-  /** The effect, with its numbers. */
+  /** Describes the consequences, with counts. */
   readonly effect: Part
   readonly label: string
   readonly path: string
@@ -84,7 +84,7 @@ interface Question {
   readonly more?: Part
 }
 
-/** Says the effect of a form that deletes something, and sends its fields again with `confirmed`. */
+/** A confirmation page for a destructive form. It describes the effect, and resubmits the fields with `confirmed`. */
 export const questionPage = ({ title, effect, label, path, fields, cancel, more }: Question): Page => ({
   title,
   main: html`<h1>${title}</h1><p class="note warning">Nothing has changed yet. ${effect}</p>${more}
@@ -98,7 +98,7 @@ export const asOf = (timestamp: number): Html => html`<small class="as-of">as of
 export const action = (label: string, form: Html, tone?: 'bad'): Html =>
   html`<details class="action"><summary class="${tone}">${label}</summary>${form}</details>`
 
-/** A button for a step that cannot be undone: the browser asks the question first. */
+/** A button for an irreversible action. The browser asks for confirmation first. */
 export const risky = (label: string, { path, question, fields = {} }: RiskyStep): Html =>
   html`<form method="post" action="${rooted(path)}" data-confirm="${question}">${Object.entries(fields).map(
     ([name, value]) => html`<input type="hidden" name="${name}" value="${value}">`
@@ -123,7 +123,7 @@ export const stateTag = (state: string): Html =>
 export const searchForm = (value: string, label: string, more?: Part): Html =>
   html`<form data-as-typed><label><input type="search" name="search" value="${value}" aria-label="${label}" placeholder="${label}"></label>${more}<button>Search</button></form>`
 
-/** Keeps a parameter of the address when a form is sent. */
+/** Preserves a query parameter when a form is submitted. */
 export const kept = (query: URLSearchParams, name: string): Part =>
   query.has(name) && html`<input type="hidden" name="${name}" value="${query.get(name) ?? ''}">`
 
@@ -151,7 +151,7 @@ export const findingList = (findings: readonly Finding[]): Html =>
       html`<p class="note ${one.severity}"><strong>${one.what}.</strong><br>${one.advice}<br><small>${namedExamples(one).join(', ')}</small></p>`
   )}`
 
-/** The main figures of a page. */
+/** The key metrics of a page. */
 export function tiles(metrics: Readonly<Record<string, Part>>, links: Readonly<Record<string, string>> = {}): Html {
   const label = (name: string) =>
     links[name] === undefined ? name : html`<a href="${rooted(links[name])}">${name}</a>`

@@ -1,5 +1,5 @@
-// The pages. They are rendered on the server, so that a browser shows them immediately and without a script; forms
-// return to a page.
+// The routes of all pages. Pages are rendered on the server, so that a browser shows them immediately and without a
+// script. Form handlers redirect to a page.
 
 import type { Route } from '../router.ts'
 import { accessRoutes } from './access-page.ts'

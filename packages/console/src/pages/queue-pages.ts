@@ -114,7 +114,7 @@ async function queuePage({ clients, params: { queue }, query, request: { signal 
 
   return {
     title: queue,
-    // The rows of failed jobs must not move while the visitor reaches for a button.
+    // The rows of failed jobs must not shift while the user is about to click a button.
     isLive: state !== 'failed',
     main: html`<h1>${queue} ${asOf(clients.world.clock.now())}</h1>
 ${tiles({ Waiting: number(waiting), Active: number(active), Delayed: number(delayed), Failed: number(failed) })}
@@ -188,7 +188,7 @@ async function resolve(
   return { location: `${statePath(queue, 'failed')}&${action}=${count}` }
 }
 
-/** What the last button has done. */
+/** Reports the outcome of the last retry or discard. */
 function outcomeNote(query: URLSearchParams): Part {
   const count = wholeNumber(query.get('retry') ?? query.get('remove'), 'The number of jobs')
   if (count === undefined) return false

@@ -1,4 +1,4 @@
-// The records of a topic: the list with its search, and the steps that concern all of them.
+// The searchable list of a topic's records, and the actions that apply to all of them.
 
 import {
   type FoundRecords,
@@ -65,12 +65,12 @@ async function listPage(call: Call): Promise<Page> {
     }
   } catch (error) {
     if (!(error instanceof Refusal) || error.code !== 'USAGE') throw error
-    // The form stays, so that the mistake can be corrected in it.
+    // Keep the form, so that the user can correct the search.
     return { title, main: html`${head}<p class="note error">${error.message}</p>`, status: 400 }
   }
 }
 
-/** A mistyped field matches nothing, just as a value that no record has. */
+/** Points out fields that no record has, because a mistyped field otherwise looks like a search without matches. */
 async function missingFields({ clients, params, query, request }: Call): Promise<Html | false> {
   const paths = query.get('search')?.match(/(?<=^| and | or )(key|value|\$)\.[\w.[\]*-]+(?= *[=<>~!])/g)
   if (!paths || query.has('after')) return false

@@ -22,7 +22,7 @@ import { type Html, html, rooted } from './html.ts'
 import { action, address, counted, type Page, parseForm, type Redirect, table, timeAt } from './page-parts.ts'
 import { blankMark, shown, showReason } from './record-row.ts'
 
-/** The page has only the beginning of longer keys and values; its script shows the rest. */
+/** The page contains only the beginning of a longer key or value. The browser script shows the rest. */
 const SHOWN_BYTES_MAX = 64 * 1024
 const HEADERS_MAX = 1000
 
@@ -54,7 +54,7 @@ export const recordRoutes: readonly Route<Page | Redirect>[] = [
 
       const typed = parseRecordForm(form, letter?.record ?? record)
       const edited = await keepEncoding(call.clients, typed, { original: record, to })
-      // A tombstone removes a key only in the partition that has it, and the producer may have had another partitioner.
+      // A tombstone removes a key only within its partition, and the original producer may use a different partitioner.
       const own = to === call.params.topic ? record.partition : to === letter?.topic ? letter.partition : undefined
       const isSameKey = typed.key === (formText(record, 'key') ?? null)
       const { partition, offset } = await sendRecord(call.clients, to, {
@@ -104,7 +104,8 @@ async function sendPage({ clients, params: { topic } }: Call): Promise<Page> {
 }
 
 /**
- * The JSON of bytes that a form can write again. For Protobuf that is the first message, whose index follows the id.
+ * The decoded JSON, if a form can encode it again. For Protobuf, that is possible only for the schema's first message,
+ * whose index follows the schema id.
  */
 function decodedText(content: Content | null): string | undefined {
   if (!content?.decoded?.format.includes(', schema ')) return undefined
@@ -118,7 +119,7 @@ function formText(record: RecordView | undefined, part: 'key' | 'value'): string
   return json === undefined ? record?.[part]?.text : part === 'key' ? json : pretty(json)
 }
 
-/** An untouched key keeps its schema id, which is part of its identity, and nothing decoded is sent as plain text. */
+/** An unedited key keeps its schema id, which is part of its identity. Decoded content is never sent as plain text. */
 async function keepEncoding(
   { findEncoder }: Clients,
   typed: RecordToSend,
@@ -135,9 +136,7 @@ async function keepEncoding(
   return record
 }
 
-/**
- * A form would change bytes that are no text, zero bytes such as those of a schema id, and headers with several lines.
- */
+/** A form would corrupt binary data, zero bytes such as those in a schema id, and multi-line headers. */
 function isEditable({ key, value, headers }: RecordView): boolean {
   const isText = (content: Content | null): boolean => content?.base64 === undefined && !content?.text?.includes('\0')
   const isLine = (content: Content | null): boolean => isText(content) && !/[\r\n]/.test(content?.text ?? '')
@@ -177,14 +176,15 @@ ${headers}</textarea></label><button class="main">Send</button></form>`
 }
 
 /**
- * A form has one kind of line end. An untouched text keeps its own, and an edited one keeps CR LF if it had no other.
+ * A form normalizes line breaks. Unedited text keeps its original line breaks, and edited text keeps CRLF if the
+ * original used only CRLF.
  */
 function withLineEnds(typed: string, original = ''): string {
   if (typed === original.replace(/\r\n?/g, '\n')) return original
   return original.includes('\r\n') && !/(?<!\r)\n/.test(original) ? typed.replaceAll('\n', '\r\n') : typed
 }
 
-/** A form shows null and an empty text alike, so untouched fields are taken from the original. */
+/** A form cannot distinguish null from an empty string, so unedited fields are taken from the original. */
 function parseRecordForm(form: URLSearchParams, original?: RecordView): RecordToSend {
   const kept = [...(original?.headers ?? [])]
   const lines = (form.get('headers') ?? '').split('\n').filter((line) => line.trim() !== '')

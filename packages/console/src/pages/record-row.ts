@@ -1,4 +1,4 @@
-// One line of the list of records. The browser uses this file too, for records that arrive live.
+// One row of the record list. The browser also uses this file, for records that arrive live.
 
 import { parseExactly } from '@odradek/base'
 import type { Content, RecordView } from '@odradek/operations/contents'
@@ -7,24 +7,24 @@ import { fieldsAt, parsePath } from '@odradek/operations/json-paths'
 import { type Html, html, type Part, rooted, timeAt } from './html.ts'
 
 export interface RowOptions {
-  /** The address of the topic's records. */
+  /** The URL path of the topic's records. */
   readonly base: string
-  /** Fields that have a column, as `value.total` or `header.source`. */
+  /** The fields that have a column, such as `value.total` or `header.source`. */
   readonly columns: readonly string[]
-  /** A text to mark. */
+  /** The search text to highlight. */
   readonly search?: string | undefined
 }
 
 const LINE_LENGTH_MAX = 400
 const HEADER_LENGTH_MAX = 100
 
-/** Words for a text that would be invisible. */
+/** A label for a string that is empty or only whitespace. */
 export function blankMark(text: string): string | undefined {
   if (text.trim() !== '') return undefined
   return text === '' ? 'empty' : `white space: ${JSON.stringify(text.slice(0, 20))}${text.length > 20 ? '…' : ''}`
 }
 
-/** The beginning of a text, or the part with the searched text. */
+/** The beginning of a string, or the part that contains the search text. */
 function excerpt(text: string, isCut: boolean, search = ''): Part {
   const at = search === '' ? -1 : text.indexOf(search)
   const start = at > 60 ? at - 30 : 0
@@ -34,7 +34,7 @@ function excerpt(text: string, isCut: boolean, search = ''): Part {
   return html`${start > 0 && '…'}${text.slice(start, at)}<mark>${search}</mark>${text.slice(at + search.length, end)}${tail}`
 }
 
-/** A tag names the format, unless the reader knows it already. */
+/** Adds a tag with the format, unless it is `knownFormat`. */
 export function shown(
   content: Content | null,
   { knownFormat, search }: { knownFormat?: string; search?: string } = {}

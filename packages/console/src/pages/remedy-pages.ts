@@ -1,4 +1,4 @@
-// Why a group is behind, and the steps that get it going: skip a record, abort a transaction, reset offsets.
+// Shows why a group is lagging, and the actions that unblock it: skip a record, abort a transaction or reset offsets.
 
 import { topicPartitionKey } from '@odradek/base'
 import {
@@ -71,7 +71,7 @@ async function checkupPage({ clients, params: { group: name }, request }: Call):
   const isShare = group.type === 'share'
   const [findings, obstacles] = await Promise.all([
     examineGroup(clients, name),
-    // A visitor who may not read the topics still gets the findings.
+    // A user who may not read the topics still gets the findings.
     groupPartitions(clients.admin, group)
       .then((partitions) =>
         isShare
@@ -143,7 +143,7 @@ async function resetPage({ clients, params: { group }, query }: Call): Promise<P
     described.type === 'share'
       ? 'it would skip all unfinished records before them, and run all records from there on, also finished ones'
       : `it would skip ${counted(skipped, 'record')} and read ${number(repeated)} again`
-  // The form names the offset of a single partition, so that `end` does not skip the records that arrive in the
+  // For a single partition, the form submits the exact offset, so that `end` does not skip records that arrive in the
   // meantime.
   const to = wanted.partition === undefined ? wanted.to : number(targets[0].offset)
   const hiddenFields = html`<input type="hidden" name="topic" value="${wanted.topic}"><input type="hidden" name="to" value="${to}"><input type="hidden" name="partition" value="${wanted.partition}">`

@@ -65,7 +65,7 @@ function parseDraft(form: URLSearchParams): ShownSchema {
   return { schemaType: form.get('schemaType') ?? 'AVRO', schema: form.get('schema') ?? '', references }
 }
 
-/** Registries wrap each reason in fields, and add the old schema and their settings, which the page has already. */
+/** Extracts the reasons. Registries wrap each one in fields, and append the old schema and their settings. */
 const reasons = (messages: readonly string[]): string[] =>
   messages
     .filter((text) => !/^\{(oldSchema:|validateFields|compatibility)/.test(text))

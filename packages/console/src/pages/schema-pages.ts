@@ -31,14 +31,14 @@ async function withRegistry(
   try {
     return await render(await schemaRegistry(), call)
   } catch (error) {
-    // The registry's client is an optional package, whose older versions give no reason.
+    // The registry client is an optional package, and its older versions do not set `reason`.
     const { status, message, reason = message } = error as { status?: number; message: string; reason?: string }
     if (status === undefined || error instanceof HttpError) throw error
     throw new HttpError(toPageStatus(status), `The schema registry says: ${reason}`)
   }
 }
 
-/** A 401 of the registry becomes 403, or the browser would ask for the console's own password. */
+/** A 401 from the registry becomes 403, because otherwise the browser would prompt for the console's password. */
 function toPageStatus(registryStatus: number): number {
   if (registryStatus === 401 || registryStatus === 403) return 403
   if (registryStatus === 404) return 404

@@ -12,7 +12,7 @@ const sources: Readonly<Partial<Record<ConfigEntry['source'], string>>> = {
   STATIC_BROKER_CONFIG: "broker's file"
 }
 
-/** The topic's own settings and the retention come first. `edit` gives the form of a setting. */
+/** Topic-level overrides and retention settings come first. `edit` renders the form for a setting. */
 export function settingsTable(settings: readonly Setting[], edit?: (setting: Setting) => Html): Html {
   const rank = ({ name, source }: Setting): number =>
     source === 'DYNAMIC_TOPIC_CONFIG'

@@ -130,7 +130,7 @@ const ownerNote = (topic: string, content: string | undefined): Part =>
   content !== undefined &&
   html`<p class="note warning">${topic} probably holds ${content}. That program can fail or lose its state if the topic loses records or gets more partitions.</p>`
 
-/** The question before a change of a topic that another program seems to own; undefined if none is needed. */
+/** Asks for confirmation before changing a topic that another program seems to own. Undefined if none is needed. */
 async function askForOwner(
   { clients, params: { topic }, request }: Call,
   change: 'partitions' | 'delete'
@@ -195,7 +195,7 @@ function recordCount({ partitions }: TopicView): number | undefined {
 const recordsText = (count: number | undefined): string =>
   count === undefined ? 'an unknown number of records' : counted(count, 'record')
 
-/** The question names the ends, so that records that arrive before the response stay. */
+/** The confirmation form carries the end offsets, so that records that arrive before the user confirms are kept. */
 async function emptyPage({ clients, params: { topic }, request }: Call): Promise<Page | Redirect> {
   const form = parseForm(request.body)
   const view = await readTopic(clients, topic)
@@ -313,7 +313,7 @@ function topicPage(view: TopicView, rates: Series | undefined, query: URLSearchP
   const factors = [...new Set(partitions.map(({ replicas }) => replicas.length))].sort((a, b) => a - b)
   const heldUp = partitions.find((one) => one.heldUp !== undefined)?.heldUp
   const records = recordCount(view)
-  // A delayed record takes several offsets, so their number says little about the records.
+  // A delayed record occupies several offsets, so the offset count is not a record count.
   const counts = mayDelay(configs)
     ? { Offsets: number(records), Delayed: number(delayed) }
     : { Records: number(records) }

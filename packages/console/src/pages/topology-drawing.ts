@@ -13,7 +13,7 @@ const LETTERS_MAX = 32
 type Edge = readonly [from: string, to: string]
 
 export function drawTopology(subtopologies: readonly Subtopology[]): Html {
-  // Topic names have no blanks, so that no topic has the name of a subtopology.
+  // Topic names have no spaces, so no topic can have the name of a subtopology.
   const subtopologyName = ({ id }: Subtopology): string => `Subtopology ${id}`
   const parts = new Set(subtopologies.map(subtopologyName))
   const stores = new Set(subtopologies.flatMap(({ changelogs }) => changelogs))
@@ -49,18 +49,18 @@ export function drawTopology(subtopologies: readonly Subtopology[]): Html {
   return html`<div class="scroll"><svg class="topology" width="${width}" height="${height}" aria-label="Topology">${arrows}${boxes}</svg></div>`
 }
 
-/** Puts each node below its inputs. A cycle is cut at one of its nodes. */
+/** Places each node below its inputs. A cycle is broken at one of its nodes. */
 function layOutRows(names: readonly string[], edges: readonly Edge[]): string[][] {
   const left = new Set(names)
   const rows: string[][] = []
-  // The rows are filled from the bottom, so that an input topic stands right above its reader.
+  // Fill the rows from the bottom, so that an input topic is directly above the subtopology that reads it.
   while (left.size > 0) {
     const feeding = new Set(edges.filter(([, to]) => left.has(to)).map(([from]) => from))
     const free = [...left].filter((name) => !feeding.has(name))
     rows.unshift(free.length > 0 ? free : [...left].slice(0, 1))
     for (const name of rows[0]) left.delete(name)
   }
-  // A changelog has no reader, and moves up to its subtopology.
+  // A changelog topic has no reader, so move it up to its subtopology.
   const placed = rows.map((row, depth) => (depth === rows.length - 1 ? [] : row))
   for (const name of rows.at(-1) ?? []) {
     const inputs = new Set(edges.filter(([, to]) => to === name).map(([from]) => from))
