@@ -16,7 +16,9 @@ export function processingFailed(message: string, cause?: unknown): OdradekError
   return new OdradekError('PROCESSING_FAILED', message, { cause })
 }
 
-/** Anything that `await` waits for: also a promise of another realm, or the query of a database library. */
+/**
+ * Matches anything that `await` accepts, including a promise from another realm or a database library's query object.
+ */
 export function isThenable(value: unknown): value is PromiseLike<unknown> {
   return (
     ((typeof value === 'object' && value !== null) || typeof value === 'function') &&
@@ -24,12 +26,15 @@ export function isThenable(value: unknown): value is PromiseLike<unknown> {
   )
 }
 
-/** The `then` of a query would start it, so only real promises are touched. */
+/** Only handles real promises, because calling `then` on a lazy query object would start the query. */
 export function ignoreRejection(thenable: PromiseLike<unknown>): void {
   if (Object.prototype.toString.call(thenable) === '[object Promise]') thenable.then(undefined, () => {})
 }
 
-/** A promise would be written as `{}`, and would count as true. `caller` names the function that has returned it. */
+/**
+ * Throws if a function that must be synchronous has returned a promise, which would otherwise be serialized as `{}` or
+ * count as true. `caller` describes that function in the error message.
+ */
 export function requireSettled<T>(result: T, caller = 'functions of tables, joins, aggregations and branches'): T {
   if (!isThenable(result)) return result
   ignoreRejection(result)

@@ -1,15 +1,15 @@
-// Exchanges tasks between members so that they read partitions in their own rack (KIP-925). Each member keeps its
-// number of tasks. An assignment has the lowest cost when no cycle of members can lower it by passing one task each to
-// the next member.
+// Swaps tasks between members so that each member reads partitions from its own rack (KIP-925). Each member keeps its
+// number of tasks. The assignment is optimal when there is no negative cycle: no ring of members can lower the total
+// cost by each passing one task to the next member.
 import type { TaskId } from '../processor/task-id.ts'
 import type { AssignableMember } from './assignable-member.ts'
 
 export interface RackCosts {
   /** The racks of the replicas of each partition that the task reads. */
   readonly racksOf: (task: TaskId) => readonly (readonly string[])[]
-  /** The cost of a partition without a replica in the rack of its reader. */
+  /** The cost of a partition that has no replica in the rack of the member that reads it. */
   readonly trafficCost: number
-  /** The cost of a moved task. */
+  /** The cost of moving a task to another member. */
   readonly moveCost: number
 }
 
@@ -20,7 +20,7 @@ interface Move {
   readonly to: number
 }
 
-/** Only `tasks` are exchanged. Each cycle lowers the integer cost, so the loop ends. */
+/** Swaps only `tasks`. Each cycle that is applied lowers the integer cost, so the loop terminates. */
 export function exchangeByRack(
   members: readonly AssignableMember[],
   assigned: ReadonlyMap<string, TaskId[]>,
@@ -43,7 +43,7 @@ export function exchangeByRack(
   }
 }
 
-/** Finds a cycle of negative cost with the algorithm of Bellman and Ford. */
+/** Finds a cycle of negative cost with the Bellman-Ford algorithm. */
 function findNegativeCycle(
   lists: readonly TaskId[][],
   costs: ReadonlyMap<TaskId, readonly number[]>

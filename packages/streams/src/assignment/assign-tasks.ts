@@ -16,7 +16,7 @@ export interface ApplicationState {
   readonly racksOf?: RackCosts['racksOf']
 }
 
-/** Returns the tasks of each member, by its id. Every task must be in one list. */
+/** Returns the tasks of each member, by member id. Every task must be in exactly one list. */
 export type TaskAssignor = (application: ApplicationState) => ReadonlyMap<string, readonly TaskId[]>
 
 /** Building blocks for a custom `taskAssignor`. */
@@ -70,7 +70,7 @@ export function assignBy(assignor: TaskAssignor, application: ApplicationState):
   return new Map(application.members.map(({ id }) => [id, assigned.get(id) ?? []]))
 }
 
-/** Stateful tasks are distributed first, so that they are even among themselves. */
+/** Stateful tasks are distributed first, so that they are balanced independently of the stateless tasks. */
 export function assignTasks(
   members: readonly AssignableMember[],
   tasks: Iterable<TaskId>,
@@ -90,14 +90,14 @@ export function assignTasks(
 }
 
 export interface WarmUpOptions {
-  /** The number of changelog records that the process of the member lacks. */
+  /** The number of changelog records that the member's process would have to restore for the task. */
   readonly taskLag: (member: AssignableMember, task: TaskId) => number
   readonly acceptableLag: number
 }
 
 /**
- * Assigns a task that would need a long restoration to the most caught-up member instead (KIP-441). Changes `active`,
- * and returns the members that these tasks were meant for.
+ * Assigns a task that would need a long restoration to the most caught-up member instead (KIP-441). Modifies `active`,
+ * and returns the intended owner of each delayed task.
  */
 export function delayMoves(
   members: readonly AssignableMember[],
@@ -157,8 +157,8 @@ function spread(members: readonly AssignableMember[], tasks: readonly TaskId[], 
 }
 
 /**
- * Orders tasks by partition, so that a member gives up some tasks of each subtopology: those of one subtopology have
- * equal work.
+ * Orders tasks by partition, so that a member gives up some tasks of each subtopology. This balances the load, because
+ * the tasks of one subtopology do similar work.
  */
 function byPartition(a: TaskId, b: TaskId): number {
   const one = parseTaskId(a)
@@ -167,8 +167,8 @@ function byPartition(a: TaskId, b: TaskId): number {
 }
 
 /**
- * Assigns `count` copies of each task's state to other processes than the task: first to those with other values of
- * `tags` (KIP-708), then to those that already have the state.
+ * Assigns `count` standbys for each stateful task, to processes that do not run the task. Prefers processes with
+ * different values for `tags` (KIP-708), then processes that already have the state.
  */
 export function assignStandbys(
   members: readonly AssignableMember[],

@@ -1,4 +1,4 @@
-// What the assignment of tasks knows about a member of the group.
+// The properties of a group member that the task assignor uses.
 import type { TaskId } from '../processor/task-id.ts'
 
 export interface AssignableMember {
@@ -6,9 +6,9 @@ export interface AssignableMember {
   readonly processId: string
   /** The current tasks of the member. */
   readonly owned: ReadonlySet<TaskId>
-  /** Tasks whose state exists in the process of the member. */
+  /** The tasks for which the member's process has local state. */
   readonly state: ReadonlySet<TaskId>
-  /** `client.rack` of its instance. */
+  /** The `client.rack` of the member's instance. */
   readonly rack?: string
   readonly clientTags?: ReadonlyMap<string, string>
 }

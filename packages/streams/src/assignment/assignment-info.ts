@@ -1,4 +1,4 @@
-// The data that the assigning member sends to the others: AssignmentInfo of the Java library, in its format.
+// The assignment that the group leader sends to each member, in the format of Java's AssignmentInfo.
 import { DecodeError, formatAddress, LONG_MAX, splitAddress } from '@odradek/base'
 import type { TopicPartition } from '@odradek/client'
 import type { TaskId } from '../processor/task-id.ts'
@@ -14,7 +14,7 @@ export const AssignmentError = {
   SHUTDOWN_REQUESTED: 4
 } as const
 
-/** By `host:port` of the instance. */
+/** Keyed by the instance's `host:port`. */
 export type PartitionsByHost = ReadonlyMap<string, readonly TopicPartition[]>
 
 export interface AssignmentInfo {
@@ -30,7 +30,7 @@ export interface AssignmentInfo {
   readonly nextRebalanceMs: number
 }
 
-/** Versions that introduced a dictionary of topics, hosts of standbys, the next rebalance, and names of topologies. */
+/** The versions that introduced the topic dictionary, standby hosts, the next rebalance time and named topologies. */
 const DICTIONARY = 5
 const STANDBY_HOSTS = 6
 const NEXT_REBALANCE = 7
@@ -155,7 +155,7 @@ export function decodeAssignmentInfo(bytes: Buffer): AssignmentInfo {
     throw new DecodeError(`an assignment of tasks has version ${version}: up to ${LATEST_VERSION} is read`)
   const readTask = (): TaskId => {
     const task = formatTaskId(reader.int(), reader.int())
-    // The name of a topology, in two-byte characters; Kafka can no longer create named ones.
+    // The topology name, in two-byte characters. Apache Kafka can no longer create named topologies.
     if (version >= NAMED_TOPOLOGIES && reader.int() !== 0) throw new DecodeError('an assignment has named topologies')
     return task
   }

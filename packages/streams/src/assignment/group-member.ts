@@ -1,5 +1,6 @@
-// The membership of a thread in the application's group. Classic: the members assign the tasks, in the format of the
-// Java library (streams-assignor.ts). Streams (KIP-1071): the coordinator assigns them and creates the internal topics.
+// A thread's membership in the application's group. In a classic group the leader assigns the tasks, in the format of
+// the Java library (streams-assignor.ts). In a streams group (KIP-1071) the coordinator assigns the tasks and creates
+// the internal topics.
 
 import type { Uuid } from '@odradek/base'
 import { formatAddress, splitAddress } from '@odradek/base'
@@ -23,7 +24,7 @@ import { StreamsAssignor } from './streams-assignor.ts'
 import type { TaskSources } from './task-sources.ts'
 import type { TopicsPlan } from './topics-plan.ts'
 
-/** What a member uses of its instance of the application. */
+/** The parts of the application instance that a group member uses. */
 export interface MemberHost extends TasksHost {
   readonly processId: Uuid
   readonly sources: TaskSources
@@ -36,7 +37,7 @@ export interface MemberHost extends TasksHost {
 
 /** The content of an assignment other than its partitions. */
 export interface AssignmentDetails {
-  /** Tasks of other members whose state this member has to copy. */
+  /** The standby tasks of this member: it replicates their state while other members run them. */
   readonly standbys: ReadonlySet<TaskId>
   /** False while the group has not assigned its tasks yet. */
   readonly isReady: boolean
@@ -45,9 +46,12 @@ export interface AssignmentDetails {
 }
 
 export interface MemberEvents {
-  /** The sum of changelog offsets of each task that has state here. */
+  /** The sum of the changelog offsets of each task that has local state. */
   readonly taskOffsetSums: () => ReadonlyMap<TaskId, number>
-  /** A session that outlasts the slowest synchronous call. Only classic groups let their members choose. */
+  /**
+   * A session timeout that outlasts the slowest synchronous call. Only classic groups let members choose their session
+   * timeout.
+   */
   readonly wantedSessionMs: () => number
   /** Called before partitions are assigned. */
   readonly onAssignmentDetails: (assignment: AssignmentDetails) => void
@@ -56,13 +60,13 @@ export interface MemberEvents {
 type MemberOptions = Pick<ConsumerOptions, 'groupProtocol' | 'partitionAssignmentStrategy' | 'streamsApplication'>
 
 export interface GroupMember {
-  /** For the consumer of the thread. */
+  /** The options for the thread's consumer. */
   readonly options: MemberOptions
-  /** Asks all instances of the application to stop. The consumer leaves the group after that. */
+  /** Requests the shutdown of all instances of the application. The consumer leaves the group afterwards. */
   endApplication(consumer: Consumer): Promise<void>
 }
 
-/** The time for the rebalance that tells the other instances to stop, ms. */
+/** The timeout of the rebalance that carries the shutdown request to the other instances. */
 const SHUTDOWN_REBALANCE_MS = 10_000
 /**
  * A rebalance that was already in progress does not carry the shutdown request, so the member triggers another after
@@ -114,7 +118,7 @@ export function groupMember(host: MemberHost, events: MemberEvents): GroupMember
       assignor.endsApplication = true
       const { clock } = host.world
       const startMs = clock.monotonicMs()
-      // The rebalance ends with the same error for all members, which this poll throws.
+      // The rebalance fails with the same error for all members, and this poll throws that error.
       for (
         let askMs = startMs;
         clock.monotonicMs() < startMs + SHUTDOWN_REBALANCE_MS;
@@ -143,7 +147,7 @@ export function missingTopics(what: string): KafkaError {
   })
 }
 
-/** The error code with which instances end after a shutdown request. */
+/** The error code with which instances fail after a shutdown request. */
 export const SHUTDOWN_REQUESTED = 'SHUTDOWN_REQUESTED'
 
 function shutdownRequested(): KafkaError {
@@ -151,7 +155,7 @@ function shutdownRequested(): KafkaError {
   return new KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, { code: SHUTDOWN_REQUESTED, message, retriable: false })
 }
 
-/** Codes of StreamsGroupHeartbeat. */
+/** Status codes of StreamsGroupHeartbeat. */
 const MISSING_SOURCE_TOPICS = 1
 const INCORRECTLY_PARTITIONED_TOPICS = 2
 const SHUTDOWN_APPLICATION = 4

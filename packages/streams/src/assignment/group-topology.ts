@@ -1,5 +1,5 @@
-// The topology in the format of a streams group (KIP-1071): the topics and stores of each subtopology. Members of one
-// group must send the same, so everything has the order of the Java library.
+// The topology in the format of a streams group (KIP-1071): the topics and stores of each subtopology. All members of a
+// group must send identical topologies, so every list is ordered as in the Java library.
 import { compareText, javaStringHash } from '@odradek/base'
 import type { StreamsGroupTopology } from '@odradek/client'
 import { hashTableSize, inHashOrder, stringsInHashOrder } from '@odradek/java'
@@ -101,7 +101,7 @@ function describeGroup(
   }
 }
 
-/** In the iteration order of Java for a set of sets. */
+/** Returns the groups in the order in which Java iterates over a set of sets. */
 function copartitionGroups(topology: TopologyBuilder, applicationId: string): string[][] {
   const groups = topology
     .copartitionedTopics()

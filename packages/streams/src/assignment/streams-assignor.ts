@@ -41,9 +41,9 @@ export interface AssignorHost {
   readonly sources: TaskSources
   readonly world: Pick<World, 'clock' | 'logger'>
   readonly options: Pick<ReadOptions, 'settings' | 'clientTags' | 'taskAssignor'>
-  /** The end offsets of changelogs, by the names of the partitions. */
+  /** Returns the end offsets of changelog partitions, by partition key. */
   listEndOffsets(topicPartitions: readonly TopicPartition[]): Promise<ReadonlyMap<string, number>>
-  /** The sum of changelog offsets of each task that has state here. */
+  /** The sum of the changelog offsets of each task that has local state. */
   taskOffsetSums(): ReadonlyMap<TaskId, number>
   wantedSessionMs?(): number
   /** Creates internal topics that do not exist, and returns the tasks. */
@@ -54,7 +54,7 @@ export interface AssignorHost {
 interface Member extends AssignableMember {
   readonly info: SubscriptionInfo
   readonly partitions: ReadonlySet<string>
-  /** Its tasks read the same topics as the leader's. */
+  /** True if the member's tasks read the same topics as the leader's tasks. */
   readonly isCompatible: boolean
 }
 
@@ -63,7 +63,7 @@ export class StreamsAssignor implements ConsumerAssignor {
   readonly protocols = ['cooperative'] as const
   readonly #host: AssignorHost
   #joins = 0
-  /** The next rebalance tells all members to stop. */
+  /** When set, the next rebalance requests the shutdown of all members. */
   endsApplication = false
 
   constructor(host: AssignorHost) {
@@ -178,7 +178,7 @@ export class StreamsAssignor implements ConsumerAssignor {
       acceptableLag: settings['acceptable.recovery.lag']
     })
 
-    // The target of a delayed move gets a standby to catch up with, unless its process has one.
+    // The target of a delayed move gets a warm-up standby, unless its process already has a standby of the task.
     const standby = assignStandbysFor(active)
     const uncopied = [...delayed].filter(
       ([task, target]) =>
@@ -289,7 +289,8 @@ function encodeAssignments(
         (task) => !plan.tasks.get(task)?.some((topicPartition) => taken.has(topicPartitionKey(topicPartition)))
       )
 
-      // The standby of such a task stays until then, because its stores may be in memory.
+      // The member keeps its standby of such a task until that rebalance, because the standby's stores may be in
+      // memory.
       const isOwnedNearby = (task: TaskId): boolean =>
         members.some(({ processId, owned }) => processId === member.processId && owned.has(task))
       const awaited = (active.get(member.id) ?? []).filter(

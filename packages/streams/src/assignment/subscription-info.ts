@@ -1,11 +1,11 @@
-// The data that a member sends to the assigning one: SubscriptionInfo of the Java library, in its format.
+// The subscription that each member sends to the group leader, in the format of Java's SubscriptionInfo.
 import { type Uuid, ZERO_UUID } from '@odradek/base'
 import { SubscriptionInfoData } from '@odradek/protocol'
 import type { TaskId } from '../processor/task-id.ts'
 
 export const LATEST_VERSION = 11
 
-/** Replaces the sum of offsets for a task that runs here. */
+/** The sentinel that a member reports instead of the offset sum for a task that it is running. */
 export const RUNS_HERE = -2
 const UNKNOWN_SUM = -3
 
@@ -14,11 +14,11 @@ export interface SubscriptionInfo {
   readonly latestSupportedVersion: number
   /** Identifies the instance: all its threads share it. */
   readonly processId: Uuid
-  /** `host:port` under which the instance answers queries of its stores. */
+  /** The `host:port` at which the instance serves interactive queries. */
   readonly userEndPoint: string | undefined
-  /** Tasks with local state, and its amount: the sum of the offsets of the changelogs. */
+  /** For each task with local state, the sum of its changelog offsets. */
   readonly taskOffsetSums: ReadonlyMap<TaskId, number>
-  /** A new value requests a rebalance. */
+  /** A counter that makes each subscription differ from the previous one, so that rejoining triggers a rebalance. */
   readonly uniqueField: number
   readonly errorCode: number
   readonly clientTags: ReadonlyMap<string, string>
@@ -69,7 +69,7 @@ function encodeTasks({ version, taskOffsetSums }: SubscriptionInfo) {
   }
 }
 
-/** Only the version numbers of a newer version are read. */
+/** Reads only the version numbers from a subscription whose version is newer than LATEST_VERSION. */
 export function decodeSubscriptionInfo(bytes: Buffer): SubscriptionInfo {
   const version = bytes.readInt32BE(0)
   const nothing = {

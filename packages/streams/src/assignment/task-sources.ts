@@ -1,7 +1,8 @@
-// Which topics each task reads. Versions of an application can disagree on this during a rolling deployment.
+// Maps source topics to tasks. Versions of an application can disagree on this mapping during a rolling deployment.
 //
-// Invariant: a task runs only with all its source partitions. The leader assigns tasks only to members that agree with
-// it. Java and releases up to 0.5 do not, so each member also checks the assignment that it receives.
+// Invariant: a task runs only with all its source partitions. The leader assigns tasks only to members that have the
+// same mapping. Leaders in Java and in releases up to 0.5 do not check this, so each member also checks the assignment
+// that it receives.
 import { topicPartitionKey } from '@odradek/base'
 import type { TopicPartition } from '@odradek/client'
 import { qualifiedTopicName } from '../processor/task.ts'
@@ -11,7 +12,9 @@ import { fingerprint } from '../upgrade/description.ts'
 import { formatTaskId } from './subscription-info.ts'
 import type { TopicsPlan } from './topics-plan.ts'
 
-/** The client tag that carries `TaskSources.fingerprint`. Other assignors ignore tags that they are not set to use. */
+/**
+ * The client tag that carries `TaskSources.fingerprint`. Other assignors ignore tags that they are not configured for.
+ */
 export const SOURCES_TAG = 'odradek.sources'
 
 export class TaskSources {
@@ -40,14 +43,17 @@ export class TaskSources {
     return group && formatTaskId(group.id, partition)
   }
 
-  /** A member without the tag is judged by the topics that it subscribes to. */
+  /** A member without the tag is compared by the topics that it subscribes to. */
   agreesWith(tag: string | undefined, topics: readonly string[]): boolean {
     if (tag !== undefined) return tag === this.fingerprint
     const readsOnlyOurs = topics.every((topic) => this.taskFor({ topic, partition: 0 }) !== undefined)
     return readsOnlyOurs && this.#named.isSubsetOf(new Set(topics))
   }
 
-  /** The assigned partitions that belong to no task, or to a task that lacks one of its named sources. */
+  /**
+   * Returns the assigned partitions that belong to no task, or to a task that is missing a partition of a source topic
+   * that the topology lists by name.
+   */
   findUnusable(assigned: readonly TopicPartition[], tasks: TopicsPlan['tasks']): TopicPartition[] {
     const keys = new Set(assigned.map(topicPartitionKey))
     const isMissing = (source: TopicPartition): boolean =>

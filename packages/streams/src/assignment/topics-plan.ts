@@ -15,7 +15,7 @@ export interface InternalTopicPlan {
 }
 
 export interface TopicsPlan {
-  /** Source topics that do not exist. The other fields are empty then. */
+  /** Source topics that do not exist. If there are any, the other fields are empty. */
   readonly missing: readonly string[]
   readonly internal: ReadonlyMap<string, InternalTopicPlan>
   readonly tasks: ReadonlyMap<TaskId, readonly TopicPartition[]>
@@ -30,9 +30,9 @@ export interface PlanOptions {
   readonly counts: ReadonlyMap<string, number>
   /** Partition counts of existing internal topics, which are kept where the topology allows it. */
   readonly existing?: ReadonlyMap<string, number>
-  /** The additional retention of the changelogs of windows, ms. */
+  /** The additional retention of the changelogs of window stores, in ms. */
   readonly additionalRetentionMs: number
-  /** Settings of the application for all internal topics. */
+  /** The application's configuration for all internal topics. */
   readonly topicConfigs?: Readonly<Record<string, string>>
 }
 
@@ -110,8 +110,8 @@ export function planTopics(topology: TopologyBuilder, options: PlanOptions): Top
 }
 
 /**
- * For each topic that one subtopology writes and another reads, the topics that its records come from. Those in a cycle
- * with it, as in a foreign-key join, are left out, because they would wait for each other.
+ * For each topic that one subtopology writes and another reads, returns the topics that its records come from. Topics
+ * that form a cycle with it, as in a foreign-key join, are excluded, because they would wait for each other.
  */
 export function upstreamTopics(
   topology: TopologyBuilder,
@@ -156,7 +156,10 @@ function readGroup(
   return { id, sources, sinks, stores: [...connectedStores(topology, nodes)] }
 }
 
-/** An existing repartition topic keeps its partition count, and a new one adopts that of the state that it feeds. */
+/**
+ * An existing repartition topic keeps its partition count. A new repartition topic adopts the partition count of the
+ * existing changelogs that it feeds.
+ */
 function keptPartitionCounts(
   topology: TopologyBuilder,
   groups: readonly Group[],
@@ -203,8 +206,8 @@ function countRepartitions(
 }
 
 /**
- * Topics whose records are joined in a task need the same number of partitions. Repartition topics are created
- * accordingly; source topics must match.
+ * Topics whose records are joined in a task need the same number of partitions. Repartition topics are sized
+ * accordingly, and source topics must already match.
  */
 function copartition(
   topics: readonly string[],
@@ -226,7 +229,7 @@ function copartition(
   for (const topic of topics) counts.set(topic, wanted)
 }
 
-/** Settings of a store override those of the application, which override those of Kafka Streams. */
+/** A store's changelog configuration overrides the application's, which overrides the defaults of Kafka Streams. */
 export function changelogConfigs(
   { changelog, retentionMs, historyMs }: StoreBuilder,
   { additionalRetentionMs, topicConfigs }: Pick<PlanOptions, 'additionalRetentionMs' | 'topicConfigs'>

@@ -1,5 +1,5 @@
-// The option names of each method that builds a topology. An unknown one, which plain JavaScript can pass, causes a
-// warning.
+// The valid option names of each method that builds a topology. Plain JavaScript can pass an unknown name, which causes
+// a warning.
 import { isFields, type NamesOf } from '@odradek/client/world'
 import { warnOfNames } from '@odradek/world'
 import { TopologyTestDriver } from '../testing/topology-test-driver.ts'
@@ -19,7 +19,7 @@ import type {
 } from './options.ts'
 import { StreamsBuilder } from './streams-builder.ts'
 
-/** The first argument that can be an object of options, and their names. */
+/** The index of the first argument that can be an options object, and the valid option names. */
 type Method = readonly [firstIndex: number, names: object]
 
 const named = { name: true } as const
@@ -58,7 +58,7 @@ const branched = { ...named, consumer: true }
 const processed = { ...named, stores: true }
 const feed = { ...consumed, source: true, topic: true, processor: true, supplier: true }
 
-/** Runs once for all topologies of this process. */
+/** Installs the checks on the prototypes. Runs once, for all topologies in this process. */
 export function checkOptionNames(): void {
   check(StreamsBuilder.prototype, {
     stream: [1, consumed],
@@ -129,7 +129,7 @@ function check<C extends object>(prototype: C, methods: { readonly [M in keyof N
   for (const [method, [firstIndex, names]] of Object.entries(methods) as [string, Method][]) {
     const original = Reflect.get(prototype, method) as (...args: unknown[]) => unknown
     const checked = function (this: C, ...args: unknown[]): unknown {
-      // Objects of a class, such as Materialized, cannot have wrong names.
+      // Class instances, such as Materialized, cannot have invalid names.
       warnOfNames(`${method}()`, args.slice(firstIndex).filter(isFields), Object.keys(names))
       return original.apply(this, args)
     }

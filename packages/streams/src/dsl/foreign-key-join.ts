@@ -36,7 +36,7 @@ export interface ForeignKeyJoinOptions {
   readonly options: TableJoinedOptions<unknown, unknown> & MaterializedOptions<unknown, unknown>
 }
 
-/** In the order in which the Java library numbers them. */
+/** Generates the names in the order in which the Java library numbers them. */
 function nameAll(graph: LogicalGraph, name: string | undefined) {
   const draw = (suffix: string, prefix: string): string => graph.suffixed(name, suffix, prefix)
   return {

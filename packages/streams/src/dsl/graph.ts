@@ -1,5 +1,5 @@
-// The logical graph of the DSL, and its names. Every operator consumes a number, even if it is named explicitly, so
-// that all names, and with them the topics, equal those of the Java library for the same program. The graph is
+// The logical graph of the DSL, and its name generator. Every operator consumes a number, even if it is named
+// explicitly, so that the names of all nodes and topics match the Java library's for the same program. The graph is
 // optimised (optimisation.ts) and then written as a physical topology, in the order in which nodes were added.
 import type { StreamPartitioner } from '../processor/types.ts'
 import type { SerdeSource } from '../serdes/serde-source.ts'
@@ -16,7 +16,7 @@ export interface Repartition {
   readonly value: SerdeSource<unknown>
   readonly partitioner?: StreamPartitioner
   readonly partitions?: number
-  /** True if the optimisation may merge it with others. */
+  /** True if the optimiser may merge this topic with other repartition topics. */
   readonly isMergeable: boolean
 }
 
@@ -25,12 +25,12 @@ export interface NodeTraits {
   changesKey?: boolean
   changesValue?: boolean
   isMerge?: boolean
-  /** A join that also takes records without a key. */
+  /** True for a join that also accepts records without a key. */
   joinsNullKeys?: boolean
   repartition?: Repartition
   /** Records without a key are not sent to the repartition topic. */
   dropsNullKeys?: boolean
-  /** The source of a stream: two with the same topics are merged. */
+  /** Set for the source of a stream. Sources that read the same topics are merged. */
   source?: { readonly topics: readonly string[]; readonly pattern?: RegExp; readonly offsetReset?: OffsetReset }
   /** Sources of tables may use their topic as changelog. */
   isTableSource?: boolean
@@ -40,7 +40,7 @@ export interface NodeTraits {
   isSelfJoin?: boolean
   /** How long after its end a window may change. */
   graceMs?: number
-  /** Whether its table is versioned; undefined when that follows from its parents. */
+  /** Whether the node's table is versioned; undefined if the node inherits this from its parents. */
   isVersioned?: boolean
   /** The grace period of a stream-table join, for which the table's stores must keep their versions. */
   neededHistoryMs?: number
@@ -94,7 +94,7 @@ export type Optimisation = 'reuse.ktable.source.topics' | 'merge.repartition.top
 export class LogicalGraph {
   readonly root = new GraphNode('root', () => {})
   readonly topology = new TopologyBuilder()
-  /** In the order of their creation. */
+  /** The nodes in creation order. */
   readonly nodes: GraphNode[] = []
   #index = 0
   #priority = 0

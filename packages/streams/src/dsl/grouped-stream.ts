@@ -1,4 +1,4 @@
-// Streams grouped by key, and their aggregations: tables of counts, sums and other values, in total or by window.
+// Streams grouped by key, and their aggregations: tables of counts, sums and other values, with or without windows.
 
 import { number } from '@odradek/client'
 import { requireSettled, topologyInvalid } from '../errors.ts'
@@ -133,7 +133,10 @@ export class KGroupedStream<K, V> {
     return this.toTable(name, new StreamAggregate(materialized, what), store, { isVersioned: materialized.isVersioned })
   }
 
-  /** The node that has all records of a key: this stream, or a repartition topic that is named after the store. */
+  /**
+   * Returns the node that receives all records of a key: this stream's node, or a repartition topic that is named after
+   * the store.
+   */
   meet(store: string): Pick<Part<K, V>, 'node' | 'sources'> {
     const { graph, node, sources, needsRepartition, key, value } = this[part]
     if (!needsRepartition) return { node, sources }
@@ -144,7 +147,7 @@ export class KGroupedStream<K, V> {
     return { node: this.#repartition, sources: new Set([this.#repartition.name]) }
   }
 
-  /** Adds an aggregation, and gives its table. */
+  /** Adds an aggregation node, and returns the resulting table. */
   toTable<KOut, VOut>(
     name: string,
     operator: TableOperator<KOut, VOut>,
@@ -173,7 +176,7 @@ export class KGroupedStream<K, V> {
   }
 }
 
-/** The requested options for the store of a window. */
+/** The resolved options for the store of a windowed aggregation. */
 export interface WindowMaterialization<K, VOut> {
   readonly name: string
   readonly isQueryable: boolean
@@ -205,7 +208,7 @@ export function materializeWindows<K, VOut>(
   }
 }
 
-/** The arguments of window operators. */
+/** Creates the operator and the store of a windowed aggregation. */
 export function windowAggregate<K, V, VOut>(
   windows: FixedWindows | SlidingWindows,
   what: Aggregation<K, V, VOut>,
@@ -309,7 +312,8 @@ export class TimeWindowedKStream<K, V> {
 }
 
 /**
- * A merged session is deleted, so the stream of its table has `null` values, unless only closed sessions are forwarded.
+ * Merging sessions deletes the old sessions, so the table's `toStream()` contains `null` values, unless the emit
+ * strategy is `onWindowClose`.
  */
 export class SessionWindowedKStream<K, V> {
   readonly #group: KGroupedStream<K, V>

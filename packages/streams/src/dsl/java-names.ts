@@ -1,6 +1,6 @@
-// The objects that Java's DSL takes, for code that is ported line by line:
-// `Consumed.with(string(), json<Order>()).withName('orders')`. Each is one of the option objects of options.ts, and
-// methods return modified copies.
+// The option classes of Java's DSL, for code that is ported line by line: `Consumed.with(string(),
+// json<Order>()).withName('orders')`. Each instance is a valid options object (options.ts), and its methods return
+// modified copies.
 import type { Serde } from '@odradek/client'
 import type { StreamPartitioner, TimestampExtractor } from '../processor/types.ts'
 import {

@@ -1,5 +1,5 @@
-// A stream of independent records. Functions get the key and the value; both may be null for records without them.
-// Functions may be async, which does not change the results or their order.
+// A stream of independent records. User functions receive the key and the value, either of which may be null. They may
+// be async, which does not change the results or their order.
 
 import { inspect } from 'node:util'
 import type { Serde } from '@odradek/client'
@@ -59,7 +59,7 @@ export interface ProcessOptions extends NamedOptions {
 }
 
 export interface BranchedOptions<K, V> extends NamedOptions {
-  /** Processes the branch. A stream that it returns replaces the branch in the result. */
+  /** Processes the branch. If it returns a stream, that stream replaces the branch in the result. */
   readonly consumer?: (branch: KStream<K, V>) => unknown
 }
 
@@ -254,8 +254,8 @@ export class KStream<K, V> {
   // ---- joins
 
   /**
-   * An inner join. With a stream: joins records with the same key within the join window. With a table: uses its value
-   * at the time of the record. With a global table: uses the value of the key that `keyOf` returns.
+   * An inner join. With a stream, it joins records with the same key within the join window. With a table, it looks up
+   * the table's value at the time of the record. With a global table, it looks up the key that `keyOf` returns.
    */
   join<VOther, VOut, Then = never>(
     other: KStream<K, VOther>,
@@ -483,7 +483,10 @@ export type Branches<K, V, Names extends string> = { get(name: Names): KStream<K
 
 /** A branch with a consumer may be missing in the result. */
 type NamedBranch<Name> = { readonly name: Name; readonly consumer?: undefined }
-/** Its overloads come first, because the first overload gives the consumer its types. */
+/**
+ * The overloads with this type must come first, because TypeScript infers the parameter types of `consumer` from the
+ * first overload.
+ */
 export type ConsumedBranch<K, V> = NamedOptions & Required<Pick<BranchedOptions<K, V>, 'consumer'>>
 type BranchName<Prefix extends string, Name extends string> = string extends Prefix | Name ? never : `${Prefix}${Name}`
 
@@ -515,8 +518,8 @@ export class BranchedKStream<K, V, Prefix extends string = string, Names extends
   }
 
   /**
-   * Takes the remaining records. Returns the branches by name: the name of the splitter, followed by that of the branch
-   * or its number.
+   * Adds a branch for the remaining records, and returns all branches by name. A name is the name of the split,
+   * followed by the branch's name or number.
    */
   defaultBranch(options: ConsumedBranch<K, V>): Branches<K, V, Names>
   defaultBranch<Name extends string>(options: NamedBranch<Name>): Branches<K, V, Names | BranchName<Prefix, Name>>

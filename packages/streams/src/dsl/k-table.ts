@@ -1,5 +1,5 @@
-// A table: the last value of each key. Its changes can be processed like records of a stream, and its values can be
-// queried.
+// A table: the latest value of each key. Its changes can be processed like the records of a stream, and its values can
+// be queried.
 import { requireSettled, topologyInvalid } from '../errors.ts'
 import { changesToValues } from '../processor/stream-functions.ts'
 import type { Joiner } from '../processor/stream-join.ts'
@@ -38,8 +38,8 @@ import {
 import type { Windowed } from './windows.ts'
 
 /**
- * The DSL classes return instances of each other. To avoid an import cycle, `StreamsBuilder` supplies the constructors
- * of those classes that import their caller.
+ * The DSL classes return instances of each other. To avoid an import cycle, `StreamsBuilder` supplies a factory for
+ * each class that already imports the class that creates it.
  */
 export interface DslGraph extends LogicalGraph {
   createStream<K, V>(stream: Omit<StreamPart<K, V>, 'graph'>): KStream<K, V>
@@ -143,7 +143,10 @@ export class KTable<K, V> {
     return this.#next(name, operator, materialized, { key: given.key ?? own.key, value: given.value }, given.stores)
   }
 
-  /** The changes of the table. Deleted keys and merged sessions have the value `null`: see the option `tombstones`. */
+  /**
+   * Returns the table's changes as a stream. Deleted keys and merged sessions have the value `null`: see the option
+   * `tombstones`.
+   */
   toStream(options: KeepsTombstones): KStream<K, V | null>
   toStream<KOut>(mapper: StreamFunction<K, V | null, KOut>, options: KeepsTombstones): KStream<KOut, V | null>
   toStream<KOut>(mapper: StreamFunction<K, V, KOut>, options?: DropsTombstones): KStream<KOut, V>
@@ -196,7 +199,8 @@ export class KTable<K, V> {
       name: store,
       logging,
       format: 'suppress',
-      // Without a changelog, a task that returns would forward the outdated changes that it has left on disk.
+      // Without a changelog, a task that returns to this instance would forward the outdated changes that it left on
+      // disk.
       storeType: logging === false ? 'memory' : undefined,
       build: () => new SuppressBuffer<K, V>(store, own)
     }).ofDslBuiltIn()

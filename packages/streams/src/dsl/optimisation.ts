@@ -1,5 +1,5 @@
-// Simplifies a topology before it is built. Some optimisations always apply, others only with `topology.optimization`:
-// those change topics and stores, so the setting must not be changed for an application that has already run.
+// Simplifies a topology before it is built. Some optimisations always apply. The others need `topology.optimization`
+// and change topics and stores, so that setting must not be changed for an application that has already run.
 import { topologyInvalid } from '../errors.ts'
 import type { GraphNode, LogicalGraph, Optimisation, Repartition } from './graph.ts'
 import { describeRepartition, repartitionNode } from './repartition.ts'
@@ -50,7 +50,7 @@ function mergeSource(root: GraphNode, main: GraphNode, node: GraphNode): void {
   root.abandon(node)
 }
 
-/** Finds the first matching node: the node itself, then its parents and theirs, one branch after the other. */
+/** Searches the node and its ancestors depth-first, and returns the first match. */
 function findUpwards(node: GraphNode, fits: (node: GraphNode) => boolean): GraphNode | undefined {
   if (fits(node)) return node
   for (const parent of node.parents) {
@@ -98,7 +98,7 @@ function repartitionsByKey({ nodes }: LogicalGraph): Map<GraphNode, Set<GraphNod
     if (node.traits.changesKey) byKey.set(node, new Set())
     else if (node.traits.repartition?.isMergeable) {
       const changer = findUpwards(node, ({ traits }) => traits.changesKey === true)
-      // A value that was changed before must be written in its new type.
+      // The topic cannot move above a node that changes the value, because the value must be written with its new type.
       const first = findUpwards(node, ({ traits }) => traits.changesKey === true || traits.changesValue === true)
       if (changer !== undefined && changer === first) byKey.get(changer)?.add(node)
     }
@@ -126,8 +126,8 @@ function joinWithItself(node: GraphNode): void {
 }
 
 /**
- * Does not send records without a key to a repartition topic, because they would be dropped after it, except for joins
- * that need them.
+ * Drops records without a key before they reach a repartition topic, because they would be dropped downstream anyway.
+ * They are kept if a downstream join accepts null keys.
  */
 function dropNullKeys({ root }: LogicalGraph): void {
   const needed = new Map<GraphNode, boolean>()

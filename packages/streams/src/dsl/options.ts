@@ -1,5 +1,6 @@
 // The options of the DSL's methods, as plain objects. Java's Consumed, Produced, Named, … (java-names.ts) create such
-// objects too, for code that is ported line by line. Methods that take two of them in Java accept both.
+// objects too, for code that is ported line by line. A method that takes two such objects in Java also accepts two
+// here.
 import type { Deserializer, Serde, Serializer } from '@odradek/client'
 import type { StreamPartitioner, TimestampExtractor } from '../processor/types.ts'
 import type { SerdeSource } from '../serdes/serde-source.ts'
@@ -15,7 +16,7 @@ export interface NamedOptions {
 }
 
 export interface SerdeOptions<K, V> {
-  /** Default: the current serde of the stream, or that of the application. */
+  /** Default: the stream's current serde, or the application's default serde. */
   readonly key?: Serde<K>
   readonly value?: Serde<V>
 }
@@ -73,7 +74,7 @@ export interface MaterializedOptions<K, V> extends StoreOptions, SerdeOptions<K,
 
 export interface StreamJoinedOptions<K, V, VOther> extends NamedOptions, StoreOptions, SerdeOptions<K, V> {
   readonly otherValue?: Serde<VOther>
-  /** Opens a custom store for each store of the join that `thisStore` and `otherStore` do not describe. */
+  /** Opens a custom store for each of the join's stores that is not configured by `thisStore` or `otherStore`. */
   readonly storeSupplier?: OpenBytesStore
   /** The name and type of the store of each side, in place of `store` and `storeType`. */
   readonly thisStore?: Pick<StoreSupplier, 'name' | 'storeType'> | BytesStoreSupplier
@@ -106,7 +107,7 @@ export interface SuppressedOptions extends NamedOptions {
   readonly logging?: boolean | Readonly<Record<string, string>>
 }
 
-/** The part of a typed topic that reading needs. */
+/** The members of a typed topic that are needed to read it. */
 export interface ReadableTopic<K, V> {
   readonly name: string
   readonly key: Deserializer<K>
@@ -122,7 +123,7 @@ export interface WritableTopic<K, V> {
 /** Merges option objects, because Java has separate ones for `Named` and `Materialized`. */
 export function merged<T extends object>(options: readonly (T | undefined)[]): T {
   const all: Record<string, unknown> = {}
-  // Java's null, as in `Materialized.with(null, serde)`, leaves the choice to the other objects.
+  // A null value, as in Java's `Materialized.with(null, serde)`, does not override the other objects.
   for (const [name, value] of options.flatMap((each) => Object.entries(each ?? {}))) all[name] = value ?? all[name]
   return all as T
 }
@@ -145,7 +146,7 @@ export function hasStoreOptions(options: object): boolean {
   return ofStores.some((name) => name in options)
 }
 
-/** The requested store of a table: its name, whether the user chose it, and its type. */
+/** The resolved store options of a table: the store's name, whether the user chose that name, and the store's type. */
 export interface Materialization<K = unknown, V = unknown> {
   readonly name: string
   readonly isQueryable: boolean

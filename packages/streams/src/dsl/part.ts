@@ -1,11 +1,11 @@
-// The interface between the classes of the DSL: the node of each one in the graph.
+// The internal state that the DSL classes share with each other: the position of a stream or table in the graph.
 import { topologyInvalid } from '../errors.ts'
 import type { TableOperator, TableView } from '../processor/table.ts'
 import { type ProcessorSupplier, supplierStores } from '../processor/types.ts'
 import type { SerdeSource } from '../serdes/serde-source.ts'
 import { GraphNode, type LogicalGraph, type NodeTraits } from './graph.ts'
 
-/** Internal: the node of a stream or table in its graph. */
+/** Internal: the property key under which a stream or table keeps its graph node. */
 export const part = Symbol('part')
 
 export interface Part<K, V> {
@@ -15,7 +15,7 @@ export interface Part<K, V> {
   readonly name: string
   readonly key: SerdeSource<K>
   readonly value: SerdeSource<V>
-  /** The sources of its records within its subtopology. */
+  /** The source nodes that feed this node, within its subtopology. */
   readonly sources: ReadonlySet<string>
 }
 

@@ -1,4 +1,4 @@
-// The entry point of the DSL: streams and tables of topics. `build()` gives the topology.
+// The entry point of the DSL, which creates streams and tables from topics. `build()` returns the topology.
 import type { Serde } from '@odradek/client'
 import { topologyInvalid } from '../errors.ts'
 import { TableSource } from '../processor/table-functions.ts'
@@ -15,7 +15,7 @@ import { optimise } from './optimisation.ts'
 import { type ConsumedOptions, type MaterializedOptions, materialize, merged, type ReadableTopic } from './options.ts'
 import type { Part, StreamPart } from './part.ts'
 
-/** The topics of a stream or table: typed ones contain their serdes. */
+/** The topics of a stream or table. Typed topics supply their own serdes. */
 export type ReadFrom<K, V> = string | ReadableTopic<K, V> | readonly (string | ReadableTopic<K, V>)[] | RegExp
 
 const optimisations: readonly Optimisation[] = [
@@ -131,13 +131,13 @@ export class StreamsBuilder {
     return new GlobalKTable({ view: operator.view(), store: materialized.name })
   }
 
-  /** Adds a store for processors that name it. */
+  /** Adds a state store, which processors can connect to by its name. */
   addStateStore(builder: StoreBuilder): this {
     this.#graph.add(this.#graph.root, new GraphNode(builder.name, (topology) => topology.addStore(builder)))
     return this
   }
 
-  /** A store that every instance fills from the whole topic, with the processor of `supplier`. */
+  /** Adds a store that every instance fills from all partitions of the topic, using the processor from `supplier`. */
   addGlobalStore<K = Buffer, V = Buffer>(
     builder: StoreBuilder<StateStore>,
     from: string | ReadableTopic<K, V>,
@@ -168,8 +168,8 @@ export class StreamsBuilder {
 }
 
 /**
- * As in Java, the serdes of `Consumed` override those of a later `Materialized`: a table's store has the bytes of its
- * topic.
+ * As in Java, the serdes of `Consumed` override the serdes of a later `Materialized`, because a table's store holds the
+ * same bytes as its topic.
  */
 function ofTable<T extends ConsumedOptions<K, V>, K, V>(options: readonly T[]): T {
   const { key, value } = merged(options.toReversed())

@@ -1,6 +1,6 @@
-// Windows of time. Times are ms; a window includes its start and excludes its end (sessions and sliding windows include
-// both). `new TimeWindows(60_000, { graceMs: 5_000 })` and Java's `TimeWindows.ofSizeAndGrace(60_000, 5_000)` are the
-// same.
+// Time windows. All times are in ms. A window includes its start and excludes its end, except that sessions and sliding
+// windows include both. `new TimeWindows(60_000, { graceMs: 5_000 })` is equivalent to Java's
+// `TimeWindows.ofSizeAndGrace(60_000, 5_000)`.
 
 import { LONG_MAX } from '@odradek/base'
 import { warnOfNames } from '@odradek/world'
@@ -31,7 +31,7 @@ export interface GraceOptions {
   readonly graceMs?: number
 }
 
-/** Windows whose times do not depend on the records. */
+/** Windows whose bounds do not depend on the records. */
 export interface FixedWindows {
   readonly sizeMs: number
   readonly graceMs: number
@@ -39,7 +39,7 @@ export interface FixedWindows {
   windowsFor(timestamp: number): Window[]
 }
 
-/** Consecutive tumbling windows, or overlapping hopping ones when `advanceMs` is less than the size. */
+/** Tumbling windows, or overlapping hopping windows when `advanceMs` is less than the size. */
 export class TimeWindows implements FixedWindows {
   readonly sizeMs: number
   readonly advanceMs: number
@@ -78,7 +78,7 @@ export class TimeWindows implements FixedWindows {
   }
 }
 
-/** One endless window from `startMs` on. */
+/** A single unbounded window that starts at `startMs`. */
 export class UnlimitedWindows implements FixedWindows {
   readonly sizeMs = LONG_MAX
   readonly graceMs = 0
@@ -124,7 +124,7 @@ export class SlidingWindows {
   }
 }
 
-/** Sessions: records of a key with gaps of up to `inactivityGapMs`. */
+/** A session contains the records of one key that are separated by gaps of at most `inactivityGapMs`. */
 export class SessionWindows {
   readonly inactivityGapMs: number
   readonly graceMs: number
@@ -181,7 +181,9 @@ export class JoinWindows {
     return new JoinWindows(timeDifferenceMs, { graceMs })
   }
 
-  /** Java's deprecated form, for applications that have run with it: it is eager, and keeps records for a day. */
+  /**
+   * Java's deprecated factory, for applications that already use it. It sets `isEager`, and retains records for a day.
+   */
   static of(timeDifferenceMs: number): JoinWindows {
     return new JoinWindows(timeDifferenceMs, { graceMs: Math.max(0, 86_400_000 - 2 * timeDifferenceMs), isEager: true })
   }

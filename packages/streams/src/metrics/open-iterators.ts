@@ -1,17 +1,17 @@
-// The iterators of a store that are neither finished nor closed with `return()`, which `for … of` calls when it ends
-// early. They are counted and not kept, so an abandoned one can still be garbage collected.
+// Counts the iterators of a store that are neither exhausted nor closed with `return()`, which `for … of` calls on an
+// early exit. No references to the iterators are kept, so an abandoned iterator can still be garbage collected.
 import type { ClientMetric, Sensor } from '@odradek/client/world'
 import { type MetricScope, spread } from '../processor/own-metrics.ts'
 import { type Methods, queryMethods } from '../state/plain-values.ts'
 import type { ThreadMetrics } from './thread-metrics.ts'
 
-/** The open iterators that began at one time. */
+/** The open iterators that share a start time. */
 interface Begun {
   readonly sinceMs: number
   count: number
 }
 
-/** Beyond this many distinct start times, new iterators are counted under the latest one. */
+/** Beyond this many distinct start times, new iterators are counted under the latest start time. */
 const TIMES_MAX = 1000
 
 export class OpenIterators {
@@ -30,7 +30,7 @@ export class OpenIterators {
       if (plain === undefined || name === 'get') continue
       methods[name] = (...args) => {
         const result = plain.apply(store, args)
-        // Some queries return the iterator of another one.
+        // Some query methods delegate to another query method, whose iterator is already tracked.
         return result instanceof Iterator && !(result instanceof Watched) ? this.#watch(result) : result
       }
     }

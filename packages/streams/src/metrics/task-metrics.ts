@@ -1,5 +1,5 @@
-// The metrics of a task, its nodes, topics and stores, with the names and tags of the Java library. Calls of stores are
-// only timed with `metrics.recording.level=DEBUG`.
+// The metrics of a task and its nodes, topics and stores, with the names and tags of the Java library. Store operations
+// are timed only with `metrics.recording.level=DEBUG`.
 import type { ClientMetric, Sensor } from '@odradek/client/world'
 import { counted, type MetricScope, spread } from '../processor/own-metrics.ts'
 import type { OutgoingRecord } from '../processor/record.ts'
@@ -16,12 +16,12 @@ import { WindowBase } from '../state/window-store.ts'
 import { OpenIterators } from './open-iterators.ts'
 import type { ThreadMetrics } from './thread-metrics.ts'
 
-/** The records of a source or sink. */
+/** The record counts and latencies of a source or sink. */
 interface Traffic {
   readonly verb: 'consumed' | 'produced'
   readonly topics: Map<string, { records: number; bytes: number }>
   readonly latency: Sensor
-  /** Its maximum gives the lowest latency. */
+  /** Records the negated latencies, so that its maximum yields the minimum latency. */
   readonly negated: Sensor
 }
 
@@ -115,7 +115,7 @@ export class TaskMetrics implements TaskObserver {
 
   #time(store: StateStore, tags: MetricScope['tags']): void {
     const methods = store as unknown as Record<string, ((...args: unknown[]) => unknown) | undefined>
-    // A `delete` calls `get` and `put`, and counts once.
+    // `delete` calls `get` and `put` internally. Only the outermost call is recorded.
     let depth = 0
     for (const [name, names] of Object.entries(operations)) {
       if (!(names[0] in store)) continue
@@ -141,7 +141,7 @@ export class TaskMetrics implements TaskObserver {
     }
   }
 
-  /** Reads never go to the cache, so a hit is a change that replaces a delayed one. */
+  /** Reads bypass the cache, so a hit is a write that replaces a cached change. */
   watchCache(store: string, cache: ChangeCache): void {
     if (!this.#thread.isDetailed) return
     const ratio = this.#thread.sensor()

@@ -32,7 +32,7 @@ export class ThreadMetrics {
   readonly processRecords: Sensor
   readonly created: Sensor
   readonly closed: Sensor
-  /** The sensors of processors. */
+  /** The sensors that user processors have added. */
   readonly own: OwnMetrics
   readonly #clock: World['clock']
   readonly #startMs: number
@@ -58,7 +58,10 @@ export class ThreadMetrics {
     this.closed = this.sensor()
   }
 
-  /** Reads the clocks, which is too slow for each record, and returns the monotonic time. */
+  /**
+   * Refreshes the cached clock values, because reading the clocks for each record is too slow. Returns the monotonic
+   * time.
+   */
   tick(): number {
     this.wallClockMs = this.#clock.now()
     this.#monotonicMs = this.#clock.monotonicMs()

@@ -1,8 +1,10 @@
-// The unfinished work of a task, in the order in which a synchronous topology would do it. It is empty while all
-// functions are synchronous and quick. A step is a record that waits at a node, a call that is under way, or the rest
-// of a long loop. A step runs when no earlier step can reach its node, its stores or its key (gates.ts), so every node
-// gets the records of the synchronous run in the same order. A step that is added while another one runs takes the
-// position of that one. A settled promise only marks its step: all nodes run inside the calls of the task's driver.
+// A task's unfinished work, in the order in which a synchronous topology would do it. The agenda is empty while all
+// functions are synchronous and fast.
+//
+// A step is a record that waits at a node, an async call in flight, or the remainder of a long loop. A step runs when
+// no earlier step can reach its node, its stores or its key (gates.ts), so every node receives the same records in the
+// same order as in a synchronous run. Steps that a running step adds are inserted at the position of that step. A
+// settled promise only sets the state of its step: all nodes run inside calls from the task's driver.
 import { assert } from '@odradek/base'
 import type { Gate } from './gates.ts'
 import { laneForKey, NO_KEY, type PendingStep, PendingSteps } from './pending-steps.ts'
@@ -40,7 +42,7 @@ export interface Call<T> {
   readonly key: unknown
   readonly isExclusive: boolean
   readonly onResult: (value: T) => void
-  /** Default: the failure of a record. */
+  /** Default: the error is handled as a failure of the current record. */
   readonly onError?: (error: unknown) => void
 }
 
@@ -50,7 +52,7 @@ export interface Call<T> {
  */
 const BACKLOG_MS = 1000
 const BACKLOG_RECORDS_MIN = 10
-/** One pass looks at this many waiting steps beside those of the calls. */
+/** Limits how many waiting steps one pass examines, in addition to an allowance for each call slot. */
 const LOOKAHEAD_STEPS = 2000
 
 export class Agenda {
@@ -61,12 +63,12 @@ export class Agenda {
    * the time slice ends.
    */
   processorDepth = 0
-  /** The number of the current input record or punctuation. */
+  /** The sequence number of the current input record or punctuation. */
   sequence = 0
   readonly #options: AgendaOptions
-  /** The end of the list, whose `next` is the first step. */
+  /** The sentinel of the circular list. Its `next` is the first step. */
   readonly #end = {} as Step
-  /** New steps go before this one. */
+  /** New steps are inserted before this step. */
   #cursor = this.#end
   /** The steps before the cursor. */
   #earlier: PendingSteps
@@ -88,7 +90,7 @@ export class Agenda {
     return this.#size === 0
   }
 
-  /** `runDueSteps` has work. */
+  /** True when `runDueSteps` has work. */
   get isReady(): boolean {
     return this.#isReady
   }
@@ -97,7 +99,7 @@ export class Agenda {
     return this.#aborting.signal
   }
 
-  /** Another input record may begin. */
+  /** True when the task may start another input record. */
   get hasRoom(): boolean {
     if (this.#size === 0) return true
     if (this.#isReady || this.#earlier.blocksAll || this.#callCount >= this.#options.callsMax) return false
@@ -132,12 +134,12 @@ export class Agenda {
     }
   }
 
-  /** A closure in `runLoop` would cost an allocation for every loop. */
+  /** A separate method, because a closure in `runLoop` would cost an allocation for every loop. */
   #pause(gate: Gate, key: unknown, pieces: Iterator<unknown>): void {
     this.#add(gate, key, 'paused', () => this.runLoop(gate, key, pieces))
   }
 
-  /** Keeps the position of a call until it has settled. */
+  /** Adds a step that holds the position of an async call until the call has settled. */
   await<T>(thenable: PromiseLike<T>, { gate, key, isExclusive, onResult, onError }: Call<T>): Step {
     const step = this.#add(gate, key, 'calling', () => {}, isExclusive)
     // The promise of a wrapper around a function or an operator does not count as a separate call.
@@ -161,8 +163,8 @@ export class Agenda {
   }
 
   /**
-   * Runs `action` at the position of a call, whose processor has continued after an `await`. Does nothing after a
-   * cancellation.
+   * Runs `action` at the position of an async call whose processor has resumed after an `await`. Does nothing if the
+   * call was cancelled.
    */
   resume(call: Step, action: () => void): void {
     if (call.state === 'removed') return
@@ -170,7 +172,7 @@ export class Agenda {
     // Only the steps before the call can block what its processor forwards.
     const atEnd = this.#earlier
     this.#earlier = new PendingSteps(this.#options.areKeysIndependent)
-    // A rejection may stop the task, and is not decided before the next pass.
+    // A rejection may stop the task, but is not handled until the next pass, so it blocks all steps meanwhile.
     this.#earlier.blocksAll = this.#rejected.length > 0
     for (let step = this.#end.next; step !== call && !this.#earlier.blocksAll; step = step.next) {
       this.#leavePending(step)
@@ -196,7 +198,7 @@ export class Agenda {
 
     let hasRun: boolean
     try {
-      // Failures come first, so that no call starts after one that stops the task.
+      // Failures are handled first, so that no call starts after a failure that stops the task.
       const hasRunFailures = this.#runRejected()
       hasRun = this.#runUnblocked() || hasRunFailures
     } finally {
@@ -208,7 +210,7 @@ export class Agenda {
     return hasRun
   }
 
-  /** Handles the calls that have failed. Whatever their handlers add has to wait. */
+  /** Handles the rejected calls. Any steps that their handlers add are deferred. */
   #runRejected(): boolean {
     const rejected = this.#rejected.splice(0)
     this.#earlier.blocksAll = true
@@ -252,7 +254,7 @@ export class Agenda {
     this.#aborting.abort(reason)
   }
 
-  /** Later calls get a new signal. */
+  /** Replaces the aborted signal after `cancel`, so that later calls can run. */
   reopen(): void {
     if (this.signal.aborted) this.#aborting = new AbortController()
   }
@@ -262,7 +264,7 @@ export class Agenda {
   }
 
   #isBlocked(gate: Gate, lane: unknown): boolean {
-    // Only its result shows whether a call is async, so every call is subject to the concurrency limit.
+    // Whether a call is async is only known from its result, so every call is subject to the concurrency limit.
     if (gate.role !== 'operator' && this.#callCount >= this.#options.callsMax) return true
     return this.#earlier.blocks(gate, lane)
   }
@@ -276,7 +278,7 @@ export class Agenda {
     return state === 'paused' ? !this.#mustPause(gate) : state === 'settled'
   }
 
-  /** The step stays in the list, and blocks the later ones that it can reach. */
+  /** The step stays in the list, and blocks the later steps that it can reach. */
   #leavePending(step: Step): void {
     this.#earlier.add(step)
     if (this.#earlier.count > LOOKAHEAD_STEPS + 4 * this.#options.callsMax) this.#earlier.blocksAll = true
@@ -334,7 +336,7 @@ export class Agenda {
     this.#options.onReady()
   }
 
-  /** The number of records that may wait without a call of their own, as those of a busy key do. */
+  /** The number of records that may wait without a call in flight, such as records whose key is busy. */
   #backlogMax(): number {
     const { pace, callsMax } = this.#options
     const most = Math.max(BACKLOG_RECORDS_MIN, 2 * callsMax)

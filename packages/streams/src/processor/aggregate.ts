@@ -1,4 +1,4 @@
-// Aggregations without windows: those of streams only add values, those of tables also remove previous ones.
+// Aggregations without windows. A stream aggregation only adds values; a table aggregation also subtracts old values.
 import type { Materialization } from '../dsl/options.ts'
 import { processingFailed, requireSettled } from '../errors.ts'
 import type { StoreBuilder } from '../state/state-store.ts'
@@ -6,14 +6,14 @@ import type { Change, StreamRecord } from './record.ts'
 import { storeView, type TableAccess, type TableOperator, type TableView, TableWriter, taskContext } from './table.ts'
 import type { Processor, ProcessorContext } from './types.ts'
 
-/** `aggregate` is null when there is none yet and `initialize` returned none. */
+/** `aggregate` is null if the key has no aggregate yet and `initialize` returned null. */
 export type Adder<K, V, VOut> = (key: K, value: V, aggregate: VOut | null) => VOut | null
 
 export interface Aggregation<K, V, VOut> {
   /** The aggregate of a key before its first record, which is also the old value of the first change. */
   readonly initialize: () => VOut | null
   readonly add: Adder<K, V, VOut>
-  /** Other streams write to the same store, and their time may be ahead. */
+  /** Other streams write to the same store, and their stream time may be ahead of this stream's. */
   readonly isCogrouped?: boolean
 }
 

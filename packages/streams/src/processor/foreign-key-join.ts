@@ -1,6 +1,6 @@
-// Joins of tables by a foreign key in the value. The primary side sends a subscription to the task with the foreign
-// key. That task stores it, and answers it immediately and after each change of the foreign value. A response is
-// ignored if the primary value has changed in the meantime.
+// Foreign-key joins of tables. The primary side sends a subscription to the task that owns the foreign key. That task
+// stores the subscription, and responds immediately and after each change of the foreign value. A response is ignored
+// if the primary value has changed in the meantime.
 import type { Serde } from '@odradek/client'
 import { requireSettled } from '../errors.ts'
 import {
@@ -37,7 +37,7 @@ export type SubscriptionStore = TimestampedKeyValueStore<Buffer, Subscription<un
 interface Operator {
   get(): Processor
   stores(): readonly StoreBuilder[]
-  /** A versioned table ignores changes that are older than its value. */
+  /** Set for a versioned table, whose out-of-order changes are ignored. */
   isVersioned: boolean
 }
 
@@ -133,7 +133,7 @@ export function receive({ key, foreignKey, topic }: ForeignKeyJoin, store: Store
   }, [store])
 }
 
-/** Answers a subscription with the foreign value. */
+/** Responds to a subscription with the current foreign value. */
 export function subscriptionJoin(foreign: TableView<unknown, unknown>): Operator {
   return operator(() => {
     let context: TaskContext
@@ -162,7 +162,7 @@ export function subscriptionJoin(foreign: TableView<unknown, unknown>): Operator
   })
 }
 
-/** Answers all subscriptions of a foreign key when its value changes. */
+/** Responds to all subscriptions of a foreign key when its value changes. */
 export function foreignTableJoin(
   { key, foreignKey, topic }: ForeignKeyJoin,
   store: StoreBuilder<SubscriptionStore>
@@ -198,7 +198,7 @@ export function foreignTableJoin(
   )
 }
 
-/** Keeps the hash of a foreign key apart from that of a value with the same bytes. */
+/** A prefix that distinguishes the hash of a foreign key from the hash of a value with the same bytes. */
 const KEY_MARK = Buffer.from('\0foreign key\0')
 
 const isSameHash = (a: Buffer | null, b: Buffer | null): boolean => (a === null || b === null ? a === b : a.equals(b))
@@ -260,9 +260,9 @@ export function responseJoin(
           const keyHash = to === null ? null : hashKey(to)
           if (to === null || !isSameHash(keyHash, value.hash)) {
             if (found !== undefined && isUnstable(key, found)) return askAgain(record, found, to, keyHash)
-            // An outdated response may be the only one that deletes the row, because later subscriptions of an inner
-            // join get none without a match. It cannot simply be applied: a newer one from another partition may have
-            // overtaken it.
+            // An outdated response may be the only response that deletes the row, because an inner join sends no
+            // response to later subscriptions without a match. The outdated response cannot simply be applied, because
+            // a newer response from another partition may have overtaken it, so the row is resubscribed instead.
             if (!isLeft && value.foreignValue === null) askAgain(record, found, to, hash)
             return context.dropped('the value that it answers has changed since', 'superseded')
           }

@@ -1,6 +1,6 @@
-// The order between the nodes of a task. A node has a gate, which names the nodes that must wait while work is pending
-// at it: those that it can reach, and those that share a store or the output with them. All other nodes may run ahead
-// without changing any result.
+// Ordering constraints between the nodes of a task. Each node has a gate, which lists the nodes that must wait while
+// work is pending at that node: its downstream nodes, and the nodes that share a store or the task's output with them.
+// All other nodes may run ahead without changing any result.
 import type { ProcessorNode, TopologyBuilder, TopologyNode } from '../topology/topology-builder.ts'
 import { type NodeRole, supplierStores, supplierTraits } from './types.ts'
 
@@ -8,14 +8,14 @@ export interface Gate {
   /** The node that a failure is reported for; undefined for the work of the task itself. */
   readonly node: string | undefined
   readonly role: NodeRole
-  /** `waits`: it runs only after all earlier work. `stops`: all later work waits for it too. */
+  /** `waits`: the work runs only after all earlier work. `stops`: in addition, all later work waits for it. */
   readonly barrier?: 'waits' | 'stops'
-  /** Computed at the first use, which a synchronous topology rarely reaches. */
+  /** Computed lazily, because a synchronous topology rarely needs it. */
   readonly reach: () => Reach
 }
 
 export interface Reach {
-  /** The gates that wait while work is pending at this one. A function of a stream does not block itself. */
+  /** The gates that wait while work is pending at this gate. A stateless stream function does not block itself. */
   readonly blocks: ReadonlySet<Gate>
   /** The work may call a user function or processor. */
   readonly callsUser: boolean
@@ -25,17 +25,17 @@ const OUTPUT = 'output'
 const nothing: Reach = { blocks: new Set(), callsUser: false }
 
 export class Gates {
-  /** For a dead letter, which follows the results of earlier records. */
+  /** The gate of a dead letter, which is sent after the results of earlier records. */
   readonly last: Gate = { node: undefined, role: 'operator', barrier: 'waits', reach: () => nothing }
-  /** For punctuations, which may touch everything. */
+  /** The gate of punctuations, which may access any node or store. */
   readonly barrier: Gate = { node: undefined, role: 'operator', barrier: 'stops', reach: () => nothing }
-  /** For the flush of all stores. */
+  /** The gate for flushing all stores. */
   readonly flush: Gate
   readonly #nodes: readonly TopologyNode[]
   readonly #byName = new Map<string, Gate>()
   readonly #resources = new Map<Gate, readonly string[]>()
 
-  /** `isCached`: whether a store delays its changes, which a flush then forwards. */
+  /** `isCached` returns whether a store caches its changes, which a flush then forwards. */
   constructor(nodes: readonly TopologyNode[], isCached: (store: string) => boolean) {
     this.#nodes = nodes
     for (const node of nodes) {
@@ -85,7 +85,9 @@ export class Gates {
   }
 }
 
-/** Without stores and without changes of keys, no result depends on the order between records with different keys. */
+/**
+ * If a topology has no stores and never changes keys, no result depends on the order of records with different keys.
+ */
 export function areKeysIndependent({ nodes, stores }: TopologyBuilder): boolean {
   return (
     stores.size === 0 &&

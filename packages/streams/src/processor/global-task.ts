@@ -1,4 +1,4 @@
-// Fills the stores of global tables, which every instance has completely, from their topics.
+// Fills the global stores from their topics. Every instance has a complete copy of each global store.
 import type { StateStore } from '../state/state-store.ts'
 import type { TaskStorage } from '../state/task-storage.ts'
 import type { NodeGroup, SourceNode } from '../topology/topology-builder.ts'
@@ -29,7 +29,7 @@ export class GlobalTask {
   ): void {
     if (this.#nodes.length === 0) return
     const openStorage = storage.open.bind(storage)
-    // Uses the stores of a task whose topology has only global ones.
+    // The global stores are the local stores of an inner task that runs only the global nodes.
     this.#task = new StreamTask({
       ...this.#options,
       ...events,
@@ -47,12 +47,12 @@ export class GlobalTask {
     this.#task?.start()
   }
 
-  /** The stores contain the effects of all records so far, and no part of an unfinished call. */
+  /** True when the stores reflect all records received so far, and no call is unfinished. */
   get isIdle(): boolean {
     return this.#task === undefined || !(this.#task.isBusy || this.#task.queues.hasRecords)
   }
 
-  /** `work` can continue without waiting for a call. */
+  /** True when `work` can make progress without waiting for a call. */
   get canWork(): boolean {
     return this.#task !== undefined && (this.#task.agenda.isReady || this.#task.canProcess)
   }

@@ -1,5 +1,5 @@
-// The stream time of a task whose partitions are idle. It follows the wall clock from the record with the highest
-// timestamp on, and stays `idleMs` behind, which is the margin for records that are in transit.
+// The stream time of a task whose partitions are idle. It advances with the wall clock, starting from the highest
+// record timestamp, and lags by `idleMs` to leave a margin for records in transit.
 
 export class IdleTime {
   readonly #idleMs: number
@@ -19,7 +19,7 @@ export class IdleTime {
     this.#seenMs = nowMs
   }
 
-  /** Records are waiting, here or on the broker. */
+  /** Called while records are waiting in the task or on the broker. */
   onActivity(nowMs: number): void {
     this.#activeMs = nowMs
   }

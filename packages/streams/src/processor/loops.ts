@@ -1,9 +1,9 @@
-// Loops over the results of a function, with one step for each item, so that the agenda can pause them.
+// Iterators that process one result of a user function per step, so that the agenda can pause between results.
 
 const MORE: IteratorResult<undefined> = { done: false, value: undefined }
 const DONE: IteratorResult<undefined> = { done: true, value: undefined }
 
-/** Allocates nothing for an item, and ends with its last one, which saves a clock read. */
+/** Allocates nothing per item, and reports `done` together with the last item, which saves a clock read. */
 export class ArrayLoop<T> implements Iterator<undefined> {
   readonly #items: readonly T[]
   readonly #action: (item: T) => void

@@ -1,10 +1,10 @@
-// The largest timestamp that a window aggregation has seen, kept with the committed offsets. Java forgets it at a
-// restart or a rebalance: a late record then reopens a closed window, and a second, wrong final result follows the
-// right one.
+// The largest timestamp that a window aggregation has seen, stored in the metadata of the committed offsets. Java loses
+// this time on a restart or rebalance, so a late record can reopen a closed window there, and a second, incorrect final
+// result follows the correct one.
 import { crc32c } from '@odradek/base'
 import type { TaskContext } from './types.ts'
 
-/** The metadata of an offset has 4,096 characters by default, of which each time takes 30. */
+/** Offset metadata is limited to 4,096 characters by default, and each entry takes 30. */
 const METADATA_ENTRIES_MAX = 32
 
 export class ObservedTime {
@@ -14,7 +14,8 @@ export class ObservedTime {
 
   constructor({ metadata, nodeName }: Pick<TaskContext, 'metadata' | 'nodeName'>, store: string) {
     this.#metadata = metadata
-    // The streams of a cogroup share a store, and each has its own time. No store has a # in its name.
+    // The streams of a cogroup share a store, but each has its own time. Store names cannot contain #, so the key is
+    // unique.
     this.#key = `#${crc32c(Buffer.from(`${store} ${nodeName}`)).toString(16)}`
     this.#value = metadata.get(this.#key) ?? -1
   }

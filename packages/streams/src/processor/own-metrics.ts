@@ -1,5 +1,5 @@
-// The metrics that processors add, with the groups, names and tags that the Java library gives them. The tasks of a
-// thread share them.
+// Custom metrics that processors add, with the same groups, names and tags as in the Java library. The tasks of a
+// thread share these metrics.
 import { type ClientMetric, MetricsSnapshot, Sensor } from '@odradek/client/world'
 import { topologyInvalid } from '../errors.ts'
 
@@ -24,7 +24,7 @@ export interface StreamsSensor {
 }
 
 export interface ExtensibleSensor extends StreamsSensor {
-  /** Adds a metric of the recorded values. Adding it again has no effect; a metric of another sensor is refused. */
+  /** Adds a metric of the recorded values. Adding it again has no effect. Throws if it belongs to another sensor. */
   add(metric: MetricName, statistic: Statistic): void
   /** False when `metrics.recording.level` is below the level of the sensor. */
   shouldRecord(): boolean
@@ -33,7 +33,7 @@ export interface ExtensibleSensor extends StreamsSensor {
 /** `tags` are alternating names and values. The default level is `INFO`. */
 type SensorArguments = [scope: string, entity: string, operation: string, level?: RecordingLevel, ...tags: string[]]
 
-/** The same arguments return the same sensor, which stays until it is removed or its thread ends. */
+/** The same arguments return the same sensor, which exists until it is removed or its thread stops. */
 export interface StreamsMetrics {
   /**
    * Creates a sensor. Call its `add` method to attach metrics. Its values are also recorded by its `parents`. The tasks
@@ -84,7 +84,7 @@ class OwnSensor implements ExtensibleSensor {
   readonly parents: readonly OwnSensor[]
   readonly #isRecorded: boolean
   readonly #values: Sensor
-  /** Its maximum gives the lowest value. */
+  /** Records the negated values, so that its maximum yields the minimum value. */
   readonly #negated: Sensor
   #last = 0
   readonly add: ExtensibleSensor['add']
@@ -144,7 +144,7 @@ export class OwnMetrics implements StreamsMetrics {
     this.#options = options
   }
 
-  /** Records every level, by the clock of a test. */
+  /** Creates metrics for tests, which record at every level and use the given clock. */
   static ofTest(now: () => number): OwnMetrics {
     return new OwnMetrics({
       thread: () => 'test',

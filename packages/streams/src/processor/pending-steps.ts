@@ -1,24 +1,24 @@
-// A summary of the steps before one position of an agenda, which decides whether a step at that position may run.
+// A summary of the steps before a position in the agenda. It determines whether a step at that position may run.
 import { toLatin1 } from '../state/bytes.ts'
 import type { Gate } from './gates.ts'
 
 /** The key of work that belongs to no record. */
 export const NO_KEY = Symbol('no key')
-/** The lane of keys that JSON cannot write. */
+/** The shared lane of all keys that cannot be converted to JSON. */
 const OTHER_KEYS = Symbol('other keys')
 
 export interface PendingStep {
   readonly gate: Gate
-  /** Equal for equal keys. */
+  /** Identifies the record's key: steps with equal keys have the same lane. */
   readonly lane: unknown
-  /** The node takes nothing else meanwhile, whatever its gate says. */
+  /** While the step is pending, its node accepts no other work, regardless of its gate. */
   readonly isExclusive: boolean
-  /** The number of the input record or punctuation that has caused the step. */
+  /** The sequence number of the input record or punctuation that caused the step. */
   readonly sequence: number
 }
 
 export class PendingSteps {
-  /** Steps are unknown, or one of them stops everything. */
+  /** True if some earlier steps have not been examined, or if an earlier step blocks everything. */
   blocksAll = false
   count = 0
   recordCount = 0
@@ -52,7 +52,7 @@ export class PendingSteps {
     if (!this.#areKeysIndependent && !this.#gates.includes(gate)) this.#gates.push(gate)
   }
 
-  /** Whether `blocks` looks at the lane for this gate. */
+  /** Whether `blocks` uses its `lane` argument for this gate. */
   hasLanes(gate: Gate): boolean {
     return this.#lanes.size > 0 && (this.#areKeysIndependent || gate.role !== 'operator')
   }
@@ -60,7 +60,8 @@ export class PendingSteps {
   blocks(gate: Gate, lane: unknown): boolean {
     if (this.blocksAll) return true
     if (gate.barrier !== undefined) return this.count > 0
-    // Functions may have effects outside of the topology, so those of all nodes get the records of one key in order.
+    // User functions may have side effects, so records with the same key reach them in order, even across different
+    // nodes.
     if (this.hasLanes(gate) && this.#lanes.has(lane)) return true
     for (const pending of this.#gates) {
       if (pending.reach().blocks.has(gate)) return true

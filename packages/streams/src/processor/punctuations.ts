@@ -1,4 +1,4 @@
-// Scheduled functions of processors. They are called when their time has passed a multiple of the interval.
+// The punctuations that processors have scheduled. Each is called when time passes the next multiple of its interval.
 import { Heap } from '@odradek/base'
 import type { Cancellable } from './types.ts'
 
@@ -35,8 +35,8 @@ export class Punctuations {
   }
 
   /**
-   * Calls each due punctuation once, however much time has passed; with `owner` only its own. Returns whether there was
-   * one.
+   * Calls each due punctuation once, however many intervals have passed. With `owner`, calls only that owner's
+   * punctuations. Returns whether any punctuation was called.
    */
   call(now: number, owner?: unknown): boolean {
     let hasCalled = false

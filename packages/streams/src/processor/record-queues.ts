@@ -1,5 +1,5 @@
-// The unprocessed records of a task, in a queue for each partition. The next record is the one with the lowest
-// timestamp among the first of all queues, so that available records are processed in the order of their time.
+// A task's unprocessed records, in one queue per partition. The next record is the queue head with the lowest
+// timestamp, so the available records are processed in timestamp order.
 import { Heap } from '@odradek/base'
 import type { Serde, TopicPartition } from '@odradek/client'
 import { requireSettled } from '../errors.ts'
@@ -23,7 +23,7 @@ export interface QueuedRecord {
   readonly bytes: number
 }
 
-/** Called for records that cannot be used. May throw. */
+/** Callbacks for records that cannot be deserialized or have no valid timestamp. They may throw. */
 export interface QueueEvents {
   unreadable(record: RawRecord, error: unknown): void
   withoutTime(record: RawRecord): void
@@ -73,7 +73,7 @@ class PartitionQueue {
   #advance(): void {
     while (this.head === undefined && this.#taken < this.#records.length) {
       const record = this.#records[this.#taken++]
-      // A queue under load is never empty, so its processed records are removed before that.
+      // Under load the queue never becomes empty, so processed records are removed once they make up half of the array.
       if (this.#taken * 2 >= this.#records.length) {
         this.#records.splice(0, this.#taken)
         this.#taken = 0
@@ -130,9 +130,9 @@ export class RecordQueues {
   readonly #events: QueueEvents
   readonly #findSource: (topic: string) => QueueSource
   readonly #sources = new Map<string, QueueSource>()
-  /** Queues without a record. */
+  /** The number of empty queues. */
   #emptyCount = 0
-  /** The highest timestamp of a record that was taken; -1: none. */
+  /** The highest timestamp of the records taken so far; -1 before the first record. */
   streamTime = -1
 
   constructor(sourceOf: (topic: string) => QueueSource, events: QueueEvents) {
@@ -183,19 +183,19 @@ export class RecordQueues {
     return [...this.#all()].reduce((sum, { size }) => sum + size, 0)
   }
 
-  /** The partition has no unprocessed record before `offset`, except those in its queue. */
+  /** Advances the partition's progress to `offset`, but not past a record that is still queued. */
   skipTo({ topic, partition }: TopicPartition, offset: number): void {
     const queue = this.#at(topic, partition)
     if (queue?.size === 0) queue.nextOffset = Math.max(offset, queue.nextOffset ?? 0)
     else if (queue !== undefined) queue.nextOffset ??= queue.head?.raw.offset
   }
 
-  /** Every partition has a record. */
+  /** True when every partition has a queued record. */
   get isComplete(): boolean {
     return this.#emptyCount === 0
   }
 
-  /** Partitions without a waiting record: their next one may be older than those of other partitions. */
+  /** The partitions without a queued record. Their next record may be older than the records of other partitions. */
   *empty(): IterableIterator<TopicPartition> {
     for (const queue of this.#all()) {
       if (queue.head === undefined) yield queue
@@ -217,7 +217,7 @@ export class RecordQueues {
     return this.#at(topic, partition)?.size ?? 0
   }
 
-  /** The processed offset of each partition; unchanged ones are omitted. */
+  /** The next offset to process in each partition. Partitions without a known offset are omitted. */
   *progress(): IterableIterator<TopicPartition & { readonly offset: number; readonly partitionTime: number }> {
     for (const { topic, partition, nextOffset, partitionTime } of this.#all()) {
       if (nextOffset !== undefined) yield { topic, partition, offset: nextOffset, partitionTime }

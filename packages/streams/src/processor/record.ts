@@ -11,7 +11,7 @@ export class StreamRecord<K = unknown, V = unknown> {
   readonly headers: readonly RecordHeader[]
 
   constructor(key: K, value: V, timestamp: number, headers: readonly RecordHeader[] = noHeaders) {
-    // A missing property gives undefined where Java has null, and operators test for null.
+    // JavaScript yields undefined for a missing property, but operators check for null, as in Java.
     this.key = key ?? (null as K)
     this.value = value ?? (null as V)
     this.timestamp = timestamp
@@ -58,7 +58,7 @@ export interface RecordContext {
 /** A change of a table: the old and the new value of a key. */
 export interface Change<V> {
   readonly newValue: V | null
-  /** Null too when no later node needs it. */
+  /** Also null if no downstream node needs old values. */
   readonly oldValue: V | null
   /** False when a versioned table accepted a record that is older than its newest one. */
   readonly isLatest: boolean
@@ -78,10 +78,10 @@ export interface RawRecord {
 
 export type RecordBytes = Pick<RawRecord, 'key' | 'value'>
 
-/** The input that the current work of a task belongs to. Delayed work keeps a copy, and restores it. */
+/** The input record that a task's current work belongs to. Deferred work saves a copy, and restores it when it runs. */
 export class Origin {
   record: RecordContext = { topic: null, partition: -1, offset: -1, timestamp: -1, headers: noHeaders }
-  /** The record as it was read, or the bytes that a cache or buffer has of it. undefined in a punctuation. */
+  /** The raw input record, or the bytes that a cache or buffer has kept for it. undefined in a punctuation. */
   raw: RawRecord | RecordBytes | undefined = undefined
   streamTime = -1
 
@@ -97,7 +97,7 @@ export class Origin {
     return copy
   }
 
-  /** The record for the handler of a failure. */
+  /** The input record to pass to the failure handler. */
   input(): RawRecord | undefined {
     const { topic } = this.record
     if (topic === null) return undefined
@@ -111,11 +111,14 @@ export interface FailedRecord {
   readonly record: RawRecord | undefined
   /** The name of the processor or sink; undefined when the record could not be read. */
   readonly node: string | undefined
-  /** The brokers have refused the record for this topic. With `exactly_once_v2` that always ends the transaction. */
+  /**
+   * The topic for which the brokers rejected the record. With `exactly_once_v2`, a rejection always aborts the
+   * transaction.
+   */
   readonly refusedBy?: string
 }
 
-/** A list sends a copy to each partition; undefined leaves the choice to the key. */
+/** Returning a list sends a copy to each listed partition. Returning undefined partitions the record by its key. */
 export type PartitionChoice = (partitionCount: number) => number | readonly number[] | undefined
 
 export interface OutgoingRecord {
@@ -123,7 +126,7 @@ export interface OutgoingRecord {
   readonly partition?: ReturnType<PartitionChoice> | PartitionChoice
   readonly key: Buffer | null
   readonly value: Buffer | null
-  /** null means the time of sending. */
+  /** null means that the producer uses the current time. */
   readonly timestamp: number | null
   readonly headers: readonly RecordHeader[]
 }

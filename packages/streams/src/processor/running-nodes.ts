@@ -39,7 +39,7 @@ import {
   withPrefix
 } from './types.ts'
 
-/** What the nodes use of their task. */
+/** The parts of a task that its nodes use. */
 export interface NodeHost {
   readonly id: TaskId
   readonly options: TaskOptions
@@ -80,7 +80,7 @@ export class RunningProcessor implements RunningNode, TaskContext {
   readonly #depth: 0 | 1
   /** The last async call of the processor. */
   #call: Step | undefined
-  /** The last result of a processor inside a wrapper, which may not return it. */
+  /** The last result of a wrapped processor, because the `processorWrapper` might not return that result. */
   #wrappedResult: unknown
 
   constructor(node: ProcessorNode, task: NodeHost) {
@@ -128,7 +128,7 @@ export class RunningProcessor implements RunningNode, TaskContext {
     })
   }
 
-  /** Returns the promise of an async `close`, or nothing. */
+  /** Closes the processor. Returns the promise of an async `close` in an array, which is empty otherwise. */
   stop(): PromiseLike<unknown>[] {
     this.#task.options.started?.delete(this.#supplied)
     const thenable = this.#asThenable(this.#processor.close?.())
@@ -174,7 +174,10 @@ export class RunningProcessor implements RunningNode, TaskContext {
     return isThenable(result) ? result : isThenable(wrapped) ? wrapped : undefined
   }
 
-  /** An async processor reads and writes its stores between its awaits, so it keeps them until its call has ended. */
+  /**
+   * An async processor reads and writes its stores between awaits, so it has exclusive access until its call has
+   * settled.
+   */
   #awaitProcessor(result: unknown, key: unknown, onError?: (error: unknown) => void): void {
     const thenable = this.#asThenable(result)
     if (thenable === undefined) return
@@ -185,7 +188,9 @@ export class RunningProcessor implements RunningNode, TaskContext {
     this.#call = this.#agenda.await(thenable, { gate: this.gate, key, isExclusive: true, onResult, onError })
   }
 
-  /** The call in which the processor continues after an `await`; undefined while the task runs it. */
+  /**
+   * The call to which a processor belongs when it resumes after an `await`; undefined while the task is running nodes.
+   */
   get #resumedCall(): Step | undefined {
     return this.#agenda.isRunning ? undefined : this.#call
   }
@@ -217,7 +222,7 @@ export class RunningProcessor implements RunningNode, TaskContext {
     else this.#forwardResumed(record, child)
   }
 
-  /** A closure in `forward` would cost an allocation for every record. */
+  /** A separate method, because a closure in `forward` would cost an allocation for every record. */
   #forwardResumed(record: StreamRecord, child: string | undefined): void {
     this.#resume(() => this.#forward(record, child))
   }
@@ -396,7 +401,7 @@ class RunningSink implements RunningNode {
   readonly #key: Serde<unknown>
   readonly #value: Serializer<unknown>
   readonly #topic: string | undefined
-  /** undefined: the producer finds the partition from the bytes of the key. */
+  /** The serializer that determines the partition. If undefined, the producer hashes the serialized key. */
   readonly #placing: Serializer<unknown> | undefined
 
   constructor(node: SinkNode, task: NodeHost) {

@@ -1,4 +1,4 @@
-// Aggregations by sessions. A record merges the sessions near it.
+// Session window aggregations. A record merges all sessions of its key that are within the inactivity gap.
 
 import { type SessionWindows, Windowed } from '../dsl/windows.ts'
 import { requireSettled } from '../errors.ts'
@@ -128,7 +128,8 @@ class SessionProcessor<K, V, VOut> implements TimedProcessor {
       end = Math.max(end, window.end)
     }
     if (end < this.#closeTime) return this.#context.dropped(`its session from ${start} to ${end} is closed`, 'late')
-    // A record whose aggregator or serializer fails may be skipped, and must not have removed any session by then.
+    // If the aggregator or serializer fails, the record may be skipped, so no session is removed until both have
+    // succeeded.
     aggregate = add(key, value, aggregate)
     const session = new Windowed(key, { start, end })
     this.#store.put(session, aggregate, () => {
@@ -141,7 +142,7 @@ class SessionProcessor<K, V, VOut> implements TimedProcessor {
 
   #remove(session: Windowed<K>): void {
     const { key, window } = session
-    // The aggregator may have changed the value that was read before.
+    // The old value is read again, because the aggregator may have mutated the value that was read earlier.
     const old =
       this.#sendsOld && !this.#isHeldBack ? this.#store.fetchSession(key, window.start, window.end) : undefined
     this.#store.remove(session)

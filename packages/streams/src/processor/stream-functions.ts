@@ -1,5 +1,5 @@
-// Stateless processors of streams: they change a record, split it into several, or drop it. Their functions may return
-// anything that `await` accepts, and the task then keeps the position of the record (agenda.ts).
+// Stateless stream processors, which transform, split or drop a record. Their user functions may return anything that
+// `await` accepts, and the task then preserves the record's position in the output (agenda.ts).
 import { isThenable, requireSettled } from '../errors.ts'
 import type { Change, StreamRecord } from './record.ts'
 import { taskContext } from './table.ts'
@@ -8,8 +8,8 @@ import type { NodeSupplier, ProcessorContext, StreamFunction, TaskContext } from
 type Forwarder<K, V, T> = (context: TaskContext, record: StreamRecord<K, V>, result: T) => void
 
 /**
- * The node whose function is on the stack. A third argument would reach optional parameters of the function's own, and
- * `console.log`.
+ * The node whose user function is on the stack, for `currentSignal()`. The signal is not passed as a third argument,
+ * because that argument would also reach optional parameters and variadic functions such as `console.log`.
  */
 let calling: TaskContext | undefined
 
@@ -56,7 +56,7 @@ function eachRecord<K, V, T>(
   }
 }
 
-/** A closure in `process` would cost an allocation for every record. */
+/** A separate function, because a closure in `process` would cost an allocation for every record. */
 function forwardSettled<K, V, T>(
   context: TaskContext,
   record: StreamRecord<K, V>,

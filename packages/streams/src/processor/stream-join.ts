@@ -29,7 +29,7 @@ export function keepForJoin(store: StoreBuilder<WindowStore<unknown, unknown>>):
         },
         process(record) {
           context.forward(record)
-          // A paused join of a stream with itself is still reading this store.
+          // A paused self-join may still be reading this store.
           if (record.key !== null)
             context.afterForwarded(() => kept.put(record.key, record.value, record.timestamp, record.headers))
         }
@@ -38,7 +38,7 @@ export function keepForJoin(store: StoreBuilder<WindowStore<unknown, unknown>>):
   }
 }
 
-/** A search for unmatched records ends after this many whose windows are still open on both sides. */
+/** A scan for unmatched records stops after this many records whose windows are still open on both sides. */
 const OPEN_RECORDS_MAX = 100
 
 /** The common state of both sides of an outer join: the stream time, and the next check for unmatched records. */
@@ -141,7 +141,8 @@ class JoinProcessor implements TimedProcessor {
 
   advanceTime(streamTime: number): void {
     this.#time.streamTime = Math.max(this.#time.streamTime, streamTime)
-    // The oldest record that a search has seen may be the last of the store, and no later record repeats the search.
+    // Force a scan. `oldestUnmatched` may refer to the last record of the store, and no later record will repeat the
+    // scan.
     this.#time.oldestUnmatched = Number.POSITIVE_INFINITY
     if (this.#isEmitDue()) this.#context.runLoop(this.#emitUnmatched(undefined))
   }
@@ -156,7 +157,7 @@ class JoinProcessor implements TimedProcessor {
     for (const [otherTime, other] of this.#others.fetch(key, Math.max(0, timestamp - this.#beforeMs), to)) {
       if (hasPartner) yield
       hasPartner = true
-      // The partner stays unmatched when the joiner fails and this record is skipped.
+      // The joiner runs first, so that the other record stays unmatched if the joiner fails and this record is skipped.
       const joined = this.#join(value, other, key)
       this.#unmatched?.delete(key, otherTime, this.#otherSide)
       this.#context.forward(record.withValue(joined).withTimestamp(Math.max(timestamp, otherTime)))
@@ -183,7 +184,7 @@ class JoinProcessor implements TimedProcessor {
   #isEmitDue(): boolean {
     const time = this.#time
     if (this.#unmatched === undefined) return false
-    // Infinity after a restart, because the oldest record is unknown.
+    // `oldestUnmatched` is Infinity after a restart, because the oldest record is then unknown.
     if (
       time.oldestUnmatched < Number.POSITIVE_INFINITY &&
       time.oldestUnmatched + this.#afterMs + this.#options.windows.graceMs >= time.streamTime
@@ -191,13 +192,13 @@ class JoinProcessor implements TimedProcessor {
       return false
     const now = this.#context.currentSystemTimeMs()
     const intervalMs = this.#context.emitIntervalMs
-    // A clock that was set back does not hold records up.
+    // If the wall clock was set back, the check must not be postponed.
     if (now < time.nextCheckMs && now >= time.nextCheckMs - intervalMs) return false
     time.nextCheckMs = now + intervalMs
     return true
   }
 
-  /** Forwards unmatched records whose window has closed, the oldest first. Then it joins `record`. */
+  /** Forwards the unmatched records whose windows have closed, oldest first, and then joins `record`. */
   *#emitUnmatched(record: StreamRecord | undefined): Generator<void> {
     const time = this.#time
     const store = this.#unmatched as OuterJoinStore<unknown, unknown, unknown>
@@ -242,8 +243,8 @@ class JoinProcessor implements TimedProcessor {
 }
 
 /**
- * Joins a stream with itself from one store: a record is joined with earlier ones, with itself, and with later ones
- * that arrived before it.
+ * Joins a stream with itself using a single store. A record is joined with earlier records, with itself, and with later
+ * records that arrived before it.
  */
 export function selfJoin({ windows, joiner, stores }: StreamJoinOptions): {
   get(): Processor

@@ -1,5 +1,4 @@
-// Joins of a stream with a table: each record looks up the value of its key, or of the key that it names in a global
-// table.
+// Stream-table joins. Each record looks up its own key in a table, or a key derived from the record in a global table.
 import { requireSettled } from '../errors.ts'
 import type { StoreBuilder } from '../state/state-store.ts'
 import type { TimeOrderedBuffer } from '../state/time-ordered-buffer.ts'
@@ -15,7 +14,7 @@ export interface StreamTableJoinOptions {
   readonly keyOf?: (key: unknown, value: unknown) => unknown
   /** Records without a match are forwarded too. */
   readonly isLeft: boolean
-  /** Delays records for some time, so that the table can catch up. */
+  /** Buffers records for the grace period, so that the table can catch up. */
   readonly buffer?: StoreBuilder<TimeOrderedBuffer<unknown, unknown>>
   readonly graceMs?: number
 }

@@ -59,8 +59,8 @@ export class TableSource<K, V> implements TableOperator<K, V> {
 }
 
 /**
- * `filter` and `mapValues`: a value of the new table depends only on that of the old one. Null when the new table has
- * no value.
+ * `filter` and `mapValues`: each value of the new table depends only on the parent's value for the same key. The mapper
+ * returns null if the new table has no value.
  */
 export class TableMap<K, V, VOut> implements TableOperator<K, VOut> {
   readonly #parent: TableOperator<K, V>
@@ -68,9 +68,9 @@ export class TableMap<K, V, VOut> implements TableOperator<K, VOut> {
   readonly #materialized: Materialization<K, VOut> | undefined
   readonly #isFilter: boolean
   #sendsOld = false
-  /** Joins and aggregations need old values. Filters use them only to forward less. */
+  /** Joins and aggregations require old values. Filters use them only to skip redundant changes. */
   #needsOld = false
-  /** For a versioned parent each change counts, also one between two missing values. */
+  /** With a versioned parent every change is forwarded, even if both the old and the new value are null. */
   isVersioned = false
 
   constructor(
@@ -85,7 +85,7 @@ export class TableMap<K, V, VOut> implements TableOperator<K, VOut> {
     this.#mapper = (key, value) => requireSettled(mapper(key, value))
     this.#materialized = materialized
     this.#isFilter = isFilter
-    // With old values, changes that the filter excludes before and after need not be forwarded.
+    // With old values, a change can be dropped if the filter excludes both its old and its new value.
     if (isFilter) this.#sendsOld = parent.sendOldValues(false)
   }
 
@@ -128,7 +128,8 @@ export class TableMap<K, V, VOut> implements TableOperator<K, VOut> {
         return isOldUnknown ? undefined : map(key, oldValue)
       } catch (error) {
         if (this.#needsOld) throw error
-        // The parent keeps a value that was skipped here, which is not the fault of the record that replaces it.
+        // The parent still holds an old value whose record failed here and was skipped. That must not fail the record
+        // that replaces the value.
         return undefined
       }
     }
@@ -159,7 +160,9 @@ export interface ValueTransformerWithKey<K, V, VOut> {
   close?(): void
 }
 
-/** Other operators call a transformer when they look up a value, and cannot wait. */
+/**
+ * A transformer must be synchronous, because other operators call it when they look up a value, and cannot await it.
+ */
 function synchronous<K, V, VOut>(given: ValueTransformerWithKey<K, V, VOut>): ValueTransformerWithKey<K, V, VOut> {
   const transformer = requireSettled(given)
   return {
@@ -169,7 +172,7 @@ function synchronous<K, V, VOut>(given: ValueTransformerWithKey<K, V, VOut>): Va
   }
 }
 
-/** `transformValues`: as mapValues, with an object that may have stores and a context. */
+/** `transformValues`: like `mapValues`, but with a transformer object that has a context and may use stores. */
 export class TableTransform<K, V, VOut> implements TableOperator<K, VOut> {
   readonly traits = { role: 'processor' } as const
   readonly #parent: TableOperator<K, V>

@@ -1,4 +1,4 @@
-// Joins of two tables by key: a change of either side looks up the other one.
+// Table-table joins by key. A change on either side looks up the key in the other table.
 import type { Materialization } from '../dsl/options.ts'
 import { requireSettled } from '../errors.ts'
 import type { StoreBuilder } from '../state/state-store.ts'
@@ -14,7 +14,9 @@ export interface TableJoinSide {
   readonly other: TableOperator
   /** The value of this side is the first argument. */
   readonly joiner: AnyJoiner
-  /** True when a result needs no value of this side, or none of the other. */
+  /**
+   * Whether a result is produced without a value on this side (`isOptional`) or on the other side (`isOtherOptional`).
+   */
   readonly isOptional: boolean
   readonly isOtherOptional: boolean
 }
@@ -28,7 +30,7 @@ export class TableJoin implements TableOperator {
 
   constructor(side: TableJoinSide) {
     this.#side = side
-    // Both tables need stores from now on.
+    // Calling `view()` makes both tables materialize a store.
     this.#ownView = side.own.view()
     this.#otherView = side.other.view()
   }
@@ -72,8 +74,8 @@ export class TableJoin implements TableOperator {
     return {
       init: (given) => {
         context = taskContext(given)
-        // Caches are flushed together, so two cached sides may see each other's changes early, as in Java. Their old
-        // values would then be rows that never existed.
+        // Caches are flushed together, so two cached sides may see each other's changes early, as in Java. That is not
+        // allowed if old values are sent, because they would be rows that never existed.
         const isEarly = !this.#sendsOld && this.#ownView.storeNames.every((name) => context.isCached(name))
         reader = this.#otherView.open(context, isEarly ? 'current' : 'flushed')
         if (isEarly && !this.#side.isOptional && !this.#side.isOtherOptional)
@@ -85,7 +87,8 @@ export class TableJoin implements TableOperator {
         if (key === null) return context.dropped('it has no key')
         if (this.isVersioned && !change.isLatest) return context.dropped('its versioned table has a newer record')
 
-        // When both sides are deleted before a flush, the first one has to delete the row of an inner join.
+        // If a key is deleted on both sides before a flush, the side that flushes first must delete the row of an inner
+        // join.
         const other = reader.get(key) ?? (change.newValue === null ? flushed?.get(key) : undefined)
         const isEmptyChange = change.newValue === null && change.oldValue === null
         if (other === undefined && (!this.#side.isOtherOptional || isEmptyChange)) return

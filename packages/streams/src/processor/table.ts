@@ -1,6 +1,5 @@
-// The interface between operators of tables. Whether a table needs a store, and whether its changes need old values,
-// depends on the operators that read it. They are therefore asked while the topology is built, before the processors
-// exist.
+// The interface between table operators. The operators that read a table determine whether it needs a store, and
+// whether its changes need old values. They request both while the topology is built, before the processors exist.
 import type { ChangeListener } from '../state/cached-store.ts'
 import type { TableStore } from '../state/create-store.ts'
 import type { ValueAndTimestamp } from '../state/key-value-store.ts'
@@ -11,14 +10,14 @@ import type { Processor, ProcessorContext, TaskContext } from './types.ts'
 
 export interface TableReader<K, V> {
   get(key: K): ValueAndTimestamp<V> | undefined
-  /** The version of that time, or the latest one without versions. */
+  /** Returns the version that was valid at `timestamp`, or the latest value if the table is not versioned. */
   getAsOf(key: K, timestamp: number): ValueAndTimestamp<V> | undefined
   readonly isVersioned: boolean
 }
 
 /**
- * `flushed` leaves out the changes that wait in a cache. A cache may never forward them, so nothing would withdraw a
- * result that was made from one.
+ * `flushed` excludes the changes that are still in a cache. The cache may never forward such a change, so nothing would
+ * retract a result that was computed from it.
  */
 export type TableState = 'current' | 'flushed'
 
@@ -34,7 +33,8 @@ export interface TableOperator<K = unknown, V = unknown> {
   stores(): readonly StoreBuilder[]
   view(): TableView<K, V>
   /**
-   * Asks for changes with old values. Returns false when the table would need a store for them and `force` is not set.
+   * Requests old values with each change. Returns false if the table would need a store for them and `force` is not
+   * set.
    */
   sendOldValues(force: boolean): boolean
 }
@@ -62,7 +62,7 @@ export class TableAccess<K, V> implements TableReader<K, V> {
     return this.#store instanceof VersionedKeyValueStore ? this.#store.get(key, timestamp) : this.#store.get(key)
   }
 
-  /** Like `listen` of the store. */
+  /** Delegates to the store's `listen`. Returns false for a versioned store, which has no cache. */
   listen(listener: ChangeListener<K, ValueAndTimestamp<V>>): boolean {
     return this.#store instanceof VersionedKeyValueStore ? false : this.#store.listen(listener)
   }
@@ -111,7 +111,7 @@ export class TableWriter<K, V> {
   }
 }
 
-/** Forwards a delayed change of its store, in the context of its record. */
+/** Creates the listener that forwards a store's cached changes, each in the context of the record that caused it. */
 export function forwardLater<K, V>(
   given: ProcessorContext,
   sendsOld: boolean

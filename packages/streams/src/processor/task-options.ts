@@ -1,4 +1,4 @@
-// What a driver gives a task: its part of the topology, its settings, and the functions that take its output.
+// The options that a driver passes to a task: its subtopology, its settings, and the callbacks that receive its output.
 import type { OdradekError } from '@odradek/base'
 import type { DefaultSerdes } from '../serdes/serde-source.ts'
 import type { CacheBudget } from '../state/change-cache.ts'
@@ -13,7 +13,8 @@ import type { TaskId } from './task-id.ts'
 import type { AppConfigs, DropReason, Processor, ProcessorWrapper, TimestampExtractor } from './types.ts'
 
 /**
- * Opens the storage of a store. `part` names one of several maps; `isRestorable`: a topic has the content of the store.
+ * Opens the storage of a store. `part` identifies one of the store's maps. `isRestorable` is true if the store can be
+ * restored from a topic.
  */
 export type OpenStorage = (store: StoreBuilder, part: string | undefined, isRestorable: boolean) => SortedBytes
 
@@ -47,7 +48,9 @@ export interface TaskOptions {
   /** Default: every change of a store is forwarded immediately. */
   readonly cache?: CacheBudget
   readonly observer?: TaskObserver
-  /** The running processors of all tasks that have an `init`. */
+  /**
+   * The processor instances, across all tasks, whose `init` has been called. Used to detect an instance that is shared.
+   */
   readonly started?: WeakSet<Processor>
   /** Default: no time slicing. */
   readonly pace?: Pace
@@ -66,6 +69,6 @@ export interface TaskOptions {
     record: RawRecord | undefined,
     node: string | undefined
   ) => OutgoingRecord | undefined
-  /** Caches keep the bytes of the input with each change, for `onFailure`. */
+  /** If true, caches keep the raw input record with each change, for `onFailure`. */
   readonly keepsRawRecords?: boolean
 }

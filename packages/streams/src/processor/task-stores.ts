@@ -13,7 +13,7 @@ import type { TaskOptions } from './task-options.ts'
 export interface StoreHost {
   readonly partition: number
   readonly written: WrittenSerdes
-  /** The origin of the work that uses the store just now. */
+  /** The origin of the work that is currently using the store. */
   origin(store: string): Origin
   committedTime(): number
   send(record: OutgoingRecord): void
@@ -107,7 +107,7 @@ export class TaskStores {
     return false
   }
 
-  /** A flush may take long. */
+  /** True if a cache or suppress buffer has pending changes, so that a flush may take a long time. */
   get hasHeldChanges(): boolean {
     for (const store of this.#stores.values()) {
       if (store instanceof SuppressBuffer && store.hasUnloggedChanges) return true
@@ -115,7 +115,7 @@ export class TaskStores {
     return this.hasCachedChanges
   }
 
-  /** The caches of the thread are full, and this task has cached changes. */
+  /** True if the thread's caches exceed their budget and this task has cached changes. */
   get isCacheFull(): boolean {
     return this.#budget !== undefined && this.#budget.usedBytes > this.#budget.maxBytes && this.hasCachedChanges
   }
@@ -135,7 +135,7 @@ export class TaskStores {
     } while (this.hasCachedChanges)
   }
 
-  /** The whole flush when no changes are held. */
+  /** The fast path of `flush`, for when no store has pending changes. */
   flushUncached(): void {
     for (const store of this.#stores.values()) requireSettled(store.flush?.(), STORE_METHODS)
   }

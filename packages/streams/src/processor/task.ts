@@ -1,7 +1,8 @@
-// A task: the nodes and stores of a subtopology for one partition. It takes records and the time, and sends records.
+// A task: the nodes and stores of a subtopology for one partition. Its inputs are records and the time, and its output
+// is records.
 //
-// Its methods are synchronous. Work that has to wait stays in its agenda (agenda.ts), and a driver (the runtime or the
-// test driver) calls `runDueSteps` for it. A failure that is not skipped cancels all pending work.
+// Its methods are synchronous. Work that has to wait stays in the task's agenda (agenda.ts) until the driver (a stream
+// thread or the test driver) calls `runDueSteps`. A failure that is not skipped cancels all pending work.
 // docs/internals/streams.md defines agenda, gate and origin.
 
 import { assert, LONG_MAX, OdradekError } from '@odradek/base'
@@ -29,7 +30,8 @@ import type { Cancellable, PunctuationType, RunningNode, TimestampExtractor } fr
 /** Id of the task that fills global stores. */
 export const GLOBAL: TaskId = '-1_-1'
 /**
- * The key in `metadata` for the stream time that the wall clock has reached while idle. It is not a valid store name.
+ * The `metadata` key for the stream time that the task reached while idle. It is not a valid store name, so it cannot
+ * collide with one.
  */
 const IDLE_TIME = '#idle'
 
@@ -44,7 +46,7 @@ export class StreamTask implements NodeHost {
   readonly gates: Gates
   readonly queues: RecordQueues
   readonly written: WrittenSerdes
-  /** A processor has asked for a commit. */
+  /** True when a processor has requested a commit. */
   wantsCommit = false
   /** The stream time of the committed offsets, when the changelogs may be ahead of them (store-time.ts). */
   committedTime = Number.POSITIVE_INFINITY
@@ -52,7 +54,7 @@ export class StreamTask implements NodeHost {
   readonly #nodes: RunningNodes
   readonly #punctuations = { STREAM_TIME: new Punctuations(), WALL_CLOCK_TIME: new Punctuations() }
   readonly #idleTime: IdleTime | undefined
-  /** Counts the input records and the advances of idle time. The agenda marks its steps with it. */
+  /** Counts the input records and the advances of idle time. The agenda tags its steps with this number. */
   #sequence = 0
   #isFlushPending = false
   #isCancelled = false
@@ -97,7 +99,7 @@ export class StreamTask implements NodeHost {
 
   // ---- methods for drivers
 
-  /** Starts the processors. The stores must be restored before. */
+  /** Starts the processors. The stores must already be restored. */
   start(): void {
     const storedIdleTime = this.#idleTime === undefined ? -1 : (this.metadata.get(IDLE_TIME) ?? -1)
     this.#idleTime?.onRecord(Math.max(storedIdleTime, this.streamTime), this.options.now())
@@ -112,7 +114,7 @@ export class StreamTask implements NodeHost {
         this.agenda.await(preparing, { gate: this.gates.barrier, key: NO_KEY, isExclusive: true, onResult() {} })
       }
 
-      // Windows that the clock has closed must not open again.
+      // Windows that were closed by idle time must not reopen after a restart.
       if (storedIdleTime >= 0) this.#advanceStreamTime(storedIdleTime)
     })
   }
@@ -122,7 +124,7 @@ export class StreamTask implements NodeHost {
     return loadSchemas(this.queues.findSource(topic), topic, records)
   }
 
-  /** Records are in progress, so nothing may be committed. */
+  /** True while records are in progress. Nothing may be committed until they are done. */
   get isBusy(): boolean {
     return !this.agenda.isEmpty
   }
@@ -132,7 +134,8 @@ export class StreamTask implements NodeHost {
   }
 
   /**
-   * Begins the next record, and finishes it unless a part of it has to wait. Returns false when it could not begin one.
+   * Starts processing the next record, and finishes it unless part of the work has to wait. Returns false if no record
+   * could be started.
    */
   process(): boolean {
     const { agenda, origin, queues } = this
@@ -162,7 +165,7 @@ export class StreamTask implements NodeHost {
     }
   }
 
-  /** Continues the records that have been begun. Returns true when some work was done. */
+  /** Resumes the records that are in progress. Returns true if any work was done. */
   runDueSteps(): boolean {
     return this.agenda.isReady && this.#run(() => this.agenda.runDueSteps())
   }
@@ -179,8 +182,8 @@ export class StreamTask implements NodeHost {
   }
 
   /**
-   * Lets the stream time of an idle task follow the wall clock. It stops at the time when the brokers
-   * last showed that they have no further records; `caughtUpAgoMs` returns Infinity when they may have some.
+   * Advances the stream time of an idle task with the wall clock, but only up to the time at which the brokers last
+   * reported no further records. `caughtUpAgoMs` returns Infinity if the brokers may have more records.
    */
   followWallClock(caughtUpAgoMs: () => number): void {
     const idleTime = this.#idleTime
@@ -193,7 +196,7 @@ export class StreamTask implements NodeHost {
     if (time > this.streamTime && !this.isBusy) this.#run(() => this.#advanceStreamTime(time))
   }
 
-  /** Forwards and logs the changes that stores hold back. A commit may follow when the task is no longer busy. */
+  /** Forwards and logs the changes that stores have buffered. A commit may follow once the task is no longer busy. */
   flush(): void {
     this.wantsCommit = false
     if (!this.#stores.isEmpty && !this.#isCancelled) this.#run(() => this.#flush())
@@ -204,7 +207,7 @@ export class StreamTask implements NodeHost {
     return !this.#stores.isEmpty && !this.isBusy && !this.#isCancelled && this.#stores.removeExpired()
   }
 
-  /** The offsets after the records that have been begun. */
+  /** For each partition, the offset after the last record that has been started. */
   progress(): ReturnType<RecordQueues['progress']> {
     return this.queues.progress()
   }
@@ -223,7 +226,9 @@ export class StreamTask implements NodeHost {
     this.agenda.cancel(reason)
   }
 
-  /** `hasStarted`: whether its processors were started. Returns a promise when the `close` of a processor does. */
+  /**
+   * `hasStarted` is false if the processors were never started. Returns a promise if a processor's `close` is async.
+   */
   close(hasStarted = true): Promise<unknown> | undefined {
     this.cancel()
     const closings: PromiseLike<unknown>[] = []
@@ -269,7 +274,8 @@ export class StreamTask implements NodeHost {
   }
 
   send(record: OutgoingRecord, sink?: string): void {
-    // An async processor may end after its task, and its records must not become part of the next transaction.
+    // An async processor may finish after its task was closed, and its records must not become part of the next
+    // transaction.
     if (this.#isCancelled) return
     if (sink !== undefined) this.options.observer?.produced(sink, record)
     this.options.send(record)
@@ -313,11 +319,11 @@ export class StreamTask implements NodeHost {
     if (deadLetter !== undefined) this.agenda.enter(this.gates.last, () => this.send(deadLetter))
   }
 
-  /** Runs work of the driver. A failure cancels the task's pending work. */
+  /** Runs an action on behalf of the driver. A failure cancels the task's pending work. */
   #run<T>(action: () => T): T {
     assert(!this.agenda.isRunning, 'the driver of a task is not called by its nodes')
     this.agenda.isRunning = true
-    // New work comes after the last record, whichever step has run last.
+    // New work is ordered after the latest input record, regardless of which step ran last.
     this.agenda.sequence = this.#sequence
     this.origin.streamTime = this.streamTime
 
@@ -351,7 +357,7 @@ export class StreamTask implements NodeHost {
     if (punctuations.next <= streamTime) {
       agenda.enter(this.gates.barrier, () => this.#punctuate(() => punctuations.call(streamTime)))
     } else if (!agenda.isEmpty) {
-      // A processor that has yet to get the record may schedule a punctuation that is due at once.
+      // A processor that has not received the record yet may schedule a punctuation that is due immediately.
       for (const processor of this.#nodes.userProcessors) {
         if (!agenda.mustWait(processor.gate, NO_KEY)) continue
         agenda.defer(processor.gate, NO_KEY, () => punctuations.call(streamTime, processor))
@@ -382,7 +388,10 @@ export class StreamTask implements NodeHost {
     this.#isFlushPending = false
   }
 
-  /** Moves stream time without a record. An operator learns it after those before it have forwarded their changes. */
+  /**
+   * Advances stream time without a record. Each operator sees the new time only after the upstream operators have
+   * forwarded their changes.
+   */
   #advanceStreamTime(time: number): void {
     const { agenda, gates } = this
     this.queues.streamTime = Math.max(this.streamTime, time)
@@ -401,7 +410,10 @@ export class StreamTask implements NodeHost {
     this.#afterRecord()
   }
 
-  /** The record that a write to the store belongs to. After an `await`, that is the record of the waiting call. */
+  /**
+   * The record that a write to the store belongs to. After an `await`, this is the record of the async call that uses
+   * the store.
+   */
   #originOfStore(store: string): Origin {
     if (this.agenda.isRunning || this.agenda.isEmpty) return this.origin
     return this.#nodes.processors.find((processor) => processor.isCallingWith(store))?.origin ?? this.origin
@@ -434,7 +446,7 @@ function inWholeMs(extract: TimestampExtractor): TimestampExtractor {
   }
 }
 
-/** The names of internal topics begin with that of the application. */
+/** The names of internal topics are prefixed with the application id. */
 export function qualifiedTopicName(topology: TopologyBuilder, applicationId: string, name: string): string {
   return topology.internalTopics.has(name) ? `${applicationId}-${name}` : name
 }

@@ -7,7 +7,7 @@ import type { StreamsMetrics } from './own-metrics.ts'
 import type { FixedKeyRecord, RecordBytes, RecordContext, StreamRecord } from './record.ts'
 import type { TaskId } from './task-id.ts'
 
-/** A function of a stream, which may return anything that `await` accepts. */
+/** A user function on a stream, which may return anything that `await` accepts. */
 export type StreamFunction<K, V, T> = (key: K, value: V) => T | PromiseLike<T>
 
 /**
@@ -115,11 +115,12 @@ export interface FixedKeyProcessorContext<K = unknown, VOut = unknown> extends P
 }
 
 /**
- * Returns the timestamp of an input record in ms; a negative one skips the record. `partitionTime` is the highest one
- * of its partition so far.
+ * Returns the timestamp of an input record in ms. A negative timestamp skips the record. `partitionTime` is the highest
+ * timestamp in the record's partition so far.
  */
 export type TimestampExtractor<K = unknown, V = unknown> = {
-  // A method keeps options for one type of records assignable to those for unknown ones.
+  // Declared as a method, whose parameters are bivariant, so that typed options stay assignable to options for
+  // `unknown`.
   extract(record: ExtractedRecord<K, V>, partitionTime: number): number
 }['extract']
 
@@ -152,27 +153,31 @@ export interface TaskContext<KOut = unknown, VOut = unknown> extends ProcessorCo
   readonly record: RecordContext
   /** Numbers that a processor needs after a restart, stored with the committed offsets. */
   readonly metadata: Map<string, number>
-  /** How often unmatched records of joins are looked for. */
+  /** The interval between scans for unmatched records of joins. */
   readonly emitIntervalMs: number
-  /** Calls `onResult` at the position of the current record, which is not committed before that. */
+  /**
+   * Awaits `thenable` and calls `onResult` at the current record's position. The record is not committed until then.
+   */
   await<T>(thenable: PromiseLike<T>, key: unknown, onResult: (value: T) => void): void
   /**
-   * Runs a loop that may be long, and that yields after each forwarded record. The task may pause it there, and gives
-   * the node nothing else meanwhile. It must be the last action of the caller.
+   * Runs a potentially long loop, which must yield after each forwarded record. The task may pause the loop at a yield,
+   * and passes no other work to the node meanwhile. This call must be the caller's last action.
    */
   runLoop(pieces: Iterator<unknown>, key?: unknown): void
   /** Runs `action` when the records that the node has forwarded can no longer read its stores. */
   afterForwarded(action: () => void): void
-  /** Like `runLoop`, with one piece for each item. */
+  /** Like `runLoop`, with one iteration for each item. */
   forEach<T>(items: Iterable<T>, action: (item: T) => void, key?: unknown): void
   /**
-   * Runs `action` in the context of a delayed record. It returns when a failure is skipped, so that the record leaves
-   * its buffer. `bytes` are for its dead letter.
+   * Runs `action` in the context of a buffered record. Returns normally if a failure is skipped, so that the record is
+   * removed from its buffer. `bytes` are used for the record's dead letter.
    */
   asRecord(record: RecordContext, bytes: RecordBytes, action: () => void): void
-  /** Passes a record to a sink of the task that is not a child, because Java's topology lacks that edge. */
+  /**
+   * Passes a record to a sink of the task that is not a child of this node, because Java's topology has no such edge.
+   */
   sendTo(sink: string, record: StreamRecord): void
-  /** Whether a store of the task delays its changes. */
+  /** Whether a store of the task caches its changes. */
   isCached(store: string): boolean
   /** Counts and skips a record that cannot be used. */
   dropped(text: string, kind?: DropReason['kind']): void
@@ -184,16 +189,16 @@ export interface DropReason {
   readonly text: string
 }
 
-/** `function`: a stateless function of a stream. `processor`: a processor of the user. `operator`: any other node. */
+/** `function` is a stateless stream function, `processor` is a user's processor, and `operator` is any other node. */
 export type NodeRole = 'function' | 'processor' | 'operator'
 
 export interface SupplierTraits {
   readonly role: NodeRole
-  /** It has no state and keeps the key. */
+  /** True if the processor is stateless and does not change the key. */
   readonly isPerKey?: boolean
 }
 
-/** A supplier that tells the task how its processors behave. */
+/** A supplier whose `traits` describe the behaviour of its processors to the task. */
 export interface NodeSupplier {
   readonly traits: SupplierTraits
   get(): Processor
@@ -202,7 +207,7 @@ export interface NodeSupplier {
 
 /** An operator of the DSL with its own stream time. */
 export interface TimedProcessor extends Processor {
-  /** Time has passed without a record. */
+  /** Called when stream time advances without a record. */
   advanceTime?(streamTime: number): void
 }
 

@@ -1,5 +1,5 @@
-// Aggregations by fixed windows (tumbling, hopping, unlimited) and by sliding ones. Results are forwarded with every
-// change, or once, when their window accepts no more records.
+// Aggregations over fixed windows (tumbling, hopping, unlimited) and sliding windows. Results are forwarded with every
+// change, or once, when their window closes.
 import { type FixedWindows, type SlidingWindows, TimeWindows, type Window, Windowed } from '../dsl/windows.ts'
 import type { ValueAndTimestamp } from '../state/key-value-store.ts'
 import type { StoreBuilder } from '../state/state-store.ts'
@@ -40,7 +40,8 @@ abstract class WindowAggregate<K, V, VOut> implements TableOperator<Windowed<K>,
       storeNames: [name],
       open(context) {
         const store = context.getStateStore<TimestampedWindowStore<K, VOut>>(name)
-        // Java's cache still has an expired window, whose final result may be joined just now.
+        // In Java, an expired window is still readable from the cache, and its final result may be joined at that
+        // moment.
         if (store.isCached) store.retainSegments()
         const get = ({ key, window }: Windowed<K>) =>
           store.isCached ? store.fetchRetained(key, window.start) : store.fetch(key, window.start)
@@ -50,7 +51,10 @@ abstract class WindowAggregate<K, V, VOut> implements TableOperator<Windowed<K>,
   }
 }
 
-/** Remembers how far results of closed windows were forwarded. That time is stored with the committed offsets. */
+/**
+ * Tracks the time up to which the results of closed windows have been forwarded, and stores it with the committed
+ * offsets.
+ */
 export class FinalResults {
   readonly #context: TaskContext
   readonly #store: string
@@ -68,8 +72,8 @@ export class FinalResults {
   }
 
   /**
-   * Forwards the results of the windows that have closed since the last call. `update` stores the record after that,
-   * because it may advance the time of the store, which removes old windows.
+   * Forwards the results of the windows that have closed since the last call. `update` stores the current record only
+   * afterwards, because storing it may advance the store's time, which removes old windows.
    */
   emit(closeTime: number, results: Iterable<StreamRecord>, update: (() => void) | undefined): void {
     this.#context.runLoop(this.#emit(closeTime, results, update))
@@ -83,7 +87,7 @@ export class FinalResults {
   }
 }
 
-/** A range of starts of windows, with both ends. */
+/** An inclusive range of window start times. */
 interface Starts {
   readonly from: number
   readonly to: number
@@ -106,7 +110,7 @@ abstract class WindowProcessor<K, V, VOut> implements TimedProcessor {
 
   abstract process(record: StreamRecord): void
   protected abstract get closeTime(): number
-  /** The windows that have closed since the last results; undefined when there cannot be any. */
+  /** The start times of the windows that have closed since the last emit; undefined if there cannot be any. */
   protected abstract closedStarts(closeTime: number): Starts | undefined
 
   init(context: ProcessorContext): void {
@@ -228,8 +232,9 @@ export class SlidingWindowAggregate<K, V, VOut> extends WindowAggregate<K, V, VO
 }
 
 /**
- * A record with time t belongs to every window [s, s + d] around t. Windows exist where their records differ: one ends
- * at each record, and one starts right after it, if there are later records in it.
+ * A record with timestamp t belongs to every window [s, s + d] that contains t. A window is created only for each
+ * distinct set of records: one window ends at each record, and one starts right after it if later records fall into
+ * that window.
  */
 class SlidingWindowProcessor<K, V, VOut> extends WindowProcessor<K, V, VOut> {
   readonly #windows: SlidingWindows
@@ -269,7 +274,10 @@ class SlidingWindowProcessor<K, V, VOut> extends WindowProcessor<K, V, VOut> {
     const { timestamp, key } = record
     const difference = this.#windows.timeDifferenceMs
     const starts = new Set<number>()
-    /** The aggregates of the window before the record's own, and of the one that contains it. */
+    /**
+     * `left` is the aggregate of the latest window that ends before the record, and `right` is the aggregate of a
+     * window that contains the record.
+     */
     let left: ValueAndTimestamp<VOut> | undefined
     let right: ValueAndTimestamp<VOut> | undefined
     let previousTime: number | undefined
@@ -290,7 +298,7 @@ class SlidingWindowProcessor<K, V, VOut> extends WindowProcessor<K, V, VOut> {
       } else if (end === timestamp) {
         hasLeft = true
         this.#change(record, start, found, closeTime)
-        // Another record of this time has made the windows already.
+        // Another record with the same timestamp has already created the windows.
         if (found.timestamp >= timestamp) return
         previousTime = found.timestamp
       } else {
@@ -300,7 +308,7 @@ class SlidingWindowProcessor<K, V, VOut> extends WindowProcessor<K, V, VOut> {
       }
     }
 
-    // Create the missing windows: the one after the previous record, and those before and after this one.
+    // Create the missing windows: the window after the previous record, and the windows before and after this record.
     if (previousTime !== undefined && !starts.has(previousTime + 1) && previousTime + 1 + difference >= timestamp)
       this.#change(record, previousTime + 1, undefined, closeTime)
     if (!hasLeft) {
@@ -311,7 +319,7 @@ class SlidingWindowProcessor<K, V, VOut> extends WindowProcessor<K, V, VOut> {
     if (!hasRight) this.#copyRight(record, right)
   }
 
-  /** Windows that would start before time 0 become one window from 0 on. */
+  /** Windows that would start before time 0 are combined into one window that starts at 0. */
   #processEarly(record: StreamRecord<K, V>, closeTime: number): void {
     const { timestamp, key } = record
     const starts = new Set<number>()
@@ -346,7 +354,7 @@ class SlidingWindowProcessor<K, V, VOut> extends WindowProcessor<K, V, VOut> {
     else this.context.dropped(`its window from ${window.start} to ${window.end} is closed`, 'late')
   }
 
-  /** The window that starts right after the record takes over the later records of the window around it. */
+  /** Creates the window that starts right after the record, from the aggregate of the later records in `right`. */
   #copyRight(record: StreamRecord<K, V>, right: ValueAndTimestamp<VOut> | undefined): void {
     if (right === undefined || right.timestamp <= record.timestamp) return
     const start = record.timestamp + 1

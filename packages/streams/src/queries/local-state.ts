@@ -1,4 +1,4 @@
-// Read access to the stores of this instance: by name, over all tasks.
+// Read access to the local stores by name, across all tasks of this instance.
 import { errorText } from '@odradek/base'
 import { type World, warnOfNames } from '@odradek/world'
 import { storeUnavailable } from '../errors.ts'
@@ -32,7 +32,7 @@ export interface StorePosition {
   readonly store: string
   readonly partition: number
   readonly changelog: string
-  /** The next offset that the store does not have. */
+  /** The next changelog offset that the store needs. */
   readonly offset: number
   readonly isActive: boolean
 }
@@ -56,7 +56,7 @@ export class LocalState {
   readonly #global: GlobalTask
   readonly #threads: Iterable<StreamThread>
   readonly #instance: Instance
-  /** The partitions that have been active here, by store. The value is the time at which the partition left. */
+  /** The partitions that have been active here, by store. The value is the time at which the partition was removed. */
   readonly #seen = new Map<string, Map<number, number | undefined>>()
   #hasRun = false
   #hasHadStandbys = false
@@ -156,7 +156,10 @@ export class LocalState {
     return new Results(results, isIncomplete ? () => this.#onUnprovenMiss(name, requireActive) : undefined)
   }
 
-  /** Throws, except where programs poll until a key appears: while the store starts, and where standbys answer. */
+  /**
+   * Throws, unless applications are expected to poll until a key appears: during startup, and when standbys serve
+   * queries.
+   */
   #onUnprovenMiss(name: string, requireActive: boolean): void {
     const isStarting = !this.#hasRun || !this.#parts(name).some(({ isActive }) => isActive)
     const acceptsStale = !requireActive && (isStarting || this.#hasHadStandbys)
@@ -229,7 +232,7 @@ function taskPosition(task: StreamTask): Position {
   return position
 }
 
-/** The bound may contain partitions of other tasks. */
+/** The bound may contain partitions of other tasks, which are ignored. */
 function hasReached({ partition, position }: LocalPart, bound: Position = NOWHERE): boolean {
   return [...bound].every(([topic, offsets]) => {
     const wanted = offsets.get(partition)

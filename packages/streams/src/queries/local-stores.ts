@@ -1,4 +1,4 @@
-// Reads the stores of several tasks as one. Each key is in one of them.
+// Presents the stores of several tasks as a single store. Each key is in only one of them.
 import { storeUnavailable } from '../errors.ts'
 import { isLookup, type Methods, queryMethods } from '../state/plain-values.ts'
 import type { StateStore } from '../state/state-store.ts'
@@ -8,7 +8,7 @@ export type StoreView = (store: StateStore) => unknown
 interface StoreParts {
   readonly parts: () => readonly StateStore[]
   readonly viewOf: StoreView
-  /** Throws when a part is missing. A key that was found needs no such check. */
+  /** Throws if a partition is missing. A lookup that finds its key does not need this check. */
   readonly requireComplete: () => void
 }
 

@@ -279,7 +279,7 @@ export class MultiVersionedKeyQuery<K, V> implements StoreQuery<IterableIterator
   }
 }
 
-/** The last record of each input partition, by topic, that a store has seen. */
+/** The offset of the last input record that a store has seen, by topic and partition. */
 export type Position = ReadonlyMap<string, ReadonlyMap<number, number>>
 
 export interface StoreQueryRequest<R> {
@@ -291,11 +291,11 @@ export interface StoreQueryRequest<R> {
   readonly requireActive?: boolean
   /** Partitions that have not reached this position fail with NOT_UP_TO_BOUND. */
   readonly position?: Position
-  /** Each store that is asked adds `executionInfo` to its response. Default false. */
+  /** Each queried store adds `executionInfo` to its response. Default false. */
   readonly executionInfoEnabled?: boolean
 }
 
-/** Creates requests with the interface of Java. */
+/** Creates requests with Java's builder API. */
 export const StateQueryRequest = {
   inStore: (store: string) => ({
     withQuery: <R>(query: StoreQuery<R>): StateQueryBuilder<R> => new StateQueryBuilder({ store, query })
@@ -345,6 +345,6 @@ export interface StateQueryResult<R> {
    * partitions have a result.
    */
   readonly onlyPartitionResult: R | undefined
-  /** For later queries that must include at least the same records. */
+  /** Pass this position to later queries that must reflect at least the same records. */
   readonly position: Position
 }

@@ -1,4 +1,4 @@
-// The instances with their parts of each store, from the assignment of the group.
+// Maps the partitions of each store to the instances that host them, based on the group's assignment.
 import { partitionKey, type Serializer, type TopicPartition } from '@odradek/client'
 import type { AssignmentInfo, PartitionsByHost } from '../assignment/assignment-info.ts'
 import type { TopicsPlan } from '../assignment/topics-plan.ts'
@@ -22,7 +22,7 @@ export class StreamsMetadata {
   readonly #serdes: DefaultSerdes
   #active: PartitionsByHost = new Map()
   #standby: PartitionsByHost = new Map()
-  /** The host of each partition that has ever had one; undefined while it moves between two. */
+  /** The host of each partition that has ever been assigned; undefined while the partition is moving between hosts. */
   readonly #owners = new Map<string, string | undefined>()
   readonly #expected = new Map<string, number[]>()
   plan: TopicsPlan | undefined
@@ -47,8 +47,8 @@ export class StreamsMetadata {
   }
 
   /**
-   * The partitions of a store for which queries are routed to this instance: its own, and those without a host just
-   * now.
+   * The partitions of a store whose queries are routed to this instance: the partitions that it owns, and those that
+   * currently have no host.
    */
   expectedAt(ownHost: string, store: string): readonly number[] {
     if (ownHost === '') return []
@@ -78,7 +78,7 @@ export class StreamsMetadata {
     )
   }
 
-  /** undefined for a missing store. */
+  /** Returns undefined if there is no such store. */
   ofKey<K>(
     store: string,
     key: K,

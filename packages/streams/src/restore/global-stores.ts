@@ -1,6 +1,6 @@
-// Reads the complete topics of global tables, for as long as the application runs. All of them are loaded before the
-// first task starts. A store on disk is written together with a checkpoint, the id and the offsets of its topic, and
-// continues from there after a restart.
+// Reads all partitions of the topics of global stores for as long as the application runs. All global stores are loaded
+// before the first task starts. A store on disk is written together with a checkpoint (the topic's id and offsets), and
+// resumes from that checkpoint after a restart.
 
 import type { Uuid } from '@odradek/base'
 import {
@@ -40,13 +40,13 @@ interface GlobalStoresOptions extends GlobalOptions {
 }
 
 interface Checkpoint {
-  /** The name and the id, which differs for a topic that was deleted and created again. */
+  /** The topic's name and id. The id changes when the topic is deleted and recreated. */
   readonly topic: string
   /** The next offset of each partition. */
   readonly offsets: number[]
 }
 
-/** A write to disk blocks the process, so changes wait for this time, or until they need much memory. */
+/** A disk write blocks the process, so changes are buffered for this long, unless they use too much memory. */
 const WRITE_MS = 10_000
 
 export class GlobalStores {
@@ -64,7 +64,7 @@ export class GlobalStores {
   #nextWriteMs = 0
   #nextRenewalMs = 0
   readonly #closing = new AbortController()
-  /** A processor that has failed may have changed its store halfway. */
+  /** False after a failure, because the failed processor may have left its store partly updated. */
   #isWritable = false
   #loop: Promise<void> | undefined
 
@@ -106,7 +106,7 @@ export class GlobalStores {
     await this.#opening
     if (this.#isClosing) return
 
-    // Read each partition from its checkpoint, as far as that is still valid.
+    // Read each partition from its checkpoint, if the checkpoint is still valid.
     for (const topic of this.task.topics) {
       const count = topicPartitions.filter((topicPartition) => topicPartition.topic === topic).length
       const of = (found: typeof ends): number[] =>
@@ -155,8 +155,8 @@ export class GlobalStores {
   }
 
   /**
-   * As in Java, the global task has the metrics of its stores, its sources and its dropped records, and none of a
-   * thread or of topics.
+   * As in Java, the global task reports metrics for its stores, sources and dropped records, but no thread or topic
+   * metrics.
    */
   metrics(): ClientMetric[] {
     if (this.#metrics === undefined || this.#isClosing) return []
@@ -175,7 +175,7 @@ export class GlobalStores {
   }
 
   /**
-   * Continues at the checkpoint of the topic's store, or empties the store when the checkpoint does not fit the topic.
+   * Resumes from the checkpoint of the topic's store, or empties the store if the checkpoint does not match the topic.
    */
   async #resume(topic: string, first: Checkpoint, ends: readonly number[], atMs: number): Promise<void> {
     const name = this.#storeForTopic({ topic })
@@ -246,7 +246,9 @@ export class GlobalStores {
     return checkpoints
   }
 
-  /** The progress of the global tables. A user's processor may read its store, which therefore cannot be staged. */
+  /**
+   * The progress of the global tables. Other global stores cannot be staged, because a user's processor may read them.
+   */
   #tableProgress(lags: ReadonlyMap<string, number>): Progress[] {
     const { topology, processorWrapper } = this.#options
     if (processorWrapper !== undefined) return []
@@ -268,7 +270,7 @@ export class GlobalStores {
     ends: ReadonlyMap<string, number>,
     listener: StateRestoreListener | undefined
   ): Promise<void> {
-    /** The partitions that have not reached their end, with the number of their records so far. */
+    /** The partitions that have not reached their end offset, with the number of records restored so far. */
     const loading = new Map<TopicPartition, number>()
     const endOffset = ({ topic, partition }: TopicPartition): number => ends.get(partitionKey(topic, partition)) ?? 0
     for (const topicPartition of topicPartitions) {

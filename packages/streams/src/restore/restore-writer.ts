@@ -9,7 +9,10 @@ export interface Progress {
   readonly lag: number | undefined
 }
 
-/** Restored entries are written when they need this much memory, so that a store can be larger than the memory. */
+/**
+ * Restored entries are written to disk once they use this much memory, so that a store can be larger than the available
+ * memory.
+ */
 export const UNWRITTEN_BYTES_MAX = 8_000_000
 /** A store with a smaller lag writes directly, so queries of a standby that keeps up see every record. */
 const BULK_LAG_MIN = 10_000
@@ -29,7 +32,7 @@ export class RestoreWriter {
     return this.#writing
   }
 
-  /** A commit now would be impossible, or would scatter a few keys over a store that is about to be bulk loaded. */
+  /** True while a commit is impossible, or would scatter a few keys over a store that is about to be bulk loaded. */
   get isBusy(): boolean {
     return this.#writing !== undefined || this.#targets.size > 0
   }

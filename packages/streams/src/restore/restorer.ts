@@ -24,7 +24,10 @@ export interface ChangelogHost {
   readonly options: ReadOptions
 }
 
-/** The retention may delete records of a changelog while it is read; the restoration then begins again. */
+/**
+ * The maximum number of attempts. A restoration restarts if retention deletes changelog records while they are being
+ * read.
+ */
 const TRIES = 5
 
 export function changelogReader({ kafka, options }: ChangelogHost): Consumer {
@@ -32,8 +35,8 @@ export function changelogReader({ kafka, options }: ChangelogHost): Consumer {
 }
 
 /**
- * The high watermarks. The last stable offset would be too low: the open transaction of a crashed owner hides the
- * changes that later owners have committed.
+ * Returns the high watermarks. The last stable offset would be too low, because the open transaction of a crashed owner
+ * hides the changes that later owners have committed.
  */
 export async function listEndOffsets(
   admin: Admin,
@@ -45,14 +48,14 @@ export async function listEndOffsets(
   return new Map([...(await admin.listOffsets(wanted, options))].map(([key, { offset }]) => [key, offset]))
 }
 
-/** Lets the consumer continue where each store is, and returns the ends of the changelogs. */
+/** Seeks the consumer to the position of each store, and returns the end offsets of the changelogs. */
 export async function seekToStores(
   host: ChangelogHost,
   consumer: Consumer,
   changelogs: readonly TaskChangelog[],
   signal: AbortSignal
 ): Promise<Map<string, number>> {
-  // A standby's write continues when its reader is stopped.
+  // A standby's write may still be in progress after its reader has been stopped.
   for (const { task } of changelogs) await untilAborted(task.writer.writing, signal)
 
   const nowMs = host.world.clock.now()
@@ -107,7 +110,10 @@ export async function renewCheckpoints(
   }
 }
 
-/** Polls once, and returns the number of records for each store that got some. A changelog is paused at its `upTo`. */
+/**
+ * Polls once, and returns the record count of each changelog that had records. A changelog is paused at its `upTo`
+ * offset.
+ */
 export async function applyRecords(
   consumer: Consumer,
   changelogs: readonly TaskChangelog[],

@@ -1,5 +1,5 @@
-// Keeps the stores of standbys up to date: one consumer for the changelogs of all of them. The position of a store
-// belongs to its task, so the loop can be stopped and started whenever the set of standbys changes.
+// Keeps standby stores up to date, with one consumer for all their changelogs. Each task holds the positions of its
+// stores, so the loop can be stopped and restarted whenever the set of standbys changes.
 
 import { type Consumer, KafkaError, partitionKey, type TopicPartition } from '@odradek/client'
 import type { TaskId } from '../processor/task-id.ts'
@@ -11,7 +11,10 @@ import type { TaskChangelog } from './task-changelog.ts'
 interface Standby {
   readonly changelogs: readonly TaskChangelog[]
   readonly task: { committedTime: number }
-  /** The partitions whose offsets have the committed time of the task; empty when it needs none. */
+  /**
+   * The input partitions whose offset metadata holds the task's committed stream time; empty if that time is not
+   * needed.
+   */
   readonly inputs: readonly TopicPartition[]
   /** Writes the state that was read to disk. */
   readonly commit: () => void
@@ -46,7 +49,7 @@ export class StandbyReader {
       this.#host.options.standbyUpdateListener?.onUpdateStart?.({ topic, partition }, store.name, position)
   }
 
-  /** Resolves when its stores are no longer written. */
+  /** Resolves when the reader no longer writes to the task's stores. */
   async remove(id: TaskId, reason: 'MIGRATED' | 'PROMOTED'): Promise<void> {
     const standby = this.#standbys.get(id)
     if (standby === undefined) return

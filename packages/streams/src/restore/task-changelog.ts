@@ -35,7 +35,9 @@ export class TaskChangelog implements TopicPartition {
   readonly topic: string
   readonly partition: number
   readonly store: StateStore
-  /** A source topic serves as changelog: its records after the committed offset are still to be processed. */
+  /**
+   * True if a source topic serves as the changelog. Its records after the committed offset still have to be processed.
+   */
   readonly isSource: boolean
   /** The application writes the changelog in transactions. */
   readonly isTransactional: boolean

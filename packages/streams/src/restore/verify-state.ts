@@ -62,7 +62,9 @@ export async function verifyState(host: VerifyHost, store: LocalStore, signal: A
   return decision === 'reuse'
 }
 
-/** Brokers without topic ids give no entries. Retries, because a broker may not know a new changelog yet. */
+/**
+ * Omits topics for which the broker returns no topic id. Retries, because a broker may not know a new changelog yet.
+ */
 export async function readTopicIds(
   { admin, world }: VerifyHost,
   topics: readonly string[],

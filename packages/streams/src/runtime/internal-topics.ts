@@ -18,7 +18,7 @@ export class InternalTopics {
     this.#options = options
   }
 
-  /** `counts` are the partitions of existing topics. */
+  /** `counts` has the partition count of each existing topic. */
   plan(counts: ReadonlyMap<string, number>): TopicsPlan {
     const { settings, topicConfigs } = this.#options
     return planTopics(this.#topology, {

@@ -1,5 +1,5 @@
-// An application on a cluster: its threads, its topics, its state. Instances with the same applicationId share the
-// work, also with those in Java.
+// One instance of an application that runs against a cluster, with its threads, internal topics and state. Instances
+// with the same applicationId share the work, including instances written in Java.
 
 import { randomUuid, type Uuid } from '@odradek/base'
 import {
@@ -58,8 +58,8 @@ export type StreamsState =
 
 export interface StreamsCloseOptions {
   /**
-   * False: the group waits for this instance until its session times out, as Java's does. Default: true, and false for
-   * a static member.
+   * If false, the group waits for this instance until its session times out, as in Java. Default: true, and false for a
+   * static member.
    */
   readonly leaveGroup?: boolean
   /**
@@ -77,7 +77,7 @@ export interface ThreadDescription {
 
 export interface StoreLag extends StorePosition {
   readonly endOffset: number
-  /** Records of the changelog that the store does not have. */
+  /** The number of changelog records that the store has not applied yet. */
   readonly lag: number
 }
 
@@ -156,7 +156,7 @@ export class KafkaStreams implements AsyncDisposable {
       consumer: this.#options.consumers.global,
       processorWrapper,
       dslStores: this.#options.dslStores,
-      // Every instance reads these records, so none writes dead letters for them.
+      // Every instance reads these records, so no instance writes dead letters for them.
       onFailure(error, record, node) {
         const isAsked = node === undefined || settings['processing.exception.handler.global.enabled']
         if (!isAsked || onRecordFailure?.(error, { record, node }) !== 'continue') throw error
@@ -178,7 +178,7 @@ export class KafkaStreams implements AsyncDisposable {
     return this.#state
   }
 
-  /** The reason for the state ERROR. */
+  /** The error that caused the ERROR state. */
   get error(): unknown {
     return this.#error
   }
@@ -370,7 +370,7 @@ export class KafkaStreams implements AsyncDisposable {
   }
 
   /**
-   * Finds the instance that has a key, by the `applicationServer` of each. Returns undefined when there is no such
+   * Finds the instance that hosts a key, identified by its `applicationServer`. Returns undefined when there is no such
    * store. For a topic that is written with a custom partitioner, pass a function that returns the partition instead of
    * the serializer. Java's `queryMetadataForKey`.
    */
@@ -409,8 +409,8 @@ export class KafkaStreams implements AsyncDisposable {
   }
 
   /**
-   * The ids under which the brokers know the metrics of the clients (KIP-714). Rejects when the brokers collect none.
-   * The restore consumers are left out.
+   * The client instance ids under which the brokers collect client metrics (KIP-714). Rejects if the brokers collect no
+   * metrics. The restore consumers are not included.
    */
   async clientInstanceIds(options: CallOptions = {}): Promise<ClientInstanceIds> {
     if (this.#state !== 'REBALANCING' && this.#state !== 'RUNNING')
@@ -515,8 +515,8 @@ export class KafkaStreams implements AsyncDisposable {
   }
 
   /**
-   * Returns the partition counts of all topics. Brokers learn of a topic a moment after the controller has
-   * confirmed its creation.
+   * Returns the partition counts of all topics. Waits briefly for missing source topics, because brokers learn of a
+   * topic shortly after the controller has confirmed its creation.
    */
   async #awaitSources(probe: Consumer): Promise<ReadonlyMap<string, number>> {
     const { clock, timers } = this.#world
@@ -606,7 +606,7 @@ export class KafkaStreams implements AsyncDisposable {
       .catch((error) => this.#warn('Processed records of repartition topics were not deleted', error))
   }
 
-  /** An error of the user's function must not leave the application running without its thread. */
+  /** Logs errors from a user callback, which must not leave the application running without its thread. */
   #guarded<T>(name: string, call: () => T): T | undefined {
     const log = (error: unknown): void =>
       this.#world.logger.log('ERROR', 'odradek.streams', `${name} has failed`, error)
@@ -628,7 +628,8 @@ export class KafkaStreams implements AsyncDisposable {
     if (this.#state !== 'REBALANCING' && this.#state !== 'RUNNING') return
     const isRunning = [...this.#threads].every(({ isSettled }) => isSettled)
 
-    // Without an address the group's metadata does not say where a task goes.
+    // Without `application.server`, the group's metadata does not show whether a task is moving to another local
+    // thread.
     const hasSeveralThreads = this.#threads.size + this.#leaving.size > 1
     const mayHandOver = hasSeveralThreads && this.#options.settings['application.server'] === ''
     this.#local.onChange({ isRunning, mayHandOver })

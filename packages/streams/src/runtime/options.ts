@@ -1,5 +1,5 @@
-// The options of an application: Kafka's settings by both names ('application.id', applicationId), and typed values for
-// some that are class names in Java. Other settings are passed to its clients (`brokers`, `sasl`,
+// The options of an application: Kafka's settings in both spellings ('application.id', applicationId), and typed values
+// for some settings that are class names in Java. Other settings are passed to the clients (`brokers`, `sasl`,
 // 'request.timeout.ms').
 
 import { editDistance, type OdradekError } from '@odradek/base'
@@ -68,7 +68,7 @@ export interface StandbyUpdateListener {
 }
 
 export interface StreamsOptions extends Settings, KafkaOptions {
-  /** Settings with the prefixes of Java: `'consumer.max.poll.records'`, `'topic.min.insync.replicas'`. */
+  /** Settings with Java's prefixes: `'consumer.max.poll.records'`, `'topic.min.insync.replicas'`. */
   readonly [prefixed: `${Prefix}.${string}`]: unknown
   /** Properties of this instance for `rack.aware.assignment.tags`: `{ zone: 'a' }`. */
   readonly clientTags?: Readonly<Record<string, string>>
@@ -126,7 +126,7 @@ export interface StreamsOptions extends Settings, KafkaOptions {
    * are deleted. An id covers one specific change, so it does not accept a different one in a later deployment.
    */
   readonly acceptStateLoss?: readonly string[]
-  /** Settings of internal topics. They override those of Kafka Streams. */
+  /** The configuration of internal topics. It overrides the defaults of Kafka Streams. */
   readonly topicConfigs?: Readonly<Record<string, string>>
 }
 
@@ -149,14 +149,14 @@ export interface ReadOptions extends Pick<StreamsOptions, (typeof own)[number] |
   /** The user's entries and `settings`. */
   readonly appConfigs: AppConfigs
   readonly clientTags: Readonly<Record<string, string>>
-  /** Options of all clients. Those of single clients have only names in camel case. */
+  /** The options that all clients share. The per-client options below use only camel-case names. */
   readonly client: KafkaOptions
   readonly consumers: Readonly<Record<'main' | 'restore' | 'global', ConsumerOptions>>
   readonly producer: ProducerOptions
   readonly admin: AdminOptions
 }
 
-/** Settings of Java without an effect here, and their replacements. */
+/** Java settings that have no effect here, and what to use instead. */
 const replaced: readonly (readonly [name: RegExp, advice: string])[] = [
   [/^(default(List)?(Key|Value)Serde|windowSizeMs|windowedInnerClassSerde)/, 'set the options key and value to serdes'],
   [/ExceptionHandler$/, 'set onRecordFailure to a function'],
@@ -196,7 +196,8 @@ export function readOptions(options: StreamsOptions): ReadOptions {
     merge(
       {
         autoOffsetReset: settings['auto.offset.reset'],
-        // A restored record takes a microsecond, so the cost of a poll itself counts.
+        // Restoring a record takes about a microsecond, so larger polls are needed to amortize the cost of the poll
+        // itself.
         maxPollRecords: kind === 'restore' ? 4000 : 1000,
         allowAutoCreateTopics: false,
         prefetchBytes: PREFETCH_BYTES
@@ -283,7 +284,7 @@ function takeSettings(rest: Values): StreamsSettings {
   return settings
 }
 
-/** As in Java, settings of consumers and producers need no prefix. Unknown names are left for the client to refuse. */
+/** As in Java, consumer and producer settings need no prefix. Unknown names are left for the client to reject. */
 function extractClientOptions(rest: Values): Record<'consumer' | 'producer', Values> {
   const found: Record<'consumer' | 'producer', Values> = { consumer: {}, producer: {} }
   for (const [name, value] of Object.entries(rest)) {
@@ -318,7 +319,7 @@ function requireConsistent({ settings, producer, clientTags, acceptStateLoss = [
   if (missing !== undefined) throw invalid(`rack.aware.assignment.tags contains ${missing}: set client.tag.${missing}`)
 }
 
-/** Later options override earlier ones under both their names. */
+/** Later options override earlier options, in either spelling. */
 function merge(...layers: readonly (object | undefined)[]): Values {
   const given = layers
     .flatMap((layer) => Object.entries(layer ?? {}))

@@ -27,8 +27,8 @@ export interface StreamsSettings {
   /** Replication factor of internal topics. Default: the broker's. */
   'replication.factor': number
   /**
-   * How long a task waits for records of an empty partition before it processes those of others. Default 0: it
-   * processes the available ones.
+   * How long a task waits for records from an empty partition before it processes its other partitions. Default 0: it
+   * processes the available records.
    */
   'max.task.idle.ms': number
   /**
@@ -101,13 +101,14 @@ export interface StreamsSettings {
   /** A thread fails after retrying for this long without a successful commit. Default 300,000. */
   'task.timeout.ms': number
   /**
-   * `HEADERS`: the stores of tables, windows and sessions have headers with their values (KIP-1285). Default `DEFAULT`.
-   * As in Java 4.3, operators do not copy the headers of their input into them: they keep those of their changelogs.
+   * With `HEADERS`, the stores of tables, windows and sessions keep headers with their values (KIP-1285). Default
+   * `DEFAULT`. As in Java 4.3, operators do not copy the headers of input records into these stores; the stores only
+   * keep the headers of restored changelog records.
    */
   'dsl.store.format': 'DEFAULT' | 'HEADERS'
   /** `in_memory`: stores of the DSL without a `storeType` stay in memory even if `state.dir` is set. */
   'default.dsl.store': 'rocksDB' | 'in_memory'
-  /** Refuses a topology whose stores or internal topics have generated names. Default false. */
+  /** Rejects a topology whose stores or internal topics have generated names. Default false. */
   'ensure.explicit.internal.resource.naming': boolean
   /** `onRecordFailure` also handles failures in the processors of global stores. Default false. */
   'processing.exception.handler.global.enabled': boolean
@@ -177,7 +178,7 @@ export function mergeAppConfigs(own: AppConfigs | undefined, settings: Partial<S
   const taken = Object.keys(own ?? {}).find((name) => streamsSettings.has(name))
   if (taken !== undefined)
     throw invalid(`appConfigs contains ${taken}, a setting of Kafka Streams: give it as an option of the application`)
-  // Tests give no commit interval, because their driver commits after every record.
+  // Tests set no commit interval, because the test driver commits after every record.
   return Object.freeze({ ...own, ...defaults, 'commit.interval.ms': 0, ...settings })
 }
 

@@ -1,4 +1,5 @@
-// The encoding of a table's changes in a repartition topic: the values, and a last byte that shows which of them exist.
+// The encoding of a table's changes in a repartition topic: the values, then a byte that indicates which values are
+// present.
 import { DecodeError, readVarint, sizeOfVarint, writeVarint } from '@odradek/base'
 import type { Serde } from '@odradek/client'
 import type { Change } from '../processor/record.ts'
@@ -7,7 +8,7 @@ import { derived, resolveSerde, type SerdeSource, toNullableBytes } from './serd
 const OLD = 0
 const NEW = 1
 const BOTH = 2
-/** The three forms above, with an additional byte that marks the latest change; some versions write it. */
+/** Added to the three flags above when an additional `isLatest` byte is present, which some versions write. */
 const WITH_LATEST = 3
 
 export function changeSerde<V>(value: Serde<V>): Serde<Change<V>> {

@@ -1,12 +1,15 @@
-// Guards a custom serde in stores and internal topics. One that transforms, as from euros to cents, would do so again
-// with each round trip through a store. Such a value is written in the exact form of stored-json.ts, or refused.
+// Guards a custom serde in stores and internal topics against drift. A serde that transforms values, for example from
+// euros to cents, would apply the transformation again on each round trip through a store. A value that would drift is
+// written in the exact form of stored-json.ts, or rejected.
 import type { Serde } from '@odradek/client'
 import { isSameValue } from '@odradek/client/world'
 import { isExactForm, readExact, writeExact } from './stored-json.ts'
 
 /** Every value is read back, because a serde can only be run, not inspected, and may transform only rare values. */
 export function withoutDrift(serde: Serde<unknown>, write: (value: unknown, topic: string) => Buffer): Serde<unknown> {
-  /** False for a serde that only normalizes, as by rounding, and for one that adds a time or a random id. */
+  /**
+   * False for a serde that only normalizes values, for example by rounding, or that adds a timestamp or a random id.
+   */
   function drifts(value: unknown, bytes: Buffer, topic: string): boolean {
     const read = (written: Buffer) => serde.deserialize(Buffer.from(written), topic)
     try {
@@ -16,7 +19,7 @@ export function withoutDrift(serde: Serde<unknown>, write: (value: unknown, topi
       const twice = read(write(once, topic))
       return !isSameValue(twice, once) && isSameValue(read(write(value, topic)), once)
     } catch {
-      // A store that is only written needs no deserializer, and a reader gets the error itself.
+      // A write-only store needs no working deserializer, and a reader will encounter the error itself.
       return false
     }
   }
@@ -28,7 +31,7 @@ export function withoutDrift(serde: Serde<unknown>, write: (value: unknown, topi
 
       if (!drifts(value, bytes, topic)) return bytes
 
-      // Other bytes may be encrypted, which the exact form would undo.
+      // Any other bytes may be encrypted, and the exact form would store the value in plain text.
       const isReadable = [value, JSON.stringify(value)].includes(bytes.toString())
       if (isReadable) return writeExact(value, topic, { refusesClasses: true })
       throw new TypeError(

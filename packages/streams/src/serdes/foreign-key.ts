@@ -13,7 +13,7 @@ export const Instruction = {
 export type Instruction = (typeof Instruction)[keyof typeof Instruction]
 
 export interface Subscription<K> {
-  /** The hash of the primary table's value; responses to an older value are dropped. null for a missing value. */
+  /** The hash of the primary table's value, or null if there is no value. Responses for an older value are dropped. */
   readonly hash: Buffer | null
   readonly instruction: Instruction
   readonly primaryKey: K

@@ -27,7 +27,7 @@ const nothing: Serde<null> = {
   }
 }
 
-/** The size of the entries of the serdes for which Java's lists have no sizes. */
+/** The entry size of each fixed-size serde. Java's list format omits the per-entry sizes for these serdes. */
 const fixedSizes = new WeakMap<object, number>()
 
 function fixed<T>(serde: Serde<T>, size: number): () => Serde<T> {
@@ -78,7 +78,7 @@ function listOf<T>(inner: Serde<T>): Serde<T[]> {
 }
 
 function serdeFrom<T>(serializer: Serializer<T>, deserializer: Deserializer<T>): Serde<T> {
-  // Both halves of one JSON serde are that serde, which stores and keys recognise.
+  // A serializer and deserializer from the same JSON serde yield that serde, so that stores still recognise it as JSON.
   const [written, read] = [jsonDetails(serializer), jsonDetails(deserializer as Serde<T>)]
   const isOneJson = written !== undefined && read !== undefined && written.schema === read.schema
   if (isOneJson) return serializer as Serde<T>
@@ -97,17 +97,17 @@ export const Serdes = {
   Bytes: buffer,
   Short: fixed(number('short'), 2),
   Integer: fixed(number('int'), 4),
-  /** Refuses values beyond 2^53, which need `bigint()`. */
+  /** Rejects values beyond 2^53, which need `bigint()`. */
   Long: fixed(number('long'), 8),
   Float: fixed(number('float'), 4),
   Double: fixed(number('double'), 8),
   UUID: fixed(uuid(), 36),
   Boolean: (): Serde<boolean> => booleans,
   Void: (): Serde<null> => nothing,
-  /** Java's form also names the class of the list. */
+  /** Java's method also takes the class of the list. */
   ListSerde: <T>(inner: Serde<T>): Serde<T[]> => wrapping(inner, listOf),
   serdeFrom
 }
 
-/** Java's forms take the class of the key in place of its serde. */
+/** Java's methods take the key's class instead of its serde. */
 export const WindowedSerdes = { timeWindowedSerdeFrom: timeWindowed, sessionWindowedSerdeFrom: sessionWindowed }

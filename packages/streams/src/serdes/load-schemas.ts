@@ -1,5 +1,5 @@
-// Deserializers are synchronous. Those of a schema registry fetch an unknown schema with `load`, which is awaited
-// before they are called.
+// Deserializers are synchronous. A schema registry deserializer fetches unknown schemas in `load`, which is awaited
+// before `deserialize` is called.
 
 import type { Deserializer } from '@odradek/client'
 import type { RecordHeader } from '@odradek/protocol'
@@ -13,8 +13,8 @@ interface Bytes {
 type Readers = { readonly [part in 'key' | 'value']?: Deserializer<unknown> }
 
 /**
- * undefined when the serdes load nothing. Rejects only when a registry may respond later, because the record must not
- * count as unreadable then. `deserialize` reports other failures.
+ * Returns undefined if neither deserializer has `load`. Rejects only for retriable registry errors, because the record
+ * must not be treated as unreadable in that case. `deserialize` reports all other failures.
  */
 export function loadSchemas(readers: Readers, topic: string, records: readonly Bytes[]): Promise<void> | undefined {
   return readers.key?.load === undefined && readers.value?.load === undefined

@@ -1,5 +1,5 @@
-// Identifies the wire format of the built-in serdes, so that two versions of an application can be compared.
-// A custom serde is never called and has no known format. Neither has `buffer()`, which reads any bytes.
+// Identifies the wire format of the built-in serdes, so that two versions of an application can be compared. A custom
+// serde is never called and has no known format. `buffer()` has no format either, because it reads any bytes.
 import { bigint, number, type Serde, string, uuid } from '@odradek/client'
 import { jsonDetails } from '@odradek/client/world'
 import { type DefaultSerdes, isDefaultJson, toBytes } from './serde-source.ts'
@@ -14,7 +14,10 @@ export interface SerdeFormats {
 
 const NUMBER_FORMS = ['short', 'int', 'long', 'float', 'double'] as const
 
-/** The formats of the serdes that `resolve` resolves. A derived serde, such as a windowed one, has that of its part. */
+/**
+ * The formats of the serdes that `resolve` resolves. A derived serde, such as a windowed serde, has the format of its
+ * inner serde.
+ */
 export function observeFormats(defaults: DefaultSerdes, resolve: (defaults: DefaultSerdes) => unknown): SerdeFormats {
   const found: Record<'key' | 'value', (string | undefined)[]> = { key: [], value: [] }
   resolve({

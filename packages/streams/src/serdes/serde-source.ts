@@ -1,4 +1,4 @@
-// Serdes in the DSL: known, derived from the defaults of the application, or missing.
+// Serde resolution in the DSL. A serde is given explicitly, derived from the application's defaults, or unspecified.
 
 import { json, type Serde, type Serializer } from '@odradek/client'
 import { jsonDetails, parseBuffer, serializeValue } from '@odradek/client/world'
@@ -41,7 +41,7 @@ export function resolveSerde<T>(source: SerdeSource<T>, defaults: DefaultSerdes,
   const serde = typeof source === 'function' ? source(defaults) : (source ?? ((defaults[kind] ?? asJson) as Serde<T>))
   defaults.onResolved?.(serde as Serde<unknown>, kind)
 
-  // A derived serde has resolved its parts already.
+  // A derived serde has already resolved its inner serdes.
   const place = { kind, isUserTopic: defaults.isUserTopic === true, isDerived: typeof source === 'function' }
   return adapt(serde as Serde<unknown>, place) as Serde<T>
 }
@@ -90,12 +90,12 @@ function adapt(serde: Serde<unknown>, place: Place): Serde<unknown> {
   return schema === undefined ? serde : storedKeys(serde, schema)
 }
 
-/** For a user's topic, which gets its values as a producer would write them. */
+/** The value serializer for a user's topic, which writes values exactly as a producer would. */
 export function forRecordValues<T>(serializer: Serializer<T>): Serializer<T> {
   return { serialize: (value, topic) => serializeValue(serializer, value, topic) }
 }
 
-/** A serde that is created from others when these are known. */
+/** A serde that is built from other serdes once the application's defaults are known. */
 export function derived<T>(make: (defaults: DefaultSerdes) => Serde<T>): SerdeSource<T> {
   return make
 }
@@ -107,7 +107,7 @@ const plain: Serde<unknown> = {
   deserialize: (bytes) => bytes
 }
 
-/** The default for topics of users. */
+/** The default serde for a user's topic. */
 export function plainUnlessDefault<T>(kind: 'key' | 'value'): SerdeSource<T> {
   return derived((defaults) => (defaults[kind] ?? plain) as Serde<T>)
 }
@@ -141,11 +141,11 @@ export function fromNullableBytes<T>(serde: Serde<T>, bytes: Buffer | null, topi
   return bytes === null ? null : serde.deserialize(bytes, topic)
 }
 
-/** The serdes of the application, for keys and values without their own. */
+/** The application's default serdes, for keys and values without an explicit serde. */
 export interface DefaultSerdes {
   readonly key?: Serde<unknown>
   readonly value?: Serde<unknown>
-  /** Internal: the serdes are for a topic of the program, not for a store or an internal topic. */
+  /** Internal: the serdes are for a user's topic, not for a store or an internal topic. */
   readonly isUserTopic?: boolean
   /**
    * Internal: called with each serde that a sink or a store uses, including inside the serde of a window or a change.

@@ -10,7 +10,7 @@ const EXACT = '$odradek.exact'
 const EXACT_START = Buffer.from(`{"${EXACT}":`)
 const plainJson = json()
 
-/** `reader` reads the ordinary form, which the records of a table's source topic have too. */
+/** `reader` reads ordinary JSON, which is also the format of the records in a table's source topic. */
 export function storedValues(reader: Serde<unknown>, schema?: StandardSchema): Serde<unknown> {
   const survives = (value: unknown): boolean => {
     if (isFields(value) && EXACT in value) return false
@@ -31,7 +31,7 @@ export function isExactForm(bytes: Buffer): boolean {
   return bytes[2] === EXACT_START[2] && EXACT_START.equals(bytes.subarray(0, EXACT_START.length))
 }
 
-/** An instance of a class comes back as its fields, unless it is refused. */
+/** A class instance is read back as a plain object. With `refusesClasses`, writing an instance throws instead. */
 export function writeExact(value: unknown, topic: string, { refusesClasses }: { refusesClasses: boolean }): Serialized {
   const onClass = ({ constructor: { name } }: object): void => {
     if (!refusesClasses) return
@@ -44,7 +44,7 @@ export function readExact(bytes: Buffer, topic: string): unknown {
   return decode(plainJson.deserialize(bytes.subarray(EXACT_START.length, -1), topic))
 }
 
-/** True when a schema has at most added its defaults, and turned times into dates. */
+/** True if the schema has done no more than add defaults and convert timestamps to dates. */
 function keepsAll({ written, read }: { written: unknown; read: unknown }): boolean {
   if (isSameValue(read, written)) return true
 
@@ -61,7 +61,10 @@ function keepsAll({ written, read }: { written: unknown; read: unknown }): boole
   return mayBeTime && read instanceof Date && read.getTime() === new Date(written).getTime()
 }
 
-/** A key has one form, because its bytes identify it. The schema only restores its types, such as dates. */
+/**
+ * Keys are always ordinary JSON, because their bytes identify them. The schema only restores their types, such as
+ * dates.
+ */
 export function storedKeys({ serialize }: Serde<unknown>, schema: StandardSchema): Serde<unknown> {
   return {
     serialize,

@@ -1,5 +1,5 @@
-// Keys with a window, in the bytes of Kafka's TimeWindowedSerializer (key, start) and SessionWindowedSerializer (key,
-// end, start).
+// Windowed keys, in the formats of Kafka's TimeWindowedSerializer (key, start) and SessionWindowedSerializer (key, end,
+// start).
 
 import { LONG_MAX } from '@odradek/base'
 import type { Serde } from '@odradek/client'

@@ -1,11 +1,11 @@
-// The serdes with which a task writes. Serializers are synchronous, so those of a schema registry must find their
+// Tracks the serdes that a task writes with. Serializers are synchronous, so schema registry serdes must look up their
 // schema for each topic before the first record.
 import type { Serde } from '@odradek/client'
 import type { DefaultSerdes } from './serde-source.ts'
 
 interface Destination {
   readonly topic: string
-  /** For a store or an internal topic: the topic after which a subject of the application may be named. */
+  /** For a store or an internal topic: the topic name from which the application's own subject name may be derived. */
   readonly internalTopic?: string
 }
 
@@ -21,7 +21,7 @@ export class WrittenSerdes {
     this.#defaults = { key, value }
   }
 
-  /** The defaults for a sink or a store, which record the serdes that it uses. */
+  /** Returns the default serdes for a sink or a store, with a hook that records which serdes it resolves. */
   defaultsFor(destination: Destination): DefaultSerdes {
     const onResolved = (serde: Serde<unknown> & Partial<RegistrySerde>, kind: 'key' | 'value'): void => {
       if (serde.prepareWriting !== undefined)
@@ -30,7 +30,7 @@ export class WrittenSerdes {
     return { ...this.#defaults, onResolved }
   }
 
-  /** undefined when all serdes can write. */
+  /** Returns undefined if all serdes are ready to write. */
   prepare(): Promise<unknown> | undefined {
     const pending = this.#preparations.splice(0).flatMap((prepare) => prepare() ?? [])
     return pending.length === 0 ? undefined : Promise.all(pending)

@@ -1,5 +1,5 @@
-// The common part of stores that may delay changes (change-cache.ts). `KOut` and `V` are the types for users, `K` and
-// `Raw` those of the serdes.
+// The base class of stores that can cache changes (change-cache.ts). `KOut` and `V` are the types that users see, and
+// `K` and `Raw` are the types of the serdes.
 import type { RecordHeader } from '@odradek/protocol'
 import { fromLatin1 } from './bytes.ts'
 import type { HeldChange } from './change-cache.ts'
@@ -18,8 +18,8 @@ export abstract class CachedStore<K, Raw, KOut, V> extends StoreBase<K, Raw> {
   }
 
   /**
-   * Calls the listener with each delayed change, in the context of its record. Returns false when the store has no
-   * cache: then the processor that changes it forwards the change.
+   * Registers a listener that receives each flushed change, in the context of the record that caused it. Returns false
+   * if the store has no cache, in which case the processor must forward its changes itself.
    */
   listen(listener: ChangeListener<KOut, V>): boolean {
     this.#listener = listener
@@ -42,7 +42,7 @@ export abstract class CachedStore<K, Raw, KOut, V> extends StoreBase<K, Raw> {
   protected abstract decode(stored: Buffer): V
   protected abstract logChange(key: Buffer, stored: Buffer | null, headers?: readonly RecordHeader[]): void
 
-  /** The store was changed. */
+  /** Logs a change, or adds it to the cache if the store has one. */
   protected changed(change: HeldChange): void {
     if (this.context.cache === undefined) this.logChange(fromLatin1(change.key), change.after, change.headers)
     else this.context.cache.hold(change)

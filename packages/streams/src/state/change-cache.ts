@@ -1,12 +1,12 @@
-// Changes of a store that wait for the next commit, so that only the last one for each key goes to the changelog and to
-// later processors. The store itself contains every change immediately. The caches of a thread share one memory limit:
-// a task that exceeds it flushes its caches after the record. A cache flushes itself when one record takes as much
-// again.
+// Buffers a store's changes until the next commit, so that only the last change of each key goes to the changelog and
+// to downstream processors. The store itself applies every change immediately. The caches of a thread share one memory
+// limit, and a task that exceeds the limit flushes its caches after the current record. A cache flushes itself in the
+// middle of a record if usage reaches twice the limit.
 import type { RecordHeader } from '@odradek/protocol'
 import type { Origin, RawRecord, RecordBytes, RecordContext } from '../processor/record.ts'
 import { fromLatin1, toLatin1 } from './bytes.ts'
 
-/** The default of Java. */
+/** Java's default for statestore.cache.max.bytes. */
 export const CACHE_BYTES_MAX = 10_485_760
 
 export interface CacheBudget {
@@ -17,7 +17,7 @@ export interface CacheBudget {
 
 export interface HeldChange {
   readonly key: string
-  /** The value before the first delayed change; undefined when there was none. */
+  /** The value before the first cached change; undefined if there was none. */
   readonly before: Buffer | undefined
   /** null when the key was deleted. */
   readonly after: Buffer | null
@@ -25,15 +25,15 @@ export interface HeldChange {
 }
 
 /**
- * An entry is updated in place and has its values as strings: new objects would outlive the young generation with every
- * record.
+ * Entries are updated in place and keep their values as strings, because allocating new objects for every record would
+ * promote them out of V8's young generation.
  */
 export interface Held extends Mutable<RecordContext> {
   readonly key: string
   readonly before: string | undefined
   after: string | null
   changeHeaders: readonly RecordHeader[] | undefined
-  /** The number of its last change. */
+  /** The sequence number of the entry's last change. */
   order: number
   /** The input record of its last change, for a dead letter. */
   raw: RawRecord | RecordBytes | undefined
@@ -41,7 +41,7 @@ export interface Held extends Mutable<RecordContext> {
 
 type Mutable<T> = { -readonly [name in keyof T]: T[name] }
 
-/** The approximate memory of an entry beside its key and value. */
+/** The approximate memory overhead of an entry, in addition to its key and value. */
 const ENTRY_BYTES = 150
 
 export class ChangeCache {
@@ -52,7 +52,7 @@ export class ChangeCache {
   readonly #held = new Map<string, Held>()
   /** Set by the store. */
   onRelease: (change: HeldChange) => void = () => {}
-  /** Set by the metrics. `isHit`: the change replaces a delayed one. */
+  /** Set by the metrics. `isHit` is true if the change replaces a cached change. */
   onHold: ((isHit: boolean) => void) | undefined
 
   constructor(budget: CacheBudget, origin: () => Origin, keepsRawRecords = false) {
@@ -75,7 +75,7 @@ export class ChangeCache {
     return this.#held.has(key)
   }
 
-  /** The value of a key before its delayed changes; undefined when there was none. */
+  /** The value of a key before its cached changes; undefined if there was none. */
   before(key: string): Buffer | undefined {
     const text = this.#held.get(key)?.before
     return text === undefined ? text : fromLatin1(text)
@@ -134,10 +134,10 @@ export class ChangeCache {
     return [...this.#held.values()].sort((a, b) => a.order - b.order)
   }
 
-  /** Passes an entry on, in the context of its record. */
+  /** Removes an entry and passes it to `onRelease`, in the context of the record that caused it. */
   release(held: Held): void {
     const { key, before, after, changeHeaders, topic, partition, offset, timestamp, headers } = held
-    // A later processor may have changed the store and caused another flush.
+    // A downstream processor may have changed the store and caused another flush.
     if (this.#held.get(key) !== held) return
     this.#held.delete(key)
     this.#budget.usedBytes -= estimateBytes(held)
@@ -158,7 +158,7 @@ export class ChangeCache {
     }
   }
 
-  /** Drops the delayed changes. */
+  /** Drops the cached changes. */
   close(): void {
     for (const held of this.#held.values()) this.#budget.usedBytes -= estimateBytes(held)
     this.#held.clear()
@@ -170,7 +170,7 @@ function estimateBytes({ key, before, after, raw }: Held): number {
   return ENTRY_BYTES + key.length + (after?.length ?? 0) + (before?.length ?? 0) + rawBytes
 }
 
-/** A view would keep the whole response of the broker in memory. */
+/** Copies the key and value, because a view would keep the broker's whole response in memory. */
 function copyRecord(record: RawRecord | undefined): RawRecord | undefined {
   if (record === undefined) return undefined
   const { topic, partition, offset, timestamp, headers, key, value } = record

@@ -1,5 +1,5 @@
-// Changes of a map in their order, packed into buffers. Objects for each of them would cost the garbage collector more
-// than the disk needs to store them.
+// An ordered list of changes to a map, packed into buffers. One object per change would cost more in garbage collection
+// than writing the change to disk.
 import { writeLong } from './bytes.ts'
 
 const DELETED = -1
@@ -7,12 +7,12 @@ export const ENTRY_HEADER_BYTES = 8
 const CHUNK_BYTES = 65_536
 
 interface Chunk {
-  /** For each change the lengths of its key and value, then both. */
+  /** For each change: the key length, the value length, the key and the value. */
   readonly buffer: Buffer
   end: number
 }
 
-/** A loop copies this many bytes faster than V8 makes a view or calls `set`. */
+/** Up to this size, copying in a loop is faster in V8 than creating a view or calling `set`. */
 const SHORT_BYTES_MAX = 48
 
 function copy(source: Buffer, target: Buffer, at: number): void {
@@ -41,7 +41,7 @@ class Scratch {
 const scratch = { key: new Scratch(), value: new Scratch() }
 const views = { take: (source: Buffer, start: number, length: number) => source.subarray(start, start + length) }
 
-/** Making a Buffer takes twice as long as making a plain view. */
+/** Creating a Buffer takes twice as long as creating a Uint8Array. */
 const plainViews = {
   take: (source: Buffer, start: number, length: number) =>
     new Uint8Array(source.buffer, source.byteOffset + start, length)
@@ -81,7 +81,7 @@ interface AscendingRange {
 
 export class ChangeList {
   #chunks: Chunk[] = []
-  /** The chunks of the last commit, because V8 frees an old buffer only with its next full collection. */
+  /** The chunks of the last commit, kept for reuse because V8 frees an old buffer only in a full garbage collection. */
   #spare: Chunk[] = []
 
   /** A view of the entries in `buffer`. */
@@ -129,7 +129,7 @@ export class ChangeList {
     chunk.end = at + (value?.length ?? 0)
   }
 
-  /** With `timestamp` the value begins with it. Returns the bytes of key and value. */
+  /** If `timestamp` is given, it is prepended to the value. Returns the total size of the key and value. */
   addBytes(key: Buffer, value: Buffer, timestamp: number | undefined): number {
     const valueLength = value.length + (timestamp === undefined ? 0 : 8)
     const chunk = this.#chunkFor(8 + key.length + valueLength)
@@ -147,12 +147,12 @@ export class ChangeList {
     this.#replay(visit, views, views)
   }
 
-  /** Key and value are valid only during their call. */
+  /** The key and value are valid only during the call to `visit`. */
   replayInPlace(visit: Visit): void {
     this.#replay(visit, scratch.key, scratch.value)
   }
 
-  /** The key is valid only during its call, the value until `rewind`. */
+  /** The key is valid only during the call to `visit`, and the value is valid until `rewind`. */
   replayWithLastingValues(visit: Visit<Uint8Array>): void {
     this.#replay(visit, scratch.key, plainViews)
   }
@@ -178,7 +178,7 @@ export class ChangeList {
     this.#chunks = []
   }
 
-  /** Empties the list, and leaves its buffers to the views of them. */
+  /** Empties the list without reusing its buffers, so existing views stay valid. */
   clear(): void {
     this.#spare = []
     this.#chunks = []

@@ -21,7 +21,9 @@ export interface ReuseEvidence {
   readonly isUnreadable?: boolean
   readonly layout?: { readonly stored: string | undefined; readonly current: string | undefined }
   readonly topicId?: { readonly stored: string | undefined; readonly current: string | undefined }
-  /** The store uses the changelog of another name, so local state under its own name may be another store's. */
+  /**
+   * The store uses the changelog of a previous name, so local state under its current name may belong to another store.
+   */
   readonly isRenamed?: boolean
   /** The store has entries, and either ran without a changelog or has read nothing from it. */
   readonly localEntries?: 'unlogged' | 'at-offset-zero'

@@ -53,7 +53,7 @@ const storeNames = [
   'keepsDuplicates',
   'isByTime'
 ]
-/** Operators pass all their options on to their store. */
+/** Operator options that are ignored here, because operators pass all their options on to their store. */
 const operatorNames = [
   'name',
   'store',
@@ -64,7 +64,10 @@ const operatorNames = [
   'otherPartitioner'
 ]
 
-/** A `retentionMs` must not reach the changelog of a store that keeps its entries, or the brokers would delete them. */
+/**
+ * Omits `retentionMs`, which must not reach the changelog of a store whose entries never expire, or the brokers would
+ * delete those entries.
+ */
 function common(options: CommonOptions): CommonOptions {
   const own = Object.entries(options).filter(([name]) => !operatorNames.includes(name))
   warnOfNames('A store', Object.fromEntries(own), storeNames)

@@ -1,5 +1,5 @@
-// Stores whose values keep the headers of the record that they come from (KIP-1271). In the changelog these are the
-// headers of the record. A deletion has the headers of the record that is being processed.
+// Stores whose values keep the headers of their source record (KIP-1271). These headers become the headers of the
+// changelog record. A tombstone gets the headers of the record that is being processed.
 
 import type { RecordHeader } from '@odradek/protocol'
 import { longBytes, readLong, toLatin1 } from './bytes.ts'
@@ -14,7 +14,7 @@ export interface ValueTimestampHeaders<V> extends ValueAndTimestamp<V> {
 }
 
 /**
- * The timestamp, the headers with their number, then the value. As in Java 4.3, operators of the DSL give no headers.
+ * Encodes the timestamp, the header count, the headers and the value. As in Java 4.3, DSL operators pass no headers.
  */
 function withHeaders(value: Buffer, timestamp: number, headers: readonly RecordHeader[] = []): Buffer {
   const parts = headers.flatMap((header) => [...sized(Buffer.from(header.key)), ...sized(header.value)])

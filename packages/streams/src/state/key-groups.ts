@@ -1,5 +1,5 @@
-// The keys of a segment by the key of their record. A join reads one such group for each record, and finds it with one
-// hash instead of a search through all sorted keys, which misses the processor's cache at every step.
+// Indexes the stored keys of a segment by record key. A join reads one such group for each record. The index finds the
+// group with one hash lookup, whereas a binary search over all keys would miss the CPU cache at every step.
 import { assert } from '@odradek/base'
 import { lowerBound } from './sorted-bytes.ts'
 
@@ -36,7 +36,7 @@ export class KeyGroups {
     else keys.splice(at, 1)
   }
 
-  /** A copy of the group's keys from `from` on and below `to`. */
+  /** Returns a copy of the group's keys in the range [from, to). */
   within(prefix: string, from: string, to: string): string[] {
     const known = this.#groups.get(prefix) ?? []
     const keys = typeof known === 'string' ? [known] : known

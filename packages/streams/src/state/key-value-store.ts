@@ -1,4 +1,5 @@
-// Key-value stores: plain ones, and those of tables, whose values begin with the timestamp of their last change.
+// Key-value stores: plain stores, and timestamped stores for tables, whose values are prefixed with the timestamp of
+// their last change.
 import type { Serializer } from '@odradek/client'
 import type { RecordHeader } from '@odradek/protocol'
 import { toBytes } from '../serdes/serde-source.ts'
@@ -62,7 +63,7 @@ export abstract class KeyValueBase<K, Raw, V> extends CachedStore<K, Raw, K, V> 
   protected open(context: StoreContext): void {
     this.#map = context.open()
     if (this.#entriesMax === undefined) return
-    // A custom store may have entries from an earlier run, whose order of use is unknown.
+    // A custom store may have entries from an earlier run, whose LRU order is unknown.
     for (const [key] of this.#map.entries()) {
       if (this.#used.size < this.#entriesMax) this.#used.add(key)
       else this.#map.delete(key)
@@ -196,7 +197,7 @@ export class TimestampedKeyValueStore<K, V> extends KeyValueBase<K, V, ValueAndT
   }
 }
 
-/** Kafka's form: the timestamp, then the value. */
+/** Encodes a value in Kafka's timestamped format: the timestamp, then the value. */
 export function timestamped(value: Buffer, timestamp: number): Buffer {
   const bytes = Buffer.allocUnsafe(8 + value.length)
   writeLong(bytes, timestamp, 0)

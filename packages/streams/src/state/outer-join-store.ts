@@ -1,4 +1,5 @@
-// The unmatched records of a join, by time, side and key; several with the same key and time form a list.
+// The unmatched records of a join, keyed by timestamp, side and record key. Records that share all three are stored as
+// a list.
 
 import { DecodeError } from '@odradek/base'
 import type { Serde } from '@odradek/client'
@@ -98,7 +99,7 @@ export function decodeJoinKey(bytes: Buffer): { key: Buffer; timestamp: number; 
   return { key: bytes.subarray(9), timestamp: readLong(bytes, 0), side: bytes[8] === 1 ? 'left' : 'right' }
 }
 
-/** A value with its side of the join. */
+/** Prefixes a value with its side of the join. */
 export function encodeSide(side: JoinSide, value: Buffer): Buffer {
   return Buffer.concat([Buffer.from([side === 'left' ? 1 : 0]), value])
 }

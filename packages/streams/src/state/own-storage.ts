@@ -16,8 +16,8 @@ const required = ['get', 'put', 'delete', 'range', 'clear', 'approximateNumEntri
 /** Two tasks with one store would read and delete each other's entries. */
 const inUse = new WeakSet<BytesStore>()
 /**
- * The index of `onWindowClose` shares the store and its commits with the entries, whose keys begin with a number that
- * is not negative.
+ * The key prefix of the `onWindowClose` index, which shares the custom store and its commits with the entries. Entry
+ * keys start with a non-negative number, so they never have this prefix.
  */
 const INDEX_PREFIX = '\xff'
 
@@ -25,11 +25,11 @@ interface Opened {
   readonly store: BytesStore
   readonly map: DiskBytes
   readonly index: DiskBytes | undefined
-  /** Empty when the store has none. */
+  /** Empty if the store has no checkpoint. */
   checkpoint: string
 }
 
-/** Opens stores that have a supplier, and leaves the others to `builtIn`. */
+/** Opens the stores that have a `storeSupplier`, and delegates all other stores to `builtIn`. */
 export class OwnStorage implements TaskStorage {
   readonly #taskId: TaskId
   readonly #builtIn: TaskStorage
@@ -107,7 +107,8 @@ export class OwnStorage implements TaskStorage {
   }
 
   /**
-   * The maps no longer have the changes of a failed commit, so a later one would write their checkpoint without them.
+   * A failed commit makes all later commits fail. The maps have dropped its changes, so a later commit would write a
+   * checkpoint without them.
    */
   commit(checkpoints: Checkpoints): void {
     if (this.#failedCommit !== undefined) throw this.#failedCommit.error

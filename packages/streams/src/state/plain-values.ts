@@ -1,4 +1,4 @@
-// Views of stores whose values have timestamps or headers, for readers that want less: only the values, or values with
+// Views that hide the timestamps or headers of a store's values, and expose either plain values or values with
 // timestamps.
 import { storeUnavailable } from '../errors.ts'
 import { KeyValueStoreWithHeaders, SessionStoreWithHeaders, WindowStoreWithHeaders } from './headers-store.ts'

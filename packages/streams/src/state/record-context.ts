@@ -1,4 +1,4 @@
-// The origin of a buffered record, in the format of Kafka Streams' changelogs of buffers.
+// The context of a buffered record, in the changelog format of Kafka Streams' buffers.
 import type { RecordHeader } from '@odradek/protocol'
 import type { RecordContext } from '../processor/record.ts'
 import { longBytes, readLong } from './bytes.ts'
@@ -11,7 +11,7 @@ export function intBytes(value: number): Buffer {
   return bytes
 }
 
-/** The bytes after their length; -1 for null. */
+/** Prefixes the bytes with their length, which is -1 for null. */
 export function sized(bytes: Buffer | null): Buffer[] {
   return bytes === null ? [intBytes(NULL_SIZE)] : [intBytes(bytes.length), bytes]
 }
@@ -68,7 +68,7 @@ export class FieldReader {
   }
 }
 
-/** The memory of the record, computed like in the Java library for the limits of buffers. */
+/** The memory size of a record's context, computed as in the Java library for buffer limits. */
 export function sizeOfContext({ topic, headers }: RecordContext): number {
   return headers.reduce((size, { key, value }) => size + key.length + (value?.length ?? 0), 20 + (topic?.length ?? 0))
 }

@@ -66,13 +66,16 @@ function formatLayout({ segmentMs, hasIndex }: SegmentLayout): string {
   return `${segmentMs} ${hasIndex}`
 }
 
-/** A length that finds every entry. There is none if an earlier release has mixed several layouts. */
+/**
+ * Derives a segment length with which every entry can be found. No such length exists if an earlier release has mixed
+ * several layouts.
+ */
 function deriveLength(map: SortedBytes, schema: KeySchema, preferredMs: number): number {
   const { min, max } = possibleLengths(map, schema, Number.POSITIVE_INFINITY)
   return min <= max ? Math.min(Math.max(preferredMs, min), max) : preferredMs
 }
 
-/** The range of segment lengths that put the first `entriesMax` entries of each segment where they are. */
+/** The range of segment lengths that are consistent with the first `entriesMax` entries of each segment. */
 function possibleLengths(map: SortedBytes, schema: KeySchema, entriesMax: number): { min: number; max: number } {
   let [min, max] = [SEGMENT_MS_MIN, Number.POSITIVE_INFINITY]
   for (const segment of listSegments(map)) {

@@ -1,5 +1,5 @@
-// Entries with a time, stored in segments as in the Java library, and sorted by segment and key. A segment expires as a
-// whole and is hidden at once. Its entries are removed a few at a time, with later writes and between records.
+// Timestamped entries, stored in segments as in the Java library, and sorted by segment and key. A segment expires as a
+// whole and is hidden immediately. Its entries are removed incrementally, during later writes and between records.
 
 import { longText } from './bytes.ts'
 import { type ChangeOrder, DiskBytes, type OuterChanges } from './disk/disk-bytes.ts'
@@ -8,19 +8,19 @@ import { type KeySchema, listSegments, openLayout, SEGMENT_MS_MIN } from './segm
 import { type Entry, MemoryBytes, type SortedBytes } from './sorted-bytes.ts'
 import type { StoreTime } from './store-time.ts'
 
-/** The part of a store with its keys in the order of time. It is opened before the entries. */
+/** The name of a store's time index, which holds its keys in time order. It is opened before the entries. */
 export const BY_TIME = 'by-time'
 
-/** Memory for copies of segments, for each store on disk. */
+/** The memory limit for the in-memory segments of each store on disk. */
 const COPIES_BYTES_MAX = 16_000_000
-/** The approximate memory of an entry beside its key and value. */
+/** The approximate memory overhead of an entry, in addition to its key and value. */
 const ENTRY_BYTES = 100
 /** The number of expired entries that one step removes. */
 const REMOVALS_MAX = 32
 
 /**
- * A complete segment of a store on disk, in memory. It keeps its changes until the commit, so entries that end before
- * it cost no write.
+ * An in-memory copy of a complete segment of a store on disk. It buffers its changes until the commit, so entries that
+ * are removed before the commit are never written.
  */
 class Copy {
   readonly entries = new MemoryBytes()
@@ -77,11 +77,11 @@ interface Group {
 export interface SegmentRange {
   readonly fromTime: number
   readonly toTime: number
-  /** Within each segment; exclusive at its end. */
+  /** The key range within each segment. `to` is exclusive. */
   readonly from?: string
   readonly to?: string
   readonly reverse?: boolean
-  /** The other entries of the range may be left out. */
+  /** A hint that only this group's entries are needed, so other entries in the range may be omitted. */
   readonly group?: Group
 }
 
@@ -89,7 +89,7 @@ export interface SegmentsOptions {
   readonly time: StoreTime
   readonly retentionMs: number
   readonly schema: KeySchema
-  /** Its keys begin with the time of an entry, and are removed with its segment. */
+  /** The time index. Its keys start with an entry's time, and are removed with the entry's segment. */
   readonly byTime: SortedBytes | undefined
   /** The store never reads an entry that is older than the retention, although its segment still exists. */
   readonly hidesExpired?: boolean
@@ -103,13 +103,13 @@ export class Segments implements OuterChanges {
   /** Numbers of the segments that have entries, in order. */
   readonly #live: number[]
   /**
-   * In-memory copies of the disk segments that this process has started, because joins and aggregations read the latest
-   * ones for every record. The oldest copy is dropped when they need too much memory.
+   * In-memory copies of the disk segments that this process has created, because joins and aggregations read the latest
+   * segments for every record. The oldest copy is dropped when the copies use too much memory.
    */
   readonly #copies = new Map<number, Copy>()
   /**
-   * The entries in memory in the order of their arrival, when a segment is longer than the retention and would be
-   * mostly expired ones.
+   * The in-memory entries in arrival order, for removing them individually. Used when a segment is longer than the
+   * retention and would otherwise consist mostly of expired entries.
    */
   #arrivals: { readonly times: number[]; readonly keys: string[]; next: number } | undefined
   /** The latest time of an entry that was removed before its segment. */
@@ -191,7 +191,7 @@ export class Segments implements OuterChanges {
     }
   }
 
-  /** Entries are no longer removed before their segment. */
+  /** Disables the removal of individual entries, so that entries stay until their segment expires. */
   retainSegments(): void {
     this.#arrivals = undefined
   }
@@ -211,7 +211,7 @@ export class Segments implements OuterChanges {
     return hasArrivals || this.#hasExpiredSegments
   }
 
-  // ---- for the map on disk
+  // ---- OuterChanges, for the map on disk
 
   get unwrittenBytes(): number {
     let bytes = 0

@@ -1,4 +1,4 @@
-// Stores of sessions: by key, end and start.
+// Session stores, keyed by record key, end time and start time.
 
 import { LONG_MAX } from '@odradek/base'
 import type { RecordHeader } from '@odradek/protocol'
@@ -12,7 +12,7 @@ import type { ChangelogRecord, StoreContext } from './state-store.ts'
 import type { StoreSerdes } from './store-base.ts'
 import { StoreTime } from './store-time.ts'
 
-/** One key, or a range of keys with both ends. */
+/** One key, or an inclusive range of keys. */
 type Keys<K> = [key: K] | [firstKey: K | undefined, lastKey: K | undefined]
 type Search<K> = [...Keys<K>, earliestEnd: number, latestStart: number]
 
@@ -63,7 +63,9 @@ export abstract class SessionBase<K, Raw, V>
     })
   }
 
-  /** null removes the session. `onSerialized` runs before the store changes, unless a serializer fails. */
+  /**
+   * A null value removes the session. `onSerialized` runs after serialization has succeeded, before the store changes.
+   */
   put(session: Windowed<K>, value: V | null, onSerialized?: () => void): void {
     const text = toLatin1(this.#sessionKey(session))
     const after = value === null ? null : this.encode(value)

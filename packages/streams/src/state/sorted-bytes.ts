@@ -1,4 +1,5 @@
-// The storage of every store: a sorted map of bytes. This one is in memory; disk-bytes.ts has the one on disk.
+// The storage interface of all stores, a sorted map of bytes, and its in-memory implementation. disk-bytes.ts
+// implements it on disk.
 import { compareText } from '@odradek/base'
 import { fromLatin1, toLatin1 } from './bytes.ts'
 
@@ -17,14 +18,14 @@ export interface SortedBytes {
   set(key: string, value: Buffer): void
   delete(key: string): void
   /**
-   * Like `set`, without creating a string for the key. With `timestamp` the value begins with it. Returns false when
-   * `set` has to do it.
+   * Like `set`, but avoids creating a string for the key. If `timestamp` is given, it is prepended to the value.
+   * Returns false if the caller has to use `set` instead.
    */
   restore?(key: Buffer, value: Buffer, timestamp: number | undefined): boolean
   /** Writes are allowed during the iteration. */
   entries(range?: Range): IterableIterator<[key: string, value: Buffer]>
   readonly size: number
-  /** During a bulk load reads miss the restored changes, so nothing may be deleted on the basis of a read. */
+  /** True during a bulk load. Reads then miss the restored changes, so nothing may be deleted based on a read. */
   readonly isStaged?: boolean
   close(): void
 }
@@ -32,7 +33,9 @@ export interface SortedBytes {
 /** The size of a chunk, and the number of keys that an iteration copies at once. */
 const CHUNK_KEYS = 512
 const STEP_KEYS = 64
-/** An ordered map sorts its new keys before they are so many that one iteration would take long. */
+/**
+ * An ordered map sorts its new keys when there are this many, so that no single iteration has to sort a large backlog.
+ */
 const UNSORTED_KEYS_MAX = 16_384
 /** The size of the slabs from which small buffers are taken. */
 const SHARED_BYTES_MAX = 65_536
@@ -40,8 +43,8 @@ const SHARED_BYTES_MAX = 65_536
 const TEXT_BYTES_MAX = 4096
 
 /**
- * Values by key, and the sorted keys in chunks, which are short enough for inserts. Keys are sorted on the first
- * iteration.
+ * A hash map of the values, plus the sorted keys in chunks that are short enough for fast inserts. Keys are sorted
+ * lazily, on the first iteration.
  */
 export class MemoryBytes implements SortedBytes {
   #values = new Map<string, Buffer | string>()
@@ -53,8 +56,8 @@ export class MemoryBytes implements SortedBytes {
   readonly #isUnbounded: boolean
 
   /**
-   * `isUnbounded`: the map may grow too large to be sorted in one step, so it keeps its order before anything asks for
-   * it.
+   * Set `isUnbounded` if the map may grow too large to be sorted in one step. It then maintains its key order even
+   * before the first iteration.
    */
   constructor({ isUnbounded = false } = {}) {
     this.#isUnbounded = isUnbounded
@@ -103,7 +106,7 @@ export class MemoryBytes implements SortedBytes {
     }
   }
 
-  /** In no order. */
+  /** Returns the keys unsorted. */
   keys(): IterableIterator<string> {
     return this.#values.keys()
   }
@@ -151,7 +154,7 @@ export class MemoryBytes implements SortedBytes {
 
   #sort(): void {
     if (this.#isOrdered && this.#unsorted.size === 0) return
-    // Many new keys are sorted with the others; a few are inserted into their chunks.
+    // With many new keys, all keys are sorted again. A few new keys are inserted into their chunks.
     if (!this.#isOrdered || (this.#unsorted.size > this.#values.size / 2 && this.#unsorted.size > CHUNK_KEYS)) {
       this.#isOrdered = true
       const keys = [...this.#values.keys()].sort()

@@ -11,9 +11,9 @@ export interface StateStore {
   init(context: StoreContext): void
   /** Applies a record of the changelog, in order, before the task runs. */
   restore(record: ChangelogRecord): void
-  /** Fetches the schemas that the values of these records of the changelog need, before they are restored. */
+  /** Fetches the schemas that these changelog records need, before the records are restored. */
   load?(records: readonly Pick<ChangelogRecord, 'value'>[]): Promise<void> | undefined
-  /** Its storage was emptied, and the changelog is read again from its beginning. */
+  /** Called when the store's storage has been emptied, before the changelog is read again from the beginning. */
   onCleared?(): void
   /** Writes delayed changes to the changelog, before a commit. */
   flush?(): void
@@ -31,11 +31,13 @@ export interface ChangelogRecord {
 
 export interface StoreContext {
   readonly serdes: DefaultSerdes
-  /** The topic name for serializers: that of the changelog, even when it does not exist. */
+  /** The topic name to pass to serializers. It is the changelog's name, even if the store has no changelog. */
   readonly changelogTopic: string
   /** Context of the record that is being processed. */
   record(): RecordContext
-  /** The time that the input has reached, which restored entries may be ahead of. Infinity when they cannot be. */
+  /**
+   * The stream time that the input has reached. Restored entries may be ahead of it; Infinity if that is impossible.
+   */
   inputTime?(): number
   /**
    * Opens storage with a `name` that is unique in the store. Storage on disk keeps its content across restarts. It is
@@ -44,7 +46,10 @@ export interface StoreContext {
   open(name?: string): SortedBytes
   /** Delays changes until the next commit; undefined forwards them immediately. */
   readonly cache?: ChangeCache
-  /** Does nothing for a store without a changelog. `timestamp` null means the time of sending. */
+  /**
+   * Writes a changelog record, unless the store has no changelog. With a null `timestamp`, the producer uses the
+   * current time.
+   */
   log(key: Buffer, value: Buffer | null, timestamp: number | null, headers?: readonly RecordHeader[]): void
 }
 
@@ -152,7 +157,10 @@ export class StoreBuilder<S extends StateStore = StateStore> {
     this.changelog = logging === false ? undefined : logging === true ? {} : logging
   }
 
-  /** The settings of the application apply to this store. `withHeaders` is its form for `dsl.store.format=HEADERS`. */
+  /**
+   * Flags the store as created by the DSL, so that the application's store settings apply to it. `withHeaders` is the
+   * builder to use with `dsl.store.format=HEADERS`.
+   */
   ofDsl(withHeaders?: StoreBuilder): this {
     this.#isOfDsl = true
     this.#withHeaders = withHeaders
@@ -165,7 +173,10 @@ export class StoreBuilder<S extends StateStore = StateStore> {
     return this.ofDsl()
   }
 
-  /** The builder for an application with these settings. A topology is built before they are known. */
+  /**
+   * Returns this builder with the application's store settings applied. They are not yet known when the topology is
+   * built.
+   */
   under(settings: DslStores | undefined): StoreBuilder {
     // A custom store keeps its format, because it may have entries from an earlier run.
     if (!this.#isOfDsl || settings === undefined || this.storeSupplier !== undefined) return this

@@ -1,7 +1,7 @@
-// The time by which the entries of a store expire: the highest one that was written. After a crash with at_least_once,
-// a changelog is ahead of the committed offsets, and the records in between are processed again. Restored times
-// therefore count only as far as the input has progressed. In Java they count at once, so that the join matches of
-// those records have already expired.
+// The time that determines when a store's entries expire: the highest timestamp that was written. After a crash with
+// at_least_once, a changelog is ahead of the committed offsets, and the records in between are processed again.
+// Restored timestamps therefore count only up to the time that the input has reached. In Java they count immediately,
+// so the join matches of the reprocessed records have already expired.
 import type { StoreContext } from './state-store.ts'
 
 export class StoreTime {

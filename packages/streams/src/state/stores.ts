@@ -1,5 +1,5 @@
-// Java's `Stores`, for code that is ported line by line. A supplier is the name and the options of a store, and a
-// builder is one of create-store.ts.
+// Java's `Stores`, for code that is ported line by line. A supplier holds a store's name and options, and the builders
+// come from create-store.ts.
 
 import type { Serde } from '@odradek/client'
 import { topologyInvalid } from '../errors.ts'
@@ -35,7 +35,7 @@ export function customStore(supplier: object | undefined): OpenBytesStore | unde
   return (supplier as Partial<BytesStoreSupplier> | undefined)?.get?.bind(supplier)
 }
 
-/** Chooses the kind of the stores that the DSL creates: a built-in one, or a custom one. */
+/** Selects the type of the stores that the DSL creates: built-in or custom. */
 export type DslStoreSuppliers = Pick<StoreSupplier, 'storeType'> | Pick<BytesStoreSupplier, 'get'>
 
 export const BuiltInDslStoreSuppliers = {
@@ -43,7 +43,7 @@ export const BuiltInDslStoreSuppliers = {
   IN_MEMORY: { storeType: 'memory' }
 } as const
 
-/** The options of a store that make the same choice. */
+/** Converts a supplier or a store type to the equivalent store options. */
 export function chooseStore(given: DslStoreSuppliers | StoreSupplier['storeType']): {
   readonly storeType?: StoreSupplier['storeType']
   readonly storeSupplier?: OpenBytesStore

@@ -1,9 +1,9 @@
-// Delayed changes of a table, which wait for later ones of their key or for the end of their window. Changes since the
-// last commit are written to the changelog with the next one, so that a key that changes often is written once.
+// The buffer of `suppress`: table changes that wait for a time limit or for the end of their window. Changes are
+// written to the changelog only at the next commit, so a frequently updated key is written once per commit.
 //
 // One record may release the whole buffer, and deletions on disk stay in memory until their commit. A release therefore
-// only moves a mark through the queue. The entries behind the mark are removed later, a few at a time, when the
-// changelog has their tombstones.
+// only moves a cursor through the queue. The entries behind the cursor are removed later, a few at a time, once their
+// tombstones are in the changelog.
 import { DecodeError } from '@odradek/base'
 import type { Serde } from '@odradek/client'
 import { hashTableSize, inHashOrder } from '@odradek/java'
@@ -29,18 +29,21 @@ const SAME_AS_PRIOR = -2
 const headers = [{ key: 'v', value: Buffer.from([FORMAT]) }]
 
 // The first characters of the keys in the storage.
-/** The number of changes, their size, and the mark. */
+/** The number of changes, their size, and the cursor. */
 const TOTALS = '\0'
-/** The queue of changes that have arrived behind the mark, by time and key. They are deleted when they are released. */
+/** The queue of changes that sort behind the cursor when they arrive, by time and key. They are deleted on release. */
 const LATE = '\x01'
 /** The queue of all other changes, by time and key. */
 const QUEUE = '\x02'
-/** For each key the queue and the time of its change, and its size. */
+/** Maps each key to the queue, time and size of its change. */
 const INDEX = '\x03'
-/** The length of queue and time before the key. */
+/** The length of the queue prefix and the time, which precede the key. */
 const HEAD = 9
 
-/** Released keys are remembered for the changelog up to this number. Further ones are found behind the mark. */
+/**
+ * At most this many released keys are remembered for the changelog. Further keys are found by scanning behind the
+ * cursor.
+ */
 const DIRTY_KEYS_MAX = 4096
 /** The number of released entries that one step removes. */
 const REMOVALS_MAX = 32
@@ -61,10 +64,10 @@ export class SuppressBuffer<K, V> implements StateStore {
   #tableSize = 16
   /** The entries of QUEUE below it have been released. */
   #mark = QUEUE
-  /** The first released entry whose key is not among the dirty ones. */
+  /** The first released entry whose key is not in `#dirty`. */
   #firstUnlogged: string | undefined
   #hasRemovable = true
-  /** No change has an earlier time. */
+  /** A lower bound for the times of all buffered changes. */
   #earliestTime = Number.NEGATIVE_INFINITY
   #context!: StoreContext
   #map!: SortedBytes
@@ -175,7 +178,7 @@ export class SuppressBuffer<K, V> implements StateStore {
       if (--left === 0) return true
     }
     this.#hasRemovable = false
-    // After one record from the far future all later changes would be late ones.
+    // Reset the cursor, or one record from the far future would send all later changes to the LATE queue.
     if (this.#firstUnlogged === undefined && this.size === 0) {
       this.#mark = QUEUE
       this.#addToTotals(0, 0)

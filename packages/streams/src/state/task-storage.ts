@@ -16,7 +16,7 @@ export interface TaskStorage {
   /** `part`: one of several maps of the store. `isRestorable`: a changelog or a source topic has its content. */
   open(store: StoreBuilder, part: string | undefined, isRestorable: boolean): SortedBytes
   isOnDisk(store: string): boolean
-  /** The last committed one; undefined for a store that starts empty. */
+  /** Returns the last committed checkpoint; undefined for a store that starts empty. */
   readCheckpoint(store: string): string | undefined
   /**
    * Returns the same object on every call. The first call for a custom store passes the `position` that this store
@@ -40,7 +40,7 @@ export interface TaskStorage {
   close(): Promise<void>
 }
 
-/** A map that its storage empties, not its task, so that it can outlive the task. */
+/** A map that is emptied by its storage instead of by its task, so that it can outlive the task. */
 class StoreBytes extends MemoryBytes {
   isChanged = false
 
@@ -106,7 +106,7 @@ export class MemoryStorage implements TaskStorage {
     }
   }
 
-  /** Removes and returns those of the named stores that are unchanged since their checkpoint. */
+  /** Removes and returns the listed stores, skipping any that have changed since their checkpoint. */
   detach(names: readonly string[]): Map<string, MemoryStore> {
     const detached = new Map<string, MemoryStore>()
     for (const name of names) {

@@ -1,4 +1,4 @@
-// Delays records of a stream until a table has caught up, in the order of their time.
+// Buffers the records of a stream in timestamp order, until the joined table has caught up.
 import type { Serde } from '@odradek/client'
 import type { RecordBytes, RecordContext, StreamRecord } from '../processor/record.ts'
 import { resolveSerde, type SerdeSource, toBytes } from '../serdes/serde-source.ts'
@@ -34,7 +34,7 @@ export class TimeOrderedBuffer<K, V> implements StateStore {
   put(time: number, { key, value }: StreamRecord, context: RecordContext): void {
     const topic = this.#context.changelogTopic
     const prefix = TIME_FIRST + longText(time) + toLatin1(toBytes(this.#key, key as K, topic))
-    // The sequence begins again after a restart with the buffer on disk, where a number may be taken.
+    // The sequence restarts with the process, so a buffer on disk may already contain the next number.
     do this.#sequence = (this.#sequence + 1) & 0x7fffffff
     while (this.#map.get(prefix + intText(this.#sequence)) !== undefined)
     const text = prefix + intText(this.#sequence)

@@ -23,7 +23,10 @@ export interface DurableStore {
   readonly changelog: 'none' | 'new' | 'existing'
 }
 
-/** `store` has the name of the data. Data that is `used` by a logged store is checked again by `decideReuse`. */
+/**
+ * `store` is the current store with the same name as the data. Data that is `used` by a logged store is checked again
+ * by `decideReuse`.
+ */
 export function classifyUnloggedData(
   data: UnloggedData,
   store: DurableStore | undefined

@@ -1,7 +1,7 @@
 // A key-value store that keeps older versions for some time, so that joins can use the value at the time of a record. A
-// version is valid from its timestamp until that of the next one. Expired versions are removed by passes over the whole
-// store, a few entries at a time. A pass begins when a quarter of the store may have expired, so its cost for each
-// write does not depend on the size of the store.
+// version is valid from its timestamp until the timestamp of the next version. Expired versions are removed by cleanup
+// passes over the whole store, a few entries at a time. A pass starts when a quarter of the store may have expired, so
+// the amortized cost per write does not depend on the size of the store.
 import { fromLatin1, longIn, longText, toLatin1 } from './bytes.ts'
 import type { SortedBytes } from './sorted-bytes.ts'
 import type { ChangelogRecord, StoreContext } from './state-store.ts'
@@ -15,7 +15,7 @@ export interface VersionedRecord<V> {
   readonly validTo: number | undefined
 }
 
-/** `latest` and `older`: stored. `expired`: too old to be stored. */
+/** `latest` and `older` mean that the version was stored. `expired` means that it was too old to be stored. */
 export type PutOutcome = 'latest' | 'older' | 'expired'
 
 const DELETED = Buffer.from([0])
@@ -25,7 +25,10 @@ const STEP_ENTRIES = 32
 const LATEST = longText(Number.MAX_SAFE_INTEGER)
 
 interface Pass {
-  /** The start of the history. It is fixed, or a deletion could be removed while the version before it stays. */
+  /**
+   * The start of the history retention. It is fixed for the pass, or a tombstone could be removed while the version
+   * before it remains.
+   */
   readonly begin: number
   next: string
   kept: number
@@ -41,7 +44,8 @@ export class VersionedKeyValueStore<K, V> extends StoreBase<K, V> {
   /** The writes since the start of the last pass, and the entries that it has kept although they will expire. */
   #expiringCount = 0
   /**
-   * The next pass begins when this time has left the history. A store on disk may have expired versions at its start.
+   * The next pass starts when this time falls out of the history retention. It is initially 0, because a store on disk
+   * may have expired versions when it opens.
    */
   #passTime: number | undefined = 0
 

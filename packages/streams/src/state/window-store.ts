@@ -1,5 +1,5 @@
-// Stores of windows, by key and start. Those of joins keep every record, even several with the same key and time. Those
-// of aggregations keep the result with the timestamp of its last change.
+// Window stores, keyed by record key and window start. The store of a join keeps every record, including records with
+// the same key and timestamp. The store of an aggregation keeps each result with the timestamp of its last change.
 
 import { LONG_MAX } from '@odradek/base'
 import type { RecordHeader } from '@odradek/protocol'
@@ -47,7 +47,7 @@ type WindowRange<K> =
 
 const SEQUENCE_MAX = 0x7fffffff
 const noBytes = Buffer.alloc(0)
-/** The length of start and sequence after the key. */
+/** The length of the window start and the sequence number, which follow the key. */
 const SUFFIX = 12
 
 const schema: KeySchema = {
@@ -86,7 +86,7 @@ export abstract class WindowBase<K, Raw, V>
 
   put(key: K, value: V | null, start: number, headers?: readonly RecordHeader[]): void {
     const prefix = this.keyText(key) + longText(start)
-    // The sequence begins again after a restart with the store on disk, where a number may be taken.
+    // The sequence restarts with the process, so a store on disk may already contain the next number.
     if (this.options.keepsDuplicates) {
       do this.#sequence = (this.#sequence + 1) & SEQUENCE_MAX
       while (this.#segments.get(start, prefix + intText(this.#sequence)) !== undefined)

@@ -1,5 +1,5 @@
-// A context for the test of one processor without a topology. It records the calls of the processor and runs none of
-// its punctuations.
+// A context for testing one processor without a topology. It records the processor's calls, and does not run its
+// punctuations.
 
 import { storeUnavailable } from '../errors.ts'
 import { OwnMetrics, type StreamsMetrics } from '../processor/own-metrics.ts'

@@ -10,7 +10,7 @@ export interface RecordBytes {
 }
 
 export class OutputQueue {
-  /** The length of the key, that of the value, and the timestamp of each record; -1 stands for null. */
+  /** The key length, value length and timestamp of each record; -1 stands for null. */
   readonly #numbers: number[] = []
   readonly #headers: RecordBytes['headers'][] = []
   #taken = 0

@@ -15,7 +15,7 @@ export interface TestRecordOptions {
 export interface TestRecord<K, V> {
   readonly key: K
   readonly value: V
-  /** undefined means the time of sending. */
+  /** undefined means that the producer would use the current time. */
   readonly timestamp: number | undefined
   readonly headers: readonly RecordHeader[]
 }
@@ -63,7 +63,7 @@ export class TestInputTopic<K, V> {
     )
   }
 
-  /** With `startTimestamp` the records have times from then on, `advanceMs` apart. */
+  /** With `startTimestamp`, the records get timestamps that start at that time and are `advanceMs` apart. */
   pipeKeyValueList(entries: Iterable<readonly [K | null, V | null]>, startTimestamp?: number, advanceMs = 0): void {
     let timestamp = startTimestamp
     for (const [key, value] of entries) {

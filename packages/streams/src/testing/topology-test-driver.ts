@@ -80,7 +80,7 @@ export interface OutputOptions<K, V> {
 }
 
 interface Input {
-  /** It may begin while earlier records wait for their calls. */
+  /** True if the input may start while earlier records are still waiting for async calls. */
   readonly canOverlap: boolean
   readonly apply: () => void
 }
@@ -95,16 +95,18 @@ export class TopologyTestDriver {
   #sent: OutgoingRecord[] = []
   readonly #outputs = new Map<string, OutputQueue>()
   readonly #offsets = new Map<string, number>()
-  /** Whether the topology reads a topic. */
+  /** Caches whether the topology reads each topic. */
   readonly #reads = new Map<string, boolean>()
-  /** The clock of the test, and that of the tasks, which follows it through the backlog. */
+  /**
+   * `#now` is the test's clock. `#taskNow` is the tasks' clock, which catches up with it as the backlog is processed.
+   */
   #now: number
   #taskNow: number
   readonly #backlog: Input[] = []
   #backlogStart = 0
   /** The topology reads a topic that it writes, so a record is not finished before its results have been read back. */
   #hasFeedback = false
-  /** A failure after an async call, until a method has thrown it. */
+  /** The failure of an async call, kept until a method of the driver throws it. */
   #failure: { readonly error: unknown } | undefined
   #changed: PromiseWithResolvers<void> | undefined
   readonly #metrics = OwnMetrics.ofTest(() => this.#now)
@@ -441,7 +443,7 @@ export class TopologyTestDriver {
         this.#take(topic, record)
       }
     }
-    // A record that was passed back may have caused a dead letter.
+    // Passing a record back to the topology may have produced a dead letter.
     this.#capture()
   }
 }

@@ -1,13 +1,13 @@
-// Aborts a commit whose topics were deleted. Clients retry such a commit until its timeout, because a broker gives the
-// same response for a topic that it has yet to learn of.
+// Aborts a commit whose topics were deleted. The client would retry such a commit until it times out, because a broker
+// returns the same error for a topic that it has not learned of yet.
 import type { Admin } from '@odradek/client'
 import type { World } from '@odradek/world'
 
-/** Only a commit that takes this long causes requests. */
+/** The topics are checked only if a commit takes longer than this. */
 const CHECK_MS = 500
 
 export class DeletedTopicsWatch {
-  /** The topics that have ended the commit. */
+  /** The deleted topics for which the commit was aborted. */
   deleted: readonly string[] = []
   readonly #host: { readonly admin: Admin; readonly world: World }
   readonly #offsets: readonly { readonly topic: string }[]
@@ -20,7 +20,7 @@ export class DeletedTopicsWatch {
     if (offsets.length > 0) this.#schedule([])
   }
 
-  /** For the commit. */
+  /** The abort signal to pass to the commit. */
   get signal(): AbortSignal {
     return this.#ending.signal
   }
@@ -53,7 +53,7 @@ export class DeletedTopicsWatch {
       const { errors } = await this.#host.admin.describeTopics(topics).outcomes()
       return topics.filter((topic) => errors.get(topic)?.code === 'UNKNOWN_TOPIC_OR_PARTITION')
     } catch {
-      // The commit reports a cluster that cannot be reached.
+      // If the cluster is unreachable, the commit itself reports that.
       return []
     }
   }

@@ -1,5 +1,5 @@
-// The metadata of a committed offset: the stream time of the partition, and values that processors need after a
-// restart. In the format of the Java library, as base64.
+// The metadata of a committed offset: the partition's stream time, and values that processors need after a restart. It
+// is base64-encoded, in the format of the Java library.
 import { type OffsetAndMetadata, partitionKey, type TopicPartition } from '@odradek/client'
 import { longBytes, readLong } from '../state/bytes.ts'
 import { intBytes, sized } from '../state/record-context.ts'
@@ -33,7 +33,7 @@ export function decodeOffsetMetadata(text: string | undefined): OffsetMetadata {
   return { partitionTime: readLong(bytes, 1), processors }
 }
 
-/** By the names of the partitions. */
+/** Keyed by `partitionKey`. */
 export type CommittedOffsets = ReadonlyMap<string, OffsetAndMetadata | undefined>
 
 /** The stream time of a task at its last commit: -1 before the first, and Infinity when a tool has set the offsets. */

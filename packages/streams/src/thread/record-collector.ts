@@ -1,6 +1,6 @@
-// The output of a thread's tasks and its commits: records in order, then the offsets that they are based on. With
-// exactly-once both are in one transaction. A transaction begins with its first record and has a timeout, and any
-// function may turn slow, so records are held back until the commit: readers of committed records cannot see them
+// Sends the output of a thread's tasks in order, and then commits the input offsets that the output is based on. With
+// exactly-once, both are in one transaction. A transaction's timeout starts with its first record, and any user
+// function may become slow, so records are buffered until the commit. Read-committed consumers could not see them
 // earlier anyway.
 import { assert, OdradekError, type Uuid } from '@odradek/base'
 import {
@@ -48,9 +48,11 @@ export function isRecoverable(error: unknown): boolean {
   return error instanceof KafkaError && (error.retriable || recoverable.has(error.code))
 }
 
-/** Held records beyond this size begin their transaction. The thread commits at half of it. */
+/**
+ * Buffered records beyond this size start their transaction before the commit. The thread commits at half this size.
+ */
 const HELD_BYTES_MAX = 64_000_000
-/** The approximate memory of a record beside its key and value. */
+/** The approximate memory overhead of a record, in addition to its key and value. */
 const RECORD_BYTES = 250
 const HEADER_BYTES = 150
 
@@ -72,7 +74,7 @@ export class RecordCollector {
   readonly #waiting: OutgoingRecord[] = []
   readonly #partitionCounts = new Map<string, number>()
   #failure: Error | undefined
-  /** Throws when a refused record must stop the application. */
+  /** Throws if a rejected record must stop the application. */
   readonly #decide: ((error: Error, record: OutgoingRecord) => void) | undefined
   /** The next offset of each partition that was written to, by topic and partition. */
   readonly #written = new Map<string, number[]>()
@@ -91,7 +93,7 @@ export class RecordCollector {
         if (isRecoverable(error) || (error instanceof KafkaError && /AUTHORIZATION|AUTHENTICATION/.test(error.code)))
           throw error
         const failure = processingFailed(`A record for ${topic} could not be written: ${error.message}`, error)
-        // A store would have different contents after a restart if its changelog lacked a record.
+        // Skipping a changelog record would give the store different contents after a restart.
         const isChangelog = topic.startsWith(`${settings['application.id']}-`) && topic.endsWith('-changelog')
         if (topic === deadLetters || isChangelog) throw failure
         const record = { topic, partition: -1, offset: -1, timestamp: timestamp ?? -1, key, value, headers }
@@ -113,7 +115,7 @@ export class RecordCollector {
     if (this.#isTransactional) this.#heldBytes += estimateBytes(record)
   }
 
-  /** Held records need so much memory that they should be committed. */
+  /** True when the buffered records use so much memory that they should be committed. */
   get wantsCommit(): boolean {
     return this.#heldBytes > HELD_BYTES_MAX / 2
   }
@@ -125,12 +127,12 @@ export class RecordCollector {
   /** The offset after the last record that this thread has written to the partition; 0 without one. */
   readonly writtenOffset = (topic: string, partition: number): number => this.#written.get(topic)?.[partition] ?? 0
 
-  /** Few records wait, because V8 enlarges its young generation by the objects that outlive a collection. */
+  /** The limit is low because V8 grows its young generation by the size of the objects that survive a collection. */
   get isFull(): boolean {
     return this.#waiting.length >= 50 && !this.#keepsWaiting
   }
 
-  /** Records were sent since the last commit. */
+  /** True if records were sent since the last commit. */
   get hasRecords(): boolean {
     return this.#hasRecords
   }
@@ -166,11 +168,11 @@ export class RecordCollector {
   }
 
   /**
-   * Waits for all records, then commits the offsets. Returns false when the group has rebalanced and refuses them
+   * Waits for all records, then commits the offsets. Returns false if the group has rebalanced and rejects the offsets
    * (at_least_once only).
    */
   async commit(offsets: readonly OffsetToCommit[], consumer: Consumer, signal: AbortSignal): Promise<boolean> {
-    // Topics may get more partitions.
+    // Refresh the partition counts, because topics can gain partitions.
     this.#partitionCounts.clear()
     await this.#drain()
     this.#hasRecords = false
@@ -190,7 +192,7 @@ export class RecordCollector {
     }
 
     await this.#producer.flush()
-    // Dead letters of refused records are written before their offsets.
+    // The dead letters of rejected records must be written before the offsets are committed.
     await this.drain()
     await this.#producer.flush()
     this.#throwFailure()
@@ -213,7 +215,7 @@ export class RecordCollector {
   async reset(): Promise<void> {
     if (this.#isOpen) await this.#producer.abortTransaction({ timeoutMs: 5000 }).catch(() => {})
     await this.#producer.close({ timeoutMs: 5000 }).catch(() => {})
-    // Nothing would end the calls of a new producer.
+    // The collector has been abandoned, so nothing would abort the calls of a new producer.
     if (this.#isGivenUp) return
     this.#producer = this.#makeProducer()
     this.#isOpen = false
@@ -225,7 +227,7 @@ export class RecordCollector {
     await this.start()
   }
 
-  /** Fails the calls that wait for brokers. */
+  /** Abandons the producer, which fails all calls that are waiting for brokers. */
   giveUp(): void {
     this.#isGivenUp = true
     this.#producer.close({ timeoutMs: 0 }).catch(() => {})

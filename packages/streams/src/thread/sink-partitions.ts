@@ -37,7 +37,8 @@ export class SinkPartitions {
   async refresh(signal: AbortSignal): Promise<void> {
     const { admin, options, world } = this.#host
     this.#refreshAtMs = world.clock.monotonicMs() + Number(options.producer.metadataMaxAgeMs ?? AGE_MS_MAX)
-    // The producer reports a topic that is missing or forbidden, when it gets a record for it.
+    // Errors are ignored, because the producer reports a missing or unauthorized topic when it sends a record to that
+    // topic.
     const described = await admin
       .describeTopics(this.#topics, { signal, timeoutMs: TIMEOUT_MS })
       .outcomes()

@@ -1,4 +1,4 @@
-// Logs skipped records: the first one immediately, later ones only from time to time, because there may be many.
+// Logs skipped records with a rate limit: the first record immediately, and later records at most once per interval.
 import type { World } from '@odradek/world'
 import { describeRecord } from '../dsl/repartition.ts'
 import type { RecordContext } from '../processor/record.ts'
@@ -17,7 +17,9 @@ export class SkippedRecords {
     this.#thread = thread
   }
 
-  /** `streamTime`: the latest timestamp of the task. A record far ahead of its time makes windows close early. */
+  /**
+   * `streamTime` is the task's highest timestamp. It is logged because a record far in the future closes windows early.
+   */
   add(node: string, { kind, text }: DropReason, record: RecordContext, streamTime: number): void {
     if (kind === 'superseded') return
     this.#count++

@@ -1,6 +1,6 @@
-// One loop of an application: polls, passes records to the tasks, processes and commits. The assignment only changes
-// inside poll, so that no record is processed meanwhile. A commit waits for the records in progress, and polls while
-// these make progress.
+// One processing loop of an application: it polls, passes records to the tasks, processes them and commits. The
+// assignment changes only inside poll, so no record is processed during a change. A commit waits for the records in
+// progress, and keeps polling as long as they make progress.
 
 import type { Uuid } from '@odradek/base'
 import { type CallOptions, type Consumer, KafkaError, partitionKey, type TopicPartition } from '@odradek/client'
@@ -24,29 +24,32 @@ import { UpstreamWatch } from './upstream-watch.ts'
 
 export interface ThreadHost extends MemberHost {
   readonly clientId: string
-  /** The longest time for which a thread of the instance has blocked the event loop, which they share. */
+  /** The longest time for which any thread of the instance has blocked the shared event loop. */
   longestBlockMs(): number
-  /** A thread of the instance is committing a transaction. */
+  /** True while any thread of the instance is committing a transaction. */
   isInTransaction(): boolean
-  /** Tasks were assigned, revoked or restored. */
+  /** Called when tasks were assigned, revoked or restored. */
   onChange(): void
   onCommitted(offsets: readonly OffsetToCommit[]): void
-  /** Called when the loop has ended with an error. */
+  /** Called when the loop has exited with an error. */
   onFailure(thread: StreamThread, error: unknown): void
 }
 
 /** A commit that waits for its records polls this often. */
 const COMMIT_POLL_MS = 1000
-/** Changes of stores on disk stay in memory until their commit, which comes early when they need more than this. */
+/** Changes to stores on disk stay in memory until the commit. The thread commits early when they exceed this size. */
 const UNWRITTEN_BYTES_MAX = 32_000_000
 const RETRY_MS = 100
 /** The default of fetch.max.wait.ms. */
 const FETCH_WAIT_MS = 500
 /** The time that two fetches may spend in the network. */
 const FETCH_DELAY_MS = 1500
-/** A heartbeat needs several turns of the event loop, and a slow call may run in each of them. */
+/**
+ * The ratio of the session timeout to the longest blocking call. A heartbeat needs several event loop iterations, and a
+ * slow call may run in each of them.
+ */
 const SESSION_PER_BLOCK = 5
-/** The turns of the event loop that a transaction needs, with a reserve. */
+/** The number of event loop iterations that a transaction needs, with a safety margin. */
 const TRANSACTION_TURNS = 50
 
 export class StreamThread {
@@ -57,7 +60,8 @@ export class StreamThread {
   readonly #member: GroupMember
   readonly #consumer: Consumer
   /**
-   * Reads committed offsets without being a member: a fenced member would repeat its request instead of joining again.
+   * Reads committed offsets without joining the group, because a fenced member would retry its request instead of
+   * rejoining.
    */
   readonly #offsets: Consumer
   readonly #collector: RecordCollector
@@ -67,14 +71,15 @@ export class StreamThread {
   readonly #executor: TaskExecutor
   readonly #isExactlyOnce: boolean
   /**
-   * The first offset read of each partition. Tasks restart there after an aborted transaction when nothing was
-   * committed before.
+   * The first offset that was read from each partition. After an aborted transaction, tasks restart there if nothing
+   * has been committed yet.
    */
   readonly #firstOffsets = new Map<string, { offset: number; inTopicId: string | undefined }>()
   readonly #committed = new Map<string, number>()
   #assignment: AssignmentDetails = { standbys: new Set(), isReady: false, nextRebalanceMs: Number.POSITIVE_INFINITY }
   /**
-   * Assigned tasks whose folder another thread still has. That thread may need a rebalance, so this one keeps polling.
+   * Assigned tasks whose folder another thread still holds. That thread may need a rebalance to release it, so this
+   * thread keeps polling.
    */
   #awaited: readonly TaskId[] = []
   #hasUnusablePartitions = false
@@ -85,11 +90,11 @@ export class StreamThread {
   /** True when all instances of the application have to stop with this thread. */
   endsApplication = false
   /**
-   * The heartbeat thread failed to keep a session alive, or does not exist. The session timeout then grows with the
-   * longest call.
+   * True if the heartbeat thread failed to keep a session alive, or does not exist. The session timeout then grows with
+   * the longest call.
    */
   #hasLostSession = false
-  /** The time of the first loss of work since the last commit. */
+  /** The time at which uncommitted work was first lost since the last successful commit. */
   #failingSinceMs: number | undefined
   #loop: Promise<void> | undefined
 
@@ -148,12 +153,12 @@ export class StreamThread {
       upstream: this.#upstream,
       slices: this.#slices,
       metrics: this.metrics,
-      // The last fetch has waited for records, and so does the current one.
+      // Both the last fetch and the current fetch may wait for records for `fetchWaitMs`.
       freshMs: () => 2 * fetchWaitMs + FETCH_DELAY_MS + SESSION_PER_BLOCK * host.longestBlockMs()
     })
   }
 
-  /** A paused thread begins no records. */
+  /** A paused thread does not start processing new records. */
   setPaused(isPaused: boolean): void {
     this.#executor.isPaused = isPaused
   }
@@ -166,7 +171,7 @@ export class StreamThread {
     return this.#isExactlyOnce && this.#committing !== undefined
   }
 
-  /** The group has assigned tasks, and all of them run. */
+  /** True when the group has assigned the tasks and all of them are running. */
   get isSettled(): boolean {
     return this.#state === 'RUNNING' && !this.#tasks.isRestoring && this.#awaited.length === 0
   }
@@ -207,7 +212,7 @@ export class StreamThread {
     await this.#collector.close()
   }
 
-  /** Ends every wait of `stop`. Nothing is committed after this. */
+  /** Aborts everything that `stop` is waiting for. Nothing is committed after this call. */
   giveUp(): void {
     this.#on('fail')
     this.#givingUp.abort()
@@ -225,7 +230,7 @@ export class StreamThread {
     this.#host.onFailure(this, error)
   }
 
-  /** The calls of tasks whose work is lost are aborted at once. */
+  /** Applies a state transition. If uncommitted work is lost, the tasks' async calls are aborted immediately. */
   #on(event: ThreadEvent, reason?: unknown): void {
     this.#state = nextState(this.#state, event)
     if (canCommit(this.#state)) return
@@ -289,7 +294,8 @@ export class StreamThread {
   }
 
   /**
-   * Threads share the event loop, so a slow call in each turn of another thread's transaction would let it time out.
+   * Threads share the event loop. If this thread made a slow call in each iteration, another thread's transaction would
+   * time out.
    */
   #mustLetOthersCommit(): boolean {
     const host = this.#host
@@ -357,8 +363,8 @@ export class StreamThread {
     const isCommitted = await this.#commitOffsets(offsets)
     if (isCommitted) this.#tasks.committed(running, this.#collector.writtenOffset, isRoutine)
 
-    // The interval begins after the commit, or slow commits would leave no time for records. A refused commit is
-    // repeated sooner, when records have had as much time as it took.
+    // The interval starts after the commit, or slow commits would leave no time for processing. A rejected commit is
+    // retried sooner, after processing has had as much time as the commit took.
     const end = this.#now()
     const retryMs = isCommitted ? Number.POSITIVE_INFINITY : Math.max(RETRY_MS, end - begin)
     this.#nextCommitMs = end + Math.min(retryMs, options.settings['commit.interval.ms'])
@@ -367,7 +373,8 @@ export class StreamThread {
     for (const { topic, partition, offset } of offsets) this.#committed.set(partitionKey(topic, partition), offset)
     this.#host.onCommitted(offsets)
 
-    // Progress ends a series of failures. A commit without offsets is progress only when no work waits.
+    // Progress resets the `task.timeout.ms` timer. A commit without offsets counts as progress only if no work is
+    // waiting.
     const isIdle = !this.#tasks.isRestoring && this.#consumer.lag().every(({ lag }) => lag === 0)
     if (offsets.length > 0 || isIdle) this.#failingSinceMs = undefined
     if (offsets.length === 0) return
@@ -375,8 +382,8 @@ export class StreamThread {
   }
 
   /**
-   * Flushes the running tasks, and returns them when none is busy. A call that never ends stops the polls, so that the
-   * group gives its task to another member after `max.poll.interval.ms`.
+   * Flushes the running tasks, and returns them once none is busy. If an async call never settles, the thread stops
+   * polling, so that the group reassigns the task after `max.poll.interval.ms`.
    */
   async #finishRecords(canPoll: boolean): Promise<Slot[]> {
     const flushed = new Set<StreamTask>()
@@ -403,20 +410,20 @@ export class StreamThread {
 
   async #offsetsToCommit(running: readonly Slot[]): Promise<OffsetToCommit[]> {
     const { hasRecords } = this.#collector
-    // The group checks the generation of a transaction only when it has offsets.
+    // The coordinator checks the member's generation only if the transaction contains offsets.
     const needsFence = hasRecords && this.#isExactlyOnce
-    // The idle clock of later subtopologies also waits for partitions whose records were all skipped.
+    // The idle time of downstream subtopologies also waits for commits of partitions whose records were all skipped.
     const isWatched = this.#host.options.settings['stream.time.idle.advance.ms'] >= 0
 
     const offsets: OffsetToCommit[] = []
     for (const { task, partitions } of running) {
-      // Markers of transactions follow the last record, and would count as lag of the group.
+      // Transaction markers follow the last record, and would otherwise count as consumer lag.
       for (const topicPartition of needsFence || isWatched ? partitions : task.progress()) {
         const skipsMarkers = needsFence || this.#consumer.currentLag(topicPartition) !== undefined
         if (skipsMarkers) task.queues.skipTo(topicPartition, await this.#consumer.position(topicPartition))
       }
 
-      // The metadata may have changed without the offset, when the clock has closed windows.
+      // The metadata can change while the offset does not, when idle time has closed windows.
       for (const { partitionTime, ...position } of task.progress()) {
         const isCommitted = this.#committed.get(partitionKey(position.topic, position.partition)) === position.offset
         if (isCommitted && !hasRecords) continue
@@ -426,7 +433,9 @@ export class StreamThread {
     return offsets
   }
 
-  /** As in Java, a deleted topic ends the thread when a source names it, and not when it only matches a pattern. */
+  /**
+   * As in Java, a deleted topic fails the thread if a source lists it by name, but not if it only matches a pattern.
+   */
   async #commitOffsets(offsets: readonly OffsetToCommit[]): Promise<boolean> {
     const watch = new DeletedTopicsWatch(this.#host, offsets)
     this.#committing = watch
@@ -450,7 +459,7 @@ export class StreamThread {
     return this.#commitOffsets(offsets.filter(({ topic }) => !deleted.includes(topic)))
   }
 
-  /** The uncommitted work is repeated after a recoverable error. Other errors end the thread. */
+  /** After a recoverable error, the uncommitted work is repeated. Other errors fail the thread. */
   #recover(error: unknown): void {
     const now = this.#now()
     const timeoutMs = this.#host.options.settings['task.timeout.ms']
@@ -478,7 +487,7 @@ export class StreamThread {
     }
     this.#host.onChange()
     await this.#collector.reset()
-    // The group may have given the tasks to other members, which a poll finds out.
+    // The group may have reassigned the tasks, which only a poll reveals.
     this.#consumer.pause(this.#consumer.assignment())
     await this.#consumer.poll({ timeoutMs: RETRY_MS })
     this.#on('restarted')

@@ -15,19 +15,19 @@ export interface ExecutorParts {
   readonly upstream: UpstreamWatch
   readonly slices: TimeSlices
   readonly metrics: ThreadMetrics
-  /** While brokers respond, what the consumer knows of their logs is at most this old. */
+  /** The maximum age of the consumer's lag information while the brokers are responsive. */
   readonly freshMs: () => number
 }
 
-/** The number of records of one task before the next one gets a turn. */
+/** The number of records that one task processes before the next task is scheduled. */
 const RUN_RECORDS = 100
 
 export class TaskExecutor {
   isPaused = false
   readonly #parts: ExecutorParts
-  /** Counts the turns, so that a slice begins with the task after the one that has used up the last slice. */
+  /** The round-robin index. It persists across slices, so a slice starts with the task after the one that ran last. */
   #round = 0
-  /** The last slice ended before all expired entries were removed. */
+  /** True if the last slice ended before all expired entries were removed. */
   #hasExpired = false
   #freshMs = 0
 
@@ -35,12 +35,12 @@ export class TaskExecutor {
     this.#parts = parts
   }
 
-  /** A poll must not wait. */
+  /** True if work is pending, so that the next poll must not block. */
   get hasWork(): boolean {
     return this.#hasExpired || this.#parts.tasks.running().some((slot) => slot.task.isBusy || this.#canProcess(slot))
   }
 
-  /** Works for one slice. Returns true when pending work has made progress. */
+  /** Runs tasks for one time slice. Returns true if pending work has made progress. */
   async process({ takesRecords }: { readonly takesRecords: boolean }): Promise<boolean> {
     const { tasks, collector, slices, metrics } = this.#parts
     const begin = metrics.tick()
@@ -49,7 +49,7 @@ export class TaskExecutor {
     let [total, hasAdvanced] = [0, false]
     slices.begin()
 
-    // `unproductive` counts the turns in a row in which a task had nothing to do.
+    // `unproductive` counts the consecutive tasks that had nothing to do.
     for (let unproductive = 0; running.length > 0; ) {
       const slot = running[this.#round++ % running.length]
       const isAdvanced = slot.task.agenda.isReady && slices.measure(() => slot.task.runDueSteps())
@@ -62,7 +62,7 @@ export class TaskExecutor {
       if (slices.isSliceOver()) break
       if (unproductive < running.length) continue
 
-      // No task can proceed. Unless one waits for a call, the slice is done.
+      // No task can proceed. The slice is over, unless a task is waiting for an async call.
       if (!running.some(({ task }) => task.isBusy)) break
 
       // The results so far are sent before the wait.
@@ -78,7 +78,7 @@ export class TaskExecutor {
     return hasAdvanced
   }
 
-  /** The work that the wall clock causes. */
+  /** Runs wall-clock punctuations, and advances the stream time of idle tasks. */
   async punctuate(): Promise<void> {
     const { tasks, slices } = this.#parts
     if (this.isPaused) return
@@ -95,8 +95,8 @@ export class TaskExecutor {
   }
 
   /**
-   * How long ago the brokers last showed that these partitions have no further records, uncommitted ones included.
-   * It is Infinity during an outage, which restarts the idle time, because producers have waited too.
+   * How long ago the brokers last reported that these partitions have no further records, including uncommitted
+   * records. Returns Infinity during an outage, which resets the idle time, because producers could not write either.
    */
   #caughtUpAgoMs(partitions: readonly TopicPartition[]): number {
     const { consumer, upstream } = this.#parts
@@ -105,7 +105,7 @@ export class TaskExecutor {
     return Math.max(agoMs, ...partitions.map(({ topic }) => upstream.caughtUpAgoMs(topic, agoMs)))
   }
 
-  /** Removes expired entries from the stores of tasks without records. In the others, the writes do that. */
+  /** Removes expired entries from the stores of idle tasks. Busy tasks remove them as part of their writes. */
   removeExpired(): void {
     const { tasks, slices } = this.#parts
     slices.begin()
@@ -116,7 +116,7 @@ export class TaskExecutor {
     }
   }
 
-  /** Returns the number of records that were begun. */
+  /** Returns the number of records that were started. */
   #runRecords(slot: Slot): number {
     const { metrics, slices } = this.#parts
     if (!this.#canProcess(slot)) return 0

@@ -1,4 +1,4 @@
-// The states of a thread, and the changes between them.
+// The states of a thread, and the transitions between them.
 
 export type ThreadState =
   /** The group has yet to assign its tasks. */
@@ -9,9 +9,9 @@ export type ThreadState =
    * offsets.
    */
   | 'RESTARTING'
-  /** The thread finishes its records, commits and ends. */
+  /** The thread finishes its records, commits and exits. */
   | 'PENDING_SHUTDOWN'
-  /** The thread ends without a commit. */
+  /** The thread exits without a commit. */
   | 'DEAD'
 
 export type ThreadEvent = 'joined' | 'unassigned' | 'workLost' | 'restarted' | 'stop' | 'fail'
@@ -37,7 +37,7 @@ export function nextState(state: ThreadState, event: ThreadEvent): ThreadState {
   return transitions[state][event] ?? state
 }
 
-/** The work of the tasks is intact, and may be committed. */
+/** True if the tasks' uncommitted work is intact, and may be committed. */
 export function canCommit(state: ThreadState): boolean {
   return state !== 'RESTARTING' && state !== 'DEAD'
 }

@@ -1,6 +1,5 @@
-// The tasks of one thread: running ones, those whose stores are being restored, and standbys, which copy the state of a
-// task of another instance.
-// In Apache Kafka: TaskManager.
+// The tasks of one thread: running tasks, tasks whose stores are being restored, and standbys, which replicate the
+// state of another instance's task. In Apache Kafka: TaskManager.
 
 import { assert, type OdradekError } from '@odradek/base'
 import { partitionKey, type TopicPartition } from '@odradek/client'
@@ -56,10 +55,11 @@ export interface TasksEvents extends StandbyEvents {
   readonly givingUp: AbortSignal
 }
 
-/** Tasks of a thread whose stores are restored at the same time: each has a consumer. */
+/** The maximum number of tasks that a thread restores concurrently. Each of them needs a consumer. */
 const RESTORING_MAX = 4
 /**
- * A write to disk blocks the process, so routine commits do it only this often. Changelogs have the changes in between.
+ * A disk write blocks the process, so routine commits write at most this often. The changelogs hold the changes in
+ * between.
  */
 const WRITE_MS = 10_000
 /** How long the in-memory stores of a revoked task wait for the rebalance that may assign it here as a standby. */
@@ -142,8 +142,8 @@ export class ThreadTasks {
   }
 
   /**
-   * Returns the task that exists, or makes one. A standby becomes active. Undefined while another thread has its
-   * folder.
+   * Returns the existing task or creates it. A standby is promoted to an active task. Returns undefined while another
+   * thread holds the task's folder.
    */
   async open(id: TaskId, { isStandby = false } = {}): Promise<Slot | undefined> {
     const known = this.#slots.get(id)
@@ -298,14 +298,14 @@ export class ThreadTasks {
     this.#restoreNext()
   }
 
-  /** Closes the other standbys. */
+  /** Closes all standbys that are not in `wanted`. */
   async keepStandbys(wanted: ReadonlySet<TaskId>): Promise<void> {
     for (const [id, { state }] of this.#slots) {
       if (state === 'standby' && !wanted.has(id)) await this.close(id)
     }
   }
 
-  /** Returns the standbys that cannot be opened yet. */
+  /** Opens the wanted standbys. Returns the ids of the standbys that cannot be opened yet. */
   async follow(wanted: ReadonlySet<TaskId>): Promise<TaskId[]> {
     for (const id of wanted) {
       if (this.#slots.has(id)) continue
@@ -325,12 +325,12 @@ export class ThreadTasks {
     return [...wanted].filter((id) => !this.#slots.has(id))
   }
 
-  /** Changelogs may have the changes of records that are processed again. */
+  /** True without exactly-once, where changelogs may contain the changes of records that will be processed again. */
   get #canReplay(): boolean {
     return this.#host.options.settings['processing.guarantee'] !== 'exactly_once_v2'
   }
 
-  /** Empty for a task with a pattern, whose topics only its owner knows. */
+  /** Empty for a task that reads a pattern, because only its active owner knows the matching topics. */
   #namedInputs({ options, partition }: StreamTask): TopicPartition[] {
     const sources = options.nodes.filter((node) => node.kind === 'source')
     if (sources.some(({ pattern }) => pattern !== undefined)) return []

@@ -1,5 +1,5 @@
-// Shares the event loop: work runs for a short time, then sockets, timers and other threads get a turn. Heartbeats need
-// those turns.
+// Cooperative time slicing: work runs for a short time, and then yields the event loop to sockets, timers and other
+// threads. Heartbeats depend on these yields.
 import type { World } from '@odradek/world'
 import type { Pace } from '../processor/agenda.ts'
 
@@ -36,17 +36,17 @@ export class TimeSlices implements Pace {
     return result
   }
 
-  /** Ends the wait of `sleep`. */
+  /** Makes a pending `sleep` return early. */
   readonly wake = (): void => this.#wake?.()
 
-  /** Gives the event loop one turn. */
+  /** Yields for one event loop iteration. */
   yield(): Promise<void> {
     return new Promise((resolve) => this.#world.timers.defer(resolve))
   }
 
   /**
-   * Waits for `wake`, at most `ms`. The turn after it lets further calls end, and promises without I/O cannot starve
-   * the timers.
+   * Waits for `wake`, for at most `ms`, and then yields once. The yield lets further calls settle, and keeps promises
+   * that do no I/O from starving timers.
    */
   async sleep(ms: number): Promise<void> {
     const { promise, resolve } = Promise.withResolvers<void>()

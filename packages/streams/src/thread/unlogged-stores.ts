@@ -29,7 +29,10 @@ export function unloggedDiskStores(
     .map(({ name }) => name)
 }
 
-/** The subtopology of each such store. A generated name is omitted, because it can pass to another operator. */
+/**
+ * The subtopology of each unlogged disk store. Stores with generated names are omitted, because such a name can move to
+ * another operator.
+ */
 function locateUnloggedStores(topology: TopologyBuilder, dslStores: DslStores | undefined): Map<string, number> {
   const located = topology
     .groups()

@@ -6,7 +6,7 @@ import { upstreamTopics } from '../assignment/topics-plan.ts'
 import type { TasksEvents, TasksHost } from './thread-tasks.ts'
 
 const INTERVAL_MS = 1000
-/** They cover the age of the last fetch, which request.timeout.ms limits. */
+/** The number of observations to keep. They must cover the age of the last fetch, which request.timeout.ms limits. */
 const PROOFS_MAX = 120
 
 interface Ends {
@@ -18,7 +18,7 @@ export class UpstreamWatch {
   readonly #host: TasksHost
   readonly #committed: TasksEvents['committed']
   readonly #closing = new AbortController()
-  /** The inputs of the subtopologies before each topic. */
+  /** For each topic between subtopologies, the input topics of the upstream subtopologies. */
   #upstream: ReadonlyMap<string, readonly string[]>
   readonly #awaited = new Map<string, Ends>()
   /** For each input, the time up to which the application's source records have passed through it. */
@@ -33,8 +33,8 @@ export class UpstreamWatch {
   }
 
   /**
-   * The age of the proof that nothing is in transit to the topic: Infinity without one, 0 when no subtopology writes to
-   * it.
+   * How long ago it was last confirmed that no records are in transit to the topic. Returns Infinity if that was never
+   * confirmed, and 0 if no subtopology writes to the topic.
    */
   caughtUpAgoMs(topic: string, fetchedAgoMs: number): number {
     if (!this.#upstream.has(topic)) return 0
@@ -60,7 +60,7 @@ export class UpstreamWatch {
         })
     }
 
-    // Only a fetch after the commit shows that the task has the records that were passed on.
+    // Only a fetch that follows the upstream commit proves that the task has received the forwarded records.
     const proof = this.#proofs.findLast(({ knownMs }) => knownMs <= nowMs - fetchedAgoMs)
     return nowMs - (proof?.arrivedMs.get(topic) ?? Number.NEGATIVE_INFINITY)
   }
@@ -87,7 +87,7 @@ export class UpstreamWatch {
         atMs: this.#arrivedMs(topic, nowMs),
         offsets: await this.#ends(topic, { signal })
       }
-      // After a failure the ends are read again, because the topic may have been deleted.
+      // After a failure the end offsets are read again, because the topic may have been deleted.
       this.#awaited.delete(topic)
       if (await this.#isCommitted(ends, signal)) this.#passedMs.set(topic, ends.atMs)
       else this.#awaited.set(topic, ends)

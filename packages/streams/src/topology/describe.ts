@@ -1,5 +1,5 @@
-// The text of `describe()`, identical to that of the Java library, because people store it in files and tools read it.
-// The order of nodes depends on the number of nodes below each at the time of their connection, and on the iteration
+// The output of `describe()`. It is identical to the Java library's, because users store it in files and tools parse
+// it. The order of nodes depends on how many descendants each node had when it was connected, and on the iteration
 // order of Java's hash sets.
 import { inspect } from 'node:util'
 import { stringsInHashOrder } from '@odradek/java'

@@ -1,6 +1,6 @@
-// The partition of a key follows from its bytes. An internal topic without a key serde has JSON, and `"a"` is in
-// another partition than `a`. Its records are therefore partitioned with the serde of the topics that it is joined
-// with, or matching records would be in different tasks.
+// A key's partition is computed from its bytes. An internal topic without a key serde uses JSON, and `"a"` hashes to a
+// different partition than `a`. The records of such a topic are therefore partitioned with the key serde of the topics
+// that it is joined with. Otherwise, matching records would reach different tasks.
 
 import { murmur2, toPositive } from '@odradek/base'
 import type { Serializer } from '@odradek/client'
@@ -11,8 +11,8 @@ import { isWindowedSerde } from '../serdes/windowed.ts'
 import type { TopologyBuilder } from './topology-builder.ts'
 
 /**
- * The serde that partitions the keys of `topic`, which has no prefix. undefined when the program has chosen the topic's
- * serde.
+ * The serde that partitions the keys of `topic`, whose name is given without the application id. Returns undefined if
+ * the application has set the topic's serde.
  */
 export function partitioningSerde(
   topology: TopologyBuilder,
@@ -26,7 +26,7 @@ export function partitioningSerde(
   const partner = sources.find(({ key, topics }) => key !== undefined && topics.some((name) => joined?.has(name)))
   const serde = resolveSerde(partner?.key, defaults, 'key')
   if (partner === undefined || isWindowedSerde(serde)) return serde
-  // A windowed table is in the partitions of the keys that it was aggregated from.
+  // A windowed table is partitioned by the original keys, without their windows.
   return { serialize: (key, name) => serde.serialize(key instanceof Windowed ? key.key : key, name) }
 }
 

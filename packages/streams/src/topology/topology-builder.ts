@@ -63,14 +63,17 @@ export class TopologyBuilder {
   readonly nodes = new Map<string, TopologyNode>()
   readonly stores = new Map<string, StoreBuilder>()
   readonly globalStores = new Map<string, StoreBuilder>()
-  /** Repartition topics, without the prefix that the application gives them. */
+  /** Repartition topics, without the application id prefix. */
   readonly internalTopics = new Map<string, InternalTopic>()
   /** Stores that use an existing topic as changelog. */
   readonly sourceChangelogs = new Map<string, string>()
   /** Stores whose changelog is named after an earlier name of the store. */
   readonly previousStoreNames = new Map<string, string>()
   readonly globalTopics = new Set<string>()
-  /** The kinds of operators that lose a result when a crash lets a changelog overtake their output. */
+  /**
+   * The kinds of operators that can lose a result without transactions, if a crash leaves their changelog ahead of
+   * their output.
+   */
   readonly needingTransactions = new Set<string>()
   readonly #copartitioned: Set<string>[] = []
   readonly #union = new NodeUnion()
@@ -175,7 +178,7 @@ export class TopologyBuilder {
     return groups
   }
 
-  /** Subtopologies in the order of their first nodes; their numbers are part of the names of tasks. */
+  /** The subtopologies, in the order of their first nodes. Their numbers are part of the task ids. */
   groups(): NodeGroup[] {
     const groups = Map.groupBy(this.nodes.values(), (node) => this.#union.findRoot(node.name))
     return [...groups.values()].map((nodes, id) => ({
@@ -231,7 +234,7 @@ export class TopologyBuilder {
   }
 }
 
-/** Java's `matches`: the whole name. */
+/** Like Java's `matches`: the pattern must match the whole topic name. */
 export function matches(pattern: RegExp | undefined, topic: string): boolean {
   return (
     pattern !== undefined && new RegExp(`^(?:${pattern.source})$`, pattern.flags.replaceAll(/[gy]/g, '')).test(topic)

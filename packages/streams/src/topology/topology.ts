@@ -38,7 +38,7 @@ export interface StoreFeed<K, V> extends Omit<SourceOptions<K, V>, 'offsetReset'
 type Parents = string | readonly string[]
 
 export class Topology {
-  /** Internal: the basis of tasks. */
+  /** Internal: the physical topology from which tasks are created. */
   readonly builder: TopologyBuilder
 
   constructor(builder = new TopologyBuilder()) {
@@ -85,7 +85,7 @@ export class Topology {
     return this
   }
 
-  /** A store that every instance fills from the whole topic. */
+  /** Adds a store that every instance fills from all partitions of the topic. */
   addGlobalStore<K, V>(builder: StoreBuilder, feed: StoreFeed<K, V>): this {
     const { source, topic, processor, supplier, ...options } = feed
     const node = { ...options, name: source, topics: [topic] } as Parameters<TopologyBuilder['addSource']>[0]
@@ -94,8 +94,8 @@ export class Topology {
   }
 
   /**
-   * A store with a topic of another application as its changelog: it is restored from the topic's bytes, without the
-   * processor.
+   * Adds a store that uses another application's topic as its changelog. The store is restored from the topic's raw
+   * bytes, without calling the processor.
    */
   addReadOnlyStateStore<K, V>(builder: StoreBuilder, feed: StoreFeed<K, V>): this {
     const { source, topic, processor, supplier, ...options } = feed

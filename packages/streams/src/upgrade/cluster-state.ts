@@ -86,7 +86,9 @@ export class ClusterState {
     return this.withinApplication(new Map(found))
   }
 
-  /** `topics` are the topics to inspect, with their partition counts. One that cannot be read counts as not empty. */
+  /**
+   * `topics` are the topics to inspect, with their partition counts. A topic that cannot be read counts as not empty.
+   */
   async readActivity(topics: ReadonlyMap<string, number>): Promise<Activity> {
     const { applicationId } = this
     const isRunning = await this.#hasMembers()

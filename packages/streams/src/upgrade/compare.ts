@@ -12,7 +12,7 @@ export const RETENTION_CONFIGS = ['retention.ms', 'min.compaction.lag.ms'] as co
 const HISTORY_MAX = 10
 
 export interface Activity {
-  /** The group has members, which can write to any internal topic at any time. */
+  /** True if the group has members, which can write to any internal topic at any time. */
   readonly isRunning: boolean
   /** Changelogs without records, and repartition topics without unprocessed records. */
   readonly empty: ReadonlySet<string>
@@ -122,7 +122,10 @@ function partitionConflicts({ planned, partitions }: ClusterFacts): Conflict[] {
   })
 }
 
-/** Without a description, these may belong to a renamed store, but also to an application with a longer id. */
+/**
+ * Without a description, these changelogs may belong to a renamed store, but also to an application whose id starts
+ * with this application's id.
+ */
 function unexplainedChangelogs({ planned, partitions, activity }: ClusterFacts): string[] {
   const changelogs = (topics: ReadonlyMap<string, unknown>) =>
     [...topics.keys()].filter((topic) => topic.endsWith('-changelog'))
@@ -131,7 +134,10 @@ function unexplainedChangelogs({ planned, partitions, activity }: ClusterFacts):
   return changelogs(partitions).filter((topic) => !planned.has(topic) && !activity?.empty.has(topic))
 }
 
-/** Never lowers a value. An operator's own value stays if it covers a store whose retention has not grown. */
+/**
+ * Never lowers a value. A value that an administrator has set is kept if it covers a store whose retention has not
+ * grown.
+ */
 function retentionAdjustments({ previous, next }: Upgrade, facts: ClusterFacts): Adjustment[] {
   return next.stores.flatMap(({ changelog: topic, kind, retentionMs }): Adjustment[] => {
     const name = kind === 'key-value' ? 'min.compaction.lag.ms' : 'retention.ms'

@@ -5,7 +5,7 @@ import { type Conflict, changelogStore, type FormatChange } from './problems.ts'
 /** A name without the operator number that a generated name contains. */
 const nameFamily = (name: string): string => name.replace(/((?:KSTREAM|KTABLE|STATE-STORE)[A-Z-]*-)\d{10}/, '$1#')
 const isGenerated = ({ name }: StoreDescription): boolean => nameFamily(name) !== name
-/** The store's changelog changes with its generated name. */
+/** True if the store's changelog is named after a generated store name, and so changes with it. */
 const isNumbered = (store: StoreDescription): boolean =>
   isGenerated(store) && store.name === changelogStore(store.changelog)
 
@@ -121,7 +121,8 @@ function formatChanges(
 
 /**
  * Without a description, topic names are the only evidence: a topic that the topology needs is missing, and an unused
- * one differs from it only in its generated number. An unchanged application lacks no topic, so it has no conflicts.
+ * topic differs from it only in its generated number. An unchanged application is missing no topics, so it has no
+ * conflicts.
  */
 export function findRenumbered(next: StateDescription, existing: readonly string[]): Conflict[] {
   const conflicts: Conflict[] = []

@@ -22,7 +22,7 @@ interface UpgradeHost extends ClusterHost {
 
 interface Previous {
   readonly previous?: StoredDescription
-  /** Why a stored description cannot be used. It is not overwritten then. */
+  /** The reason why a stored description cannot be used. Such a description is not overwritten. */
   readonly obstacle?: string
 }
 

@@ -20,10 +20,10 @@ export interface DiskMap {
   clear(): void
 }
 
-/** The disk writes the fewest pages in key order. The order of arrival shows whether a changelog's keys ascend. */
+/** Writing in key order touches the fewest pages. Arrival order reveals whether a changelog's keys are ascending. */
 export type ChangeOrder = 'key' | 'arrival'
 
-/** Changes that the reader of a map keeps itself until the commit. They are newer than the changes in the map. */
+/** Changes that the map's user (segments.ts) buffers until the commit. They are newer than the map's own changes. */
 export interface OuterChanges {
   readonly unwrittenBytes: number
   release(write: (key: string, value: Buffer) => void, order: ChangeOrder): void
@@ -39,9 +39,9 @@ export interface MapOwner {
 }
 
 const PAGE_ENTRIES_MAX = 1024
-/** The approximate memory of a change beside its key and value. */
+/** The approximate memory overhead of a change, in addition to its key and value. */
 const ENTRY_BYTES = 150
-/** After this many deletions, those at the front of the map are replaced by a bound. */
+/** After this many deletions, the deleted keys at the front of the map are collapsed into a single bound (`#front`). */
 const DELETIONS_MAX = 4096
 /** Ascending numbers without padding start a new range with each additional digit. */
 const ASCENDING_RANGES_MAX = 8
@@ -56,13 +56,13 @@ export class DiskBytes implements SortedBytes {
   #front = { to: '', count: 0 }
   #deletionCount = 0
   /**
-   * For a deleted key on disk, a later one up to which all keys on disk are deleted; for each direction. A store that
-   * is used as a queue would otherwise read all its deleted keys in front of each entry.
+   * For each direction, maps a deleted key on disk to the last key of its run of deleted keys. Without these skips, a
+   * store that is used as a queue would rescan all its deleted keys for each entry.
    */
   readonly #skips = { forward: new Map<string, string>(), backward: new Map<string, string>() }
   /**
-   * Changes in order, until the first read after a commit. A restoration reads nothing, so its entries reach the disk
-   * without being hashed or sorted.
+   * The restoration list: changes are only appended here until the first read after a commit. A restoration never
+   * reads, so its entries reach the disk without being hashed or sorted.
    */
   readonly #unread = new ChangeList()
   #isRead = false
@@ -178,7 +178,7 @@ export class DiskBytes implements SortedBytes {
     }
   }
 
-  /** A key that is set again after its deletion may be skipped too: `#written` has it. */
+  /** May skip a key that was set again after its deletion, because the caller finds that key in `#written`. */
   #readUndeleted({ from, to, reverse }: Range, limit: number): Entry[] {
     if ((from ?? '') < this.#front.to) from = this.#front.to
     if (this.#deleted.size === 0) return this.#disk.read({ from, to, reverse }, limit)
@@ -223,7 +223,7 @@ export class DiskBytes implements SortedBytes {
     this.#forget()
   }
 
-  /** Passes on the changes that are not in the list of a restoration. */
+  /** Passes all changes that are not in the restoration list (`#unread`) to `write`. */
   #replayReadable(order: ChangeOrder, write: (key: string, value: Buffer | null) => void): void {
     this.#removeFront((key) => write(key, null))
     for (const key of this.#deleted) write(key, null)
@@ -235,7 +235,7 @@ export class DiskBytes implements SortedBytes {
     this.outer?.release(write, order)
   }
 
-  /** Moves all changes to the list of a restoration. */
+  /** Moves all changes to the restoration list (`#unread`). */
   #pack(): void {
     this.#ownBytes = this.unwrittenBytes
     this.#replayReadable('arrival', (key, value) => this.#unread.add(key, value))
@@ -266,20 +266,20 @@ export class DiskBytes implements SortedBytes {
     })
   }
 
-  /** True while all changes are in the list of a restoration. */
+  /** True while all changes are in the restoration list (`#unread`). */
   get canCommitInBatch(): boolean {
     return !this.#isRead && (this.outer?.unwrittenBytes ?? 0) === 0
   }
 
   /**
-   * Call it in a batch of the embedded store, and its result when the batch is on disk. Until then reads find the
-   * changes here.
+   * Call it in a batch of the embedded store, and call the returned function once the batch is on disk. Until then,
+   * reads still find the changes in memory.
    */
   commitInBatch(): () => void {
     const bytes = this.#ownBytes
     this.#unread.replayWithLastingValues(this.#write)
     return () => {
-      // After a read or a further change the next commit writes all of them again.
+      // After a read or a further change, the changes are kept, and the next commit writes them again.
       if (!this.#isRead && this.#ownBytes === bytes) this.#forget()
     }
   }
@@ -300,7 +300,7 @@ export class DiskBytes implements SortedBytes {
     this.#forget()
   }
 
-  /** Returns false after a read. A change counts with the memory that a read would give it. */
+  /** Returns false after a read. A change is accounted with the memory that it would use once a read has indexed it. */
   #append(key: string, value: Buffer | null): boolean {
     if (this.#isRead) return false
     this.#unread.add(key, value)

@@ -1,5 +1,5 @@
-// Stores on disk, in a folder for each task: an environment of LMDB with a database for each map. The package `lmdb` is
-// optional.
+// Stores on disk. Each task has a folder with one LMDB environment, which has one database for each map. The `lmdb`
+// package is optional.
 
 import { assert, errorText } from '@odradek/base'
 import { KafkaError } from '@odradek/client'
@@ -33,7 +33,7 @@ interface Pending {
 }
 
 interface OpenOptions {
-  /** The lock of the folder, when the caller has taken it. */
+  /** The folder's lock, if the caller already holds it. */
   readonly held?: Lock
   /** The stores in the folder that no topic can restore. */
   readonly unlogged?: readonly string[]
@@ -47,15 +47,18 @@ const LAYOUT_KEY = Buffer.from([0])
 
 /** Version of the layout of a task's folder. */
 const LAYOUT = '1'
-/** Limit of databases in the environment of a task. */
+/** The maximum number of databases in a task's environment. */
 const MAPS_MAX = 256
 /** Another instance that owned the task may still be closing its folder. */
 const LOCK_TRIES = 100
 const LOCK_PAUSE_MS = 100
-/** An offset, or the topic of a global store with its offsets. */
+/** Matches an offset, or a global store's topic followed by its offsets. */
 const CHECKPOINT = /^(\d+|\S+( \d+)+)$/
 const NOTHING_READ = /^(0|\S+( 0)+)$/
-/** The position of a store during its first merge. No release can read it, so each one rebuilds the store. */
+/**
+ * The position of a store during its first merge. No release parses it as a checkpoint, so every release rebuilds the
+ * store.
+ */
 const INCOMPLETE = 'incomplete'
 
 export class DiskStorage implements TaskStorage {
@@ -205,7 +208,8 @@ export class DiskStorage implements TaskStorage {
   }
 
   /**
-   * A batch is one transaction on LMDB's writer thread. There is one at a time, so that none can follow a failed one.
+   * A batch is one transaction on LMDB's writer thread. Only one batch runs at a time, so no batch can follow a failed
+   * batch.
    */
   async commitInBackground(checkpoints: Checkpoints, bulkLoading: ReadonlySet<string> = new Set()): Promise<void> {
     assert(this.#batch === undefined, 'a commit could overtake the batch that is being written')

@@ -1,7 +1,7 @@
-// Finds out whether a file of LMDB lacks pages, with plain reads: LMDB maps the file, and a read past its end kills the
-// process (SIGBUS). The size alone does not tell, because LMDB never writes a page that is freed in the transaction
-// that took it, so a healthy file may end before its last page. The trees of such a file are searched for a page past
-// its end.
+// Detects a truncated LMDB file using ordinary reads. LMDB memory-maps the file, so a read past its end kills the
+// process (SIGBUS). The file size alone is not enough: LMDB never writes a page that is freed by the transaction that
+// allocated it, so a healthy file may end before its last page. For such a file, the B-trees are searched for a
+// reference to a page past the end.
 import type { World } from '@odradek/world'
 
 type File = Awaited<ReturnType<World['disk']['open']>>
@@ -9,13 +9,13 @@ type File = Awaited<ReturnType<World['disk']['open']>>
 interface Tree {
   readonly root: number
   readonly depth: number
-  /** Its leaves may point to further pages: those of large values, or the roots of named databases. */
+  /** True if the leaves may point to further pages: overflow pages of large values, or the roots of named databases. */
   readonly hasLinks: boolean
 }
 
 /**
- * The layout of version 2 of the data format, with 64 bits in little endian. Offsets of `meta` are from the start of
- * its page.
+ * The layout of version 2 of LMDB's data format, 64-bit little-endian. The offsets in `meta` are relative to the start
+ * of the meta page.
  */
 const MAGIC = 0xbeefc0de
 const VERSION = 2
@@ -39,7 +39,7 @@ const IS_UNSYNCED = 0x1000
 const IS_LARGE_VALUE = 1
 const IS_DATABASE = 2
 
-/** False also for a missing file, and for a file of another format, which LMDB refuses by itself. */
+/** Also returns false for a missing file, and for a file in another format, which LMDB rejects itself. */
 export async function isTruncated(disk: World['disk'], path: string): Promise<boolean> {
   if (!(await disk.exists(path))) return false
   const file = await disk.open(path, 'read')
@@ -54,7 +54,7 @@ export async function isTruncated(disk: World['disk'], path: string): Promise<bo
     const metas = [first, await read(file, pageBytes, meta.end)].sort(
       (a, b) => numberAt(b, meta.txnId) - numberAt(a, meta.txnId)
     )
-    // After a reboot LMDB goes back from a transaction that was not synced to the one before it.
+    // After a reboot, LMDB falls back from an unsynced transaction to the previous transaction.
     for (const each of metas[0].readUInt16LE(meta.flags) & IS_UNSYNCED ? metas : [metas[0]]) {
       const trees = [treeAt(each, meta.freeTree), { ...treeAt(each, meta.mainTree), hasLinks: true }]
       if (numberAt(each, meta.lastPage) >= pageCount && (await lacksPage(file, trees, { pageBytes, pageCount })))
@@ -77,7 +77,7 @@ async function lacksPage(
     if (depth === 0) continue
     if (root >= pageCount) return true
     if (depth === 1 && !hasLinks) continue
-    // Trees share no pages, so only damaged ones need more reads.
+    // Trees share no pages, so more reads than pages mean that a tree is damaged.
     if (++reads > pageCount) return true
     const bytes = await read(file, root * pageBytes, pageBytes)
     try {

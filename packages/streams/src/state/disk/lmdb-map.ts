@@ -1,13 +1,13 @@
-// A sorted map in a database of LMDB. LMDB takes keys of 1 to 1978 bytes, and records have keys of any length: a long
-// key is stored as its beginning and its hash, with its rest before the value, and the value of the empty key is stored
-// in another database.
+// A sorted map in an LMDB database. LMDB accepts keys of 1 to 1978 bytes, but record keys can have any length. A long
+// key is stored as its prefix plus its hash, and the remainder of the key is prepended to the value. The value of the
+// empty key is stored in a separate database.
 import { createHash } from 'node:crypto'
 import { fromLatin1, toLatin1 } from '../bytes.ts'
 import { intBytes } from '../record-context.ts'
 import { type Entry, inOrder, type Range } from '../sorted-bytes.ts'
 import type { DiskMap } from './disk-bytes.ts'
 
-/** The used part of `lmdb`. Its types are declared here because the package is optional. */
+/** The subset of the `lmdb` API that is used. Its types are declared here because the package is optional. */
 export interface Database {
   getBinary(key: Buffer): Buffer | undefined
   /** Writes at once in a synchronous transaction. In a batch the writer thread reads the value later. */
@@ -67,7 +67,7 @@ export class LmdbMap implements DiskMap {
       const [key] = entry
       const head = key.slice(0, HEAD_BYTES)
       if (reverse ? head < lowest : highest !== undefined && head > highest) break
-      // Long keys with the same beginning are in the order of their hashes, so all of them are read and sorted.
+      // Long keys with the same prefix are stored in hash order, so all of them must be read and sorted.
       if (found.length >= limit && head !== lastHead) break
       lastHead = head
       if (key >= from && (to === undefined || key < to)) found.push(entry)

@@ -99,7 +99,10 @@ export class SortedRuns {
   }
 }
 
-/** A cursor in one run. Only the key of its entry has to be buffered, so large values do not add up over the runs. */
+/**
+ * A cursor over one run. Only the current entry's key has to be buffered, so large values do not increase the memory
+ * per run.
+ */
 class RunReader {
   readonly index: number
   key = ''

@@ -1,6 +1,6 @@
-// The changes of stores that are far behind their changelogs. LMDB copies every page that a transaction touches, so
-// batches of random keys would each rewrite most of the tree. They wait in sorted runs instead, invisible to reads, and
-// reach the tree once, in key order.
+// Stages the changes of stores that are far behind their changelogs. LMDB copies every page that a transaction touches,
+// so each batch of random keys would rewrite most of the tree. Staged changes are kept in sorted runs instead,
+// invisible to reads, and are written to the tree once, in key order.
 import type { World } from '@odradek/world'
 import type { DiskBytes } from './disk-bytes.ts'
 import { SortedRuns } from './sorted-runs.ts'

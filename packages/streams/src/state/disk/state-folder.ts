@@ -1,5 +1,5 @@
-// The folder of an application below `state.dir`: the id of its process, and the stores of tasks that no thread has
-// open. The assignor learns of these stores, so that a restarted instance gets its tasks back. They are deleted after
+// An application's folder in `state.dir`. It holds the process id, and the stores of tasks that no thread has open.
+// These stores are reported to the assignor, so that a restarted instance gets its tasks back, and are deleted after
 // `state.cleanup.delay.ms`.
 
 import { sep } from 'node:path'
@@ -32,9 +32,9 @@ export class StateFolder {
   }
 
   /**
-   * Returns the id of the process that used the folder before, or stores `fresh`. The same id gives the same
-   * transactional ids, so that the transactions of a crashed process are aborted at once. Further instances in the same
-   * folder keep `fresh`.
+   * Returns the process id that is saved in the folder, or saves and returns `fresh`. The same process id yields the
+   * same transactional ids, so the transactions of a crashed process are aborted immediately. Additional instances that
+   * share the folder use `fresh`.
    */
   async start(fresh: Uuid): Promise<Uuid> {
     if (this.#path === undefined) return fresh
@@ -93,7 +93,7 @@ export class StateFolder {
     }
   }
 
-  /** A thread of this instance has the folder of the task open. */
+  /** True if a thread of this instance has the task's folder open. */
   isInUse(id: TaskId): boolean {
     return this.#inUse.has(id)
   }
@@ -111,8 +111,8 @@ export class StateFolder {
   }
 
   /**
-   * Global stores stay in memory when another instance has their folder, or without `lmdb`: their topics have all their
-   * content.
+   * Global stores stay in memory if another instance has locked their folder, or if `lmdb` is not installed. They can
+   * always be rebuilt from their topics.
    */
   async openGlobal(): Promise<TaskStorage> {
     if (this.#path === undefined) return new MemoryStorage()
@@ -177,8 +177,8 @@ export class StateFolder {
       return this.#delete(id)
     const lock = await tryLock(this.#world, folder)
     if (lock === undefined) return
-    // The task decides on a truncated file, because only the task knows whether its stores have changelogs. Opening
-    // repeats a failed read.
+    // A truncated file is left for the task to handle, because only the task knows whether its stores have changelogs.
+    // If the check itself fails, opening the task repeats it.
     if (await isTruncated(disk, `${folder}/${STORES_FILE}`).catch(() => true)) {
       this.#unused.set(id, { offsetSum: 0, sinceMs: clock.monotonicMs() })
       await lock.release()
@@ -190,7 +190,7 @@ export class StateFolder {
     }
   }
 
-  /** The file of the lock stays, because a thread may be waiting for it. */
+  /** Keeps the lock file, because a thread may be waiting for the lock. */
   async #delete(id: TaskId): Promise<void> {
     this.#unused.delete(id)
     const lock = await tryLock(this.#world, `${this.#path}/${id}`)
