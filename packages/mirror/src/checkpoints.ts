@@ -29,7 +29,7 @@ import { mirrorSettings } from './settings.ts'
 import { idInHeaders, isOtherTopic, knownId, topicIdHeaders, type WithTopicId } from './topic-ids.ts'
 
 const POLL_MS = 200
-/** A partition without a leader delays the checkpoints of the others by this much. */
+/** The longest time for which a partition without a leader delays the checkpoints of other partitions. */
 const END_OFFSETS_MS = 5000
 /** The source counts as unavailable when a translation has not succeeded for this long. */
 const SOURCE_LOST_MS = 5000
@@ -83,7 +83,7 @@ async function syncWithoutSource(
   { settings, log, signal }: Pick<SourceContext, 'settings' | 'log' | 'signal'>
 ): Promise<void> {
   if (!isScheduled(settings, 'sync.group.offsets')) return
-  // Requests fail when their clients are closed.
+  // Requests fail when their clients are closed at shutdown, which needs no warning.
   const warn = (message: string): void => (signal.aborted ? undefined : log(message, 'WARN'))
   const schedule = new Schedule(world, { settings, log: warn })
   for (; !signal.aborted; await sleep(world, POLL_MS, signal)) {
@@ -105,7 +105,7 @@ function toRecord(pair: Pair, checkpoint: Checkpoint): SourceRecord {
   }
 }
 
-/** Returns a lookup function, which gives undefined for a partition that could not be read. */
+/** Returns a lookup function, which returns undefined for a partition that could not be read. */
 async function readOffsets(admin: Admin, partitions: readonly TopicPartition[], spec: 'earliest' | 'latest') {
   const queries = new Map(
     partitions.map(({ topic, partition }) => [topicPartitionKey({ topic, partition }), { topic, partition, spec }])
@@ -135,8 +135,8 @@ export class Groups {
   #reader: LogReader | undefined
   #groups: GroupRef[] | undefined
   /**
-   * The last translation. Stored checkpoints are used only until the first one, because they still include deleted
-   * groups.
+   * The result of the last translation. Stored checkpoints are used only until the first translation, because they
+   * still include deleted groups.
    */
   #latest: readonly Checkpoint[] | undefined
 
@@ -149,7 +149,7 @@ export class Groups {
     this.#target = pair.admin(pair.targetKafka)
   }
 
-  /** Both topics are read to their ends first, because outdated offsets would be published otherwise. */
+  /** Reads the checkpoints and offset-syncs topics to their ends first, or outdated offsets would be published. */
   async start(): Promise<void> {
     const { policy, source, syncs, targetKafka } = this.#pair
     const topic = policy.checkpointsTopic(source)
@@ -171,7 +171,10 @@ export class Groups {
     this.#poller = new Poller(this.#world, consumer, this.#log)
   }
 
-  /** A foreign record stays in a compacted topic, and would fail the task at every startup. */
+  /**
+   * Skips records that are not in MirrorMaker's format. Such a record stays in a compacted topic, and would otherwise
+   * fail the task at every startup.
+   */
   #parse(record: ConsumerRecord, use: (bytes: KeyAndValue, topicId: string | undefined) => void): void {
     const { topic, offset, rawKey, rawValue } = record
     try {
@@ -211,7 +214,7 @@ export class Groups {
     return checkpoints
   }
 
-  /** Needs only the target. */
+  /** Applies the latest checkpoints. Needs only the target cluster. */
   async syncLatest(): Promise<void> {
     await this.syncGroupOffsets(await this.#withinCopies(this.#lastCheckpoints()))
   }
@@ -223,8 +226,8 @@ export class Groups {
 
   async #translate(groups: readonly GroupRef[]): Promise<Checkpoint[]> {
     const { values, errors } = await readGroupProgress(this.#source, groups, this.#isCopied)
-    // The ids are read after the offsets, so that an offset in a new topic is never paired with the id of the deleted
-    // one.
+    // The topic ids are read after the offsets, so that an offset in a recreated topic is never paired with the id of
+    // the deleted topic.
     const topics = await this.#source.listTopics()
     const checkpoints: Checkpoint[] = []
     const unpaired: SourcePosition[] = []
@@ -239,14 +242,14 @@ export class Groups {
     }
     checkpoints.push(...(await this.#translateUnpaired(unpaired)))
 
-    // The source may have lost only the coordinator of a group.
+    // Keep the last checkpoints of a group whose coordinator is temporarily unavailable in the source.
     const kept = this.#lastCheckpoints().filter(({ group }) => errors.get(group)?.retriable)
     return await this.#withinCopies([...checkpoints, ...kept])
   }
 
   /**
-   * The offset syncs of a copy that was deleted stay until its next record, and would move groups past the records of
-   * the new copy.
+   * Drops checkpoints beyond the end of their target topic. The offset syncs of a deleted target topic remain until its
+   * next record, and would move groups past the records of the recreated topic.
    */
   async #withinCopies(checkpoints: readonly Checkpoint[]): Promise<Checkpoint[]> {
     if (checkpoints.length === 0) return []
@@ -265,8 +268,9 @@ export class Groups {
   }
 
   /**
-   * A group with no record before its offset belongs at the start of the copy, which needs no sync. This covers empty
-   * partitions. The end of the copy would be wrong, because producers may already have moved there.
+   * Translates offsets that have no offset sync. A group with no record before its offset belongs at the start of the
+   * target partition, which also covers empty partitions. The end offset would be incorrect, because producers may
+   * already have moved to the target.
    */
   async #translateUnpaired(positions: readonly SourcePosition[]): Promise<Checkpoint[]> {
     if (positions.length === 0 || !mirrorSettings.get(this.#pair.settings, 'emit.offset-syncs.enabled')) return []

@@ -1,5 +1,5 @@
-// Pure decisions on the replication factor and the settings that keep a copy as safe as its source. The comparison of
-// values is findWeakenedSettings, which restore uses too. This file adds MirrorMaker's exceptions to it.
+// Pure functions that choose the replication factor and the settings that make a target topic as durable as its source
+// topic. findWeakenedSettings compares the values, and is shared with restore. This file adds MirrorMaker's exceptions.
 
 import { findWeakenedSettings } from '@odradek/config'
 import type { Settings } from '@odradek/connect'
@@ -18,12 +18,14 @@ export interface TopicFacts {
 
 export const MIN_ISR = 'min.insync.replicas'
 const BATCH_LIMIT = 'max.message.bytes'
-/** The default of Java's MirrorMaker. */
+/** The default replication factor of Java's MirrorMaker. */
 const REPLICAS_MIN = 2
-/** The default exclusion list keeps these out of the periodic sync, but a new copy still needs them. */
+/**
+ * The default exclusion list keeps these settings out of the periodic sync, but a new target topic still needs them.
+ */
 const REPLICATION_SETTINGS = [MIN_ISR, 'unclean.leader.election.enable']
 
-/** Leaves one replica to spare above min.insync.replicas, if the target has enough machines. */
+/** Allows one spare replica above min.insync.replicas, if the target has enough machines. */
 export function chooseReplicationFactor(
   sourceFactor: number,
   target: { readonly machineCount: number; readonly defaultFactor: number; readonly minIsr: number }
@@ -32,19 +34,22 @@ export function chooseReplicationFactor(
   return Math.max(target.defaultFactor, Math.min(wanted, target.machineCount))
 }
 
-/** The shared durability rule, plus the size limit: a copy has to accept every record that its source does. */
+/**
+ * Applies findWeakenedSettings, and also checks max.message.bytes, because a target topic must accept every record that
+ * its source accepts.
+ */
 export function findUnsafeSettings(originals: Configs, offers: readonly Configs[] | 'unknown'): Configs {
   const limit = originals[BATCH_LIMIT]
   const isLower = offers === 'unknown' || offers.some((offer) => Number(offer[BATCH_LIMIT]) < Number(limit))
   return { ...findWeakenedSettings(originals, offers), ...(limit !== undefined && isLower && { [BATCH_LIMIT]: limit }) }
 }
 
-/** Returns the values that the copy needs in order to be as safe as its source. */
+/** Returns the values that the target topic needs in order to be as durable as its source. */
 export function findRequiredSettings({ source, copy }: { source: TopicFacts; copy: TopicFacts }): Configs {
-  // A copy keeps the source's timestamps only with CreateTime, whichever type the source has.
+  // The target topic preserves the source's timestamps only with CreateTime, regardless of the source's timestamp type.
   const wanted: Record<string, string> = { ...source.configs, 'message.timestamp.type': 'CreateTime' }
   if (MIN_ISR in wanted) {
-    // A copy with fewer replicas must not stop accepting writes when one broker is down.
+    // A target topic with fewer replicas must keep accepting writes when one broker is down.
     const isSmaller = copy.replicationFactor < source.replicationFactor
     const limit = isSmaller ? Math.max(1, copy.replicationFactor - 1) : source.replicationFactor
     wanted[MIN_ISR] = String(Math.min(Number(wanted[MIN_ISR]), limit))
@@ -56,14 +61,16 @@ export function findRequiredSettings({ source, copy }: { source: TopicFacts; cop
   return Object.fromEntries(Object.entries(required).filter(([name]) => matters(name)))
 }
 
-/** Whether the flow's properties leave a setting to the target cluster. */
+/** Whether the flow's properties let the target cluster determine a setting. */
 export function isLeftToTarget(settings: Settings, name: string): boolean {
   if (settings['use.defaults.from']?.trim().toLowerCase() === 'target') return true
   if (REPLICATION_SETTINGS.includes(name) && !('config.properties.exclude' in settings)) return false
   return selection(settings, 'config.properties.exclude')(name)
 }
 
-/** Returns the overrides to add to a new copy. Explicit choices, in the flow or on the copy, stay as they are. */
+/**
+ * Returns the overrides to add to a new target topic. Explicit settings in the flow or on that topic are not changed.
+ */
 export function planOverrides(
   topics: { source: TopicFacts; copy: TopicFacts },
   settings: Settings

@@ -9,13 +9,13 @@ interface Progress {
   delivered: unknown
   /** The last delivered offset at the previous check, if records were waiting then. */
   waitingAt: { readonly delivered: unknown } | undefined
-  /** A record that a transform has dropped is never delivered, so each wait is reported once. */
+  /** A record that a transform has dropped is never delivered, so each stall is reported only once. */
   reported: unknown
 }
 
 export class Deliveries {
   readonly #partitions = new Map<string, Progress>()
-  /** Records of one partition share its object, which saves a look-up for each. */
+  /** Records of one partition share their `partition` object, so caching the last one saves a lookup per record. */
   #last: { readonly partition: ConnectObject; readonly progress: Progress } | undefined
 
   onSent(records: readonly SourceRecord[]): void {
@@ -26,7 +26,9 @@ export class Deliveries {
     this.#progress(record).delivered = record.offset.offset
   }
 
-  /** The source topics of which a partition has delivered none of its waiting records since the previous call. */
+  /**
+   * Returns the source topics with a partition that has delivered none of its pending records since the previous call.
+   */
   takeStalled(): string[] {
     const stalled = new Set<string>()
     for (const progress of this.#partitions.values()) {

@@ -1,10 +1,13 @@
-// The records of MirrorMaker's own topics, in Java's format: consecutive fields, in some records after a version.
+// The records of MirrorMaker's internal topics, in Java's format: consecutive fields, which some records prefix with a
+// version.
 import { FieldReader, FieldWriter } from '@odradek/base'
 
 export interface OffsetSync {
   readonly topic: string
   readonly partition: number
-  /** A record of the source cluster, with the offset of its copy. */
+  /**
+   * The offset of a record in the source cluster. `downstreamOffset` is the offset of its copy in the target cluster.
+   */
   readonly upstreamOffset: number
   readonly downstreamOffset: number
 }

@@ -4,7 +4,7 @@
 import { topicPartitionKey } from '@odradek/base'
 import { type Admin, type GroupListing, KafkaError, type Outcomes, type TopicPartition } from '@odradek/client'
 
-/** A partition without a leader delays the other groups by this much per request. */
+/** The longest time, per request, for which a partition without a leader delays the other groups. */
 const LEADER_TIMEOUT_MS = 2000
 
 export interface GroupRef {
@@ -46,8 +46,9 @@ export async function readGroupOffsets(
 }
 
 /**
- * Like readGroupOffsets, for groups that have been consuming. A broker stores each acknowledgement with the start offset
- * from before it, so a share group's listed offset stays behind, even after the group has finished every record.
+ * Like readGroupOffsets, but corrects the offsets of share groups. A broker stores each acknowledgement together with
+ * the previous start offset, so a share group's listed offset lags behind, even after the group has finished every
+ * record.
  */
 export async function readGroupProgress(
   admin: Admin,
@@ -91,7 +92,8 @@ async function readFinished(
     if (!(error instanceof KafkaError)) throw error
   }
 
-  // Apache Kafka reports only the lag. The ends are read first, so that a lag of 0 covers all records before them.
+  // Apache Kafka reports only the lag. The end offsets are read first, so that a lag of 0 covers all records before
+  // them.
   const queries = partitions.map(({ partition }) => ({ topic, partition, spec: 'latest' as const }))
   const ends = await admin.listOffsets(queries, { ...options, isolationLevel: 'read_committed' }).outcomes()
   const lags = (await admin.listShareGroupOffsets([groupId], options).outcomes()).values.get(groupId)

@@ -1,4 +1,4 @@
-// MirrorHeartbeatConnector: writes a record every second, which shows that the replication works, and its delay.
+// MirrorHeartbeatConnector: writes a record every second, which shows that replication works and how far it lags.
 
 import { type SourceConnector, sleep } from '@odradek/connect'
 import type { World } from '@odradek/world'

@@ -10,19 +10,19 @@ import type { Incident } from './incidents.ts'
 import { knownId } from './topic-ids.ts'
 
 const RETRY_MS = 2000
-/** A record that a transform drops is never delivered. */
+/** The timeout for the delivery of an attempt, because a record that a transform drops is never delivered. */
 const DELIVERY_MS = 30_000
 
 type Reader = Pick<Consumer, 'pause' | 'resume' | 'seek'>
 
 interface Hold extends TopicPartition {
-  /** The offset that the next attempt begins with. */
+  /** The offset at which the next attempt starts. */
   next: number
-  /** The last refused offset. The hold ends after it. */
+  /** The last rejected offset. The hold is released after this offset. */
   last: number
   /** The number of records of the next attempt. */
   count: number
-  /** Undefined while the partition is read. */
+  /** The time of the next attempt; undefined while the partition is being fetched. */
   dueMs: number | undefined
   isRefused: boolean
   incident?: Incident
@@ -71,7 +71,7 @@ export class HeldPartitions {
     if (hold?.isRefused === false && record.offset.offset === hold.next - 1) hold.dueMs = 0
   }
 
-  /** Pauses and resumes partitions before a poll. Returns the refusals that are new. */
+  /** Pauses and resumes partitions before a poll. Returns the rejections that have not been reported yet. */
   update(assigned: ReadonlySet<string>): [TopicPartition, Incident][] {
     const incidents: [TopicPartition, Incident][] = []
     for (const [name, hold] of this.#holds) {
@@ -91,8 +91,8 @@ export class HeldPartitions {
   }
 
   /**
-   * The records of a poll that may be sent. Each attempt is a batch, because a refusal aborts the transaction of its
-   * batch.
+   * Returns the records of a poll that may be sent. Each attempt is a separate batch, because a rejection aborts the
+   * transaction of its batch.
    */
   admit(records: SourceRecord[]): SourceRecord[][] {
     if (this.#holds.size === 0) return [records]
@@ -107,7 +107,7 @@ export class HeldPartitions {
     })
   }
 
-  /** The offsets of the partition belong to a deleted topic. */
+  /** Drops the hold of a partition whose offsets belong to a deleted topic. */
   forget(topicPartition: TopicPartition): void {
     const name = topicPartitionKey(topicPartition)
     this.#holds.get(name)?.resume()

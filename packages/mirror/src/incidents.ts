@@ -1,11 +1,11 @@
-// The last gap and the last refused record of each partition. They are stored as source offsets, under the key of the
-// position with one more field, so that `odradek mirror status` finds them. Java's MirrorMaker never looks such keys
-// up.
+// The last gap and the last rejected record of each partition. They are stored as source offsets, under the position's
+// key plus an `incident` field, so that `odradek mirror status` can read them. Java's MirrorMaker never looks up such
+// keys.
 
 import type { ConnectObject, SourceRecord } from '@odradek/connect'
 
 export type Incident =
-  /** The offsets `from` to `offset` were deleted. `atMs` is the time at which that was found. */
+  /** The offsets from `from` to `offset` were deleted. `atMs` is the time at which the gap was detected. */
   | { readonly kind: 'gap'; readonly from: number; readonly offset: number; readonly atMs: number }
   | { readonly kind: 'refusal'; readonly offset: number; readonly reason: string; readonly topicId: string | null }
 

@@ -1,13 +1,13 @@
-// Reads offset ranges of one cluster. Offsets alone do not show whether a range has records: transaction markers,
-// aborted, compacted and delayed records take offsets too. A read that cannot finish throws, and is never "empty".
-// A reader serves one read at a time.
+// Reads offset ranges of one cluster. Offsets alone do not show whether a range has records, because transaction
+// markers and aborted, compacted or delayed records also occupy offsets. A read that cannot finish throws, and is never
+// reported as empty. A reader supports one read at a time.
 
 import { topicPartitionKey } from '@odradek/base'
 import { type Consumer, type ConsumerRecord, type Kafka, KafkaError, type TopicPartition } from '@odradek/client'
 import type { World } from '@odradek/world'
 import type { Pair } from './pair.ts'
 
-/** A poll that passes only transaction markers returns at its time limit. */
+/** Short, because a poll that skips only transaction markers waits for its full timeout. */
 const POLL_MS = 10
 const STALL_MS = 15_000
 

@@ -1,8 +1,9 @@
-// The stand-alone MirrorMaker 2: `clusters = a, b`, `a->b.enabled = true`. Each pair of clusters has a worker of
-// Connect at the target. Several processes with the same settings divide the work. Progress is stored in the topics and
-// formats of the Java version.
+// The stand-alone MirrorMaker 2: `clusters = a, b`, `a->b.enabled = true`. Each pair of clusters has a Connect worker
+// that uses the target cluster. Several processes with the same settings share the work. Progress is stored in the same
+// topics and formats as in Java's MirrorMaker.
 //
-// Group, configs and states are not those of the Java version: its workers do not understand tasks of these connectors.
+// The workers' group, config topic and status topic are separate from Java's, because Java's workers do not understand
+// the task configs of these connectors.
 
 import { createHash } from 'node:crypto'
 import { Kafka, KafkaError } from '@odradek/client'
@@ -76,14 +77,14 @@ export function parseRoutes(properties: Settings): Route[] {
 }
 
 /**
- * Java's MirrorMaker runs without a flow whose setting is `false # comment`. Any other value may have been meant to
- * enable it.
+ * Treats a value such as `false # comment` as false, as Java's MirrorMaker does. Any other invalid value is an error,
+ * because it may have been meant to enable the flow.
  */
 function isOn(settings: Settings, name: string, byDefault: boolean): boolean {
   return !/^(false\b|$)/i.test(settings[name]?.trim() ?? '-') && flag(settings, name, byDefault)
 }
 
-/** Settings of a flow override general ones. */
+/** A flow's settings override the global settings. */
 function flowSettings(properties: Settings, clusters: readonly string[], source: string, target: string): Settings {
   const general = Object.entries(properties).filter(
     ([name]) => !name.includes('->') && !clusters.some((cluster) => name.startsWith(`${cluster}.`))
@@ -105,12 +106,12 @@ function flowSettings(properties: Settings, clusters: readonly string[], source:
   }
 }
 
-/** The settings of the target cluster are also those of its worker: `east.producer.compression.type`. */
+/** The target cluster's settings also configure the flow's worker, for example `east.producer.compression.type`. */
 export function workerSettings(source: string, settings: Settings): Settings {
   const given = { ...settings, ...withPrefix(settings, 'target.cluster.') }
   return {
     'offset.flush.interval.ms': '10000',
-    // The copy's max.message.bytes decides which records fit. This value is the producer's default buffer.memory.
+    // The target topic's max.message.bytes should be the only size limit. This value is the default of buffer.memory.
     'producer.max.request.size': '33554432',
     ...given,
     'key.converter': BYTES,
@@ -152,8 +153,8 @@ export class MirrorMaker {
   }
 
   /**
-   * Resolves with the reason when a worker can no longer be part of its group, or a task of this process has failed
-   * permanently.
+   * Resolves with the reason when a worker can no longer be a member of its group, or when a task of this process has
+   * failed permanently.
    */
   failure(): Promise<Error | undefined> {
     return Promise.race([this.#failed.promise, ...this.#workers.map(({ herder }) => herder.ended)])
@@ -207,7 +208,7 @@ export class MirrorMaker {
     if (this.#stopping.signal.aborted) return
     const plugins = new Plugins()
     for (const connector of mirrorConnectors(this.#world, this.#version)) plugins.add(connector)
-    // Each process knows the settings itself: they are in the configs only so that changes are noticed.
+    // Each process uses its local settings. The connector configs hold only a hash, so that changes are detected.
     const resolve = (given: Settings): Settings => ({ ...settings, enabled: String(route.isEnabled), ...given })
     const workerId = `${source}->${target}/${this.#world.random.bytes(4).toString('hex')}`
     const herder = new DistributedHerder({
@@ -226,7 +227,10 @@ export class MirrorMaker {
     void this.#watch(herder, { workerId, flow: `${source}->${target}` })
   }
 
-  /** There is no REST interface to restart a task, and nobody would notice a process that stays up without it. */
+  /**
+   * Restarts failed tasks, and fails the process if they keep failing. There is no REST API to restart a task, and a
+   * process that stays up without its task would go unnoticed.
+   */
   async #watch(herder: DistributedHerder, { workerId, flow }: { workerId: string; flow: string }): Promise<void> {
     const { clock, logger } = this.#world
     const { signal } = this.#stopping
@@ -250,7 +254,7 @@ export class MirrorMaker {
   }
 
   /**
-   * The process that leads a flow writes its connectors when their settings have changed, and removes disabled ones.
+   * The leader of a flow writes the connector configs when the settings have changed, and removes disabled connectors.
    */
   async #configure(herder: DistributedHerder, { source, target, settings, isEnabled }: Route): Promise<void> {
     const resolved = this.#resolve(settings)
@@ -285,7 +289,7 @@ export class MirrorMaker {
   }
 }
 
-/** Only a new flow is rejected for such settings. One that has already run continues, with warnings. */
+/** Rejects a new flow whose settings cannot be ignored safely. A flow that has already run continues, with warnings. */
 async function refuseIfNew(kafka: Kafka, { source, target, settings }: Route, configTopic: string): Promise<void> {
   const refusals = findRefusals(settings)
   if (refusals.length === 0) return
@@ -294,7 +298,7 @@ async function refuseIfNew(kafka: Kafka, { source, target, settings }: Route, co
     throw new ConfigError(`${source}->${target}: ${refusals.join('; ')}`)
 }
 
-/** Stops a flow before it begins to append copies to their originals. */
+/** Rejects a flow that would append replicated records to the topics that they originally came from. */
 async function refuseIfReversed(world: World, source: string, settings: Settings): Promise<void> {
   const pair = new Pair(world, { 'admin.timeout.ms': '15000', ...settings })
   const flow = `${pair.source}->${pair.target}`
@@ -318,7 +322,7 @@ async function refuseIfReversed(world: World, source: string, settings: Settings
   }
 }
 
-/** A hash of the settings without secrets, which could otherwise be guessed from it. */
+/** A hash of the settings. Secrets are excluded, because they could be guessed from the hash. */
 function digestSettings(settings: Settings): string {
   const open = Object.entries(settings).filter(([name]) => !/password|jaas|secret|token|key/i.test(name))
   return createHash('sha256').update(JSON.stringify(open.sort())).digest('hex').slice(0, 16)

@@ -1,6 +1,7 @@
-// Gives a new copy the overrides that make it as safe as its source, before the task writes to it. A copy is new if it
-// has never held a record, or if it has replaced one that this task knew. It does not matter who created it: a waiting
-// consumer often makes the broker do so. Copies that are already in use keep their settings.
+// Adds the topic-level overrides that make a new target topic as durable as its source, before the task writes to it. A
+// target topic is new if it has never held a record, or if it replaces a topic that this task knew. It does not matter
+// who created it: a waiting consumer often makes the broker auto-create it. Target topics that are already in use keep
+// their settings.
 
 import type { Admin } from '@odradek/client'
 import { planOverrides } from './copy-safety.ts'
@@ -9,7 +10,7 @@ import type { Pair } from './pair.ts'
 import { readTopicFacts } from './topic-facts.ts'
 import type { Topics } from './topics.ts'
 
-/** A partition without a leader delays the other topics by this much. */
+/** The longest time for which a partition without a leader delays the other topics. */
 const END_OFFSETS_MS = 5000
 
 export class NewCopies {
@@ -17,7 +18,7 @@ export class NewCopies {
   readonly #topics: Topics
   readonly #source: Admin
   readonly #target: Admin
-  /** By source topic, the id of the copy that has been handled. */
+  /** By source topic, the id of the target topic that has been handled. */
   readonly #handledIds = new Map<string, string | undefined>()
 
   constructor(pair: Pair, topics: Topics) {

@@ -1,6 +1,6 @@
-// Translates offsets of a topic to offsets of its copy. An offset sync pairs a source offset with its target offset.
-// Only some syncs are stored, and an offset between two is translated by the earlier one, so a consumer that fails over
-// may read records again but misses none.
+// Translates source offsets to target offsets. An offset sync pairs a source offset with its target offset. Only some
+// syncs are stored, and an offset between two syncs is translated with the earlier sync, so a consumer that fails over
+// may read records again but never misses any.
 
 import { topicPartitionKey } from '@odradek/base'
 import type { OffsetSync } from './formats.ts'
@@ -8,7 +8,7 @@ import { isOtherTopic, type WithTopicId } from './topic-ids.ts'
 
 const SYNCS_MAX = 64
 
-/** Translates an offset with a offset sync at or before it. */
+/** Translates an offset with an offset sync at or before it. */
 export function translateWith(sync: OffsetSync, upstream: number): number {
   return sync.upstreamOffset === upstream ? sync.downstreamOffset : sync.downstreamOffset + 1
 }
@@ -30,7 +30,10 @@ export class OffsetSyncs {
     this.#syncs.set(name, syncs)
   }
 
-  /** The offset where a consumer continues that has read everything below `upstream`; undefined when it is unknown. */
+  /**
+   * The target offset at which a consumer resumes after reading everything below `upstream`; undefined if it is
+   * unknown.
+   */
   translate(
     { topic, partition, topicId }: { topic: string; partition: number } & WithTopicId,
     upstream: number
@@ -49,8 +52,8 @@ export class OffsetSyncs {
 }
 
 /**
- * The offset sync whose removal matters least, by the number of records around it and its age. The first two and the
- * last always stay.
+ * Finds the offset sync whose removal loses the least precision: the smallest gap relative to its distance from the
+ * newest sync. The two newest syncs and the oldest sync are always kept.
  */
 function findEvictionIndex(syncs: readonly OffsetSync[]): number {
   const newest = syncs[0].upstreamOffset

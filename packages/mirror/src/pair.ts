@@ -31,7 +31,7 @@ const CLASSES = {
 }
 type Side = 'source' | 'target'
 
-/** Throws for wrong settings, before any task starts. */
+/** Throws for invalid settings, before any task starts. */
 export function checkPair(settings: Settings): void {
   createPolicy(settings, required(settings, 'source.cluster.alias'))
   for (const [name, only] of Object.entries(CLASSES)) {
@@ -41,7 +41,7 @@ export function checkPair(settings: Settings): void {
   for (const name of SELECTIONS) selection(settings, name)
 }
 
-/** The settings of one kind of client, of which the most specific apply. */
+/** The settings of one kind of client. More specific prefixes take precedence. */
 export function settingsOfClient(settings: Settings, side: Side, kind: keyof typeof CLIENTS): Settings {
   const prefixes = [`${kind}.`, `${side}.cluster.${kind}.`, `${side}.${kind}.`]
   return Object.assign({}, ...prefixes.map((prefix) => clientSettings(settings, prefix, CLIENTS[kind])))
@@ -71,7 +71,7 @@ export class Pair {
         : { kafka: this.sourceKafka, topic: this.policy.offsetSyncsTopic(this.target) }
   }
 
-  /** The number of this task among those of its connector. */
+  /** The index of this task among the tasks of its connector. */
   get task(): number {
     return taskSettings.get(this.settings, 'odradek.task')
   }
@@ -127,8 +127,8 @@ export class Pair {
   }
 
   /**
-   * Selects the topics to copy: those in the settings, without MirrorMaker's own topics and without copies from the
-   * target.
+   * Selects the topics to replicate: the configured topics, except MirrorMaker's internal topics and topics that were
+   * replicated from the target.
    */
   topicFilter(): (topic: string) => boolean {
     const isAsked = patternFilter(this.settings, 'topics')
@@ -173,7 +173,7 @@ export class Pair {
       const { errors } = await admin
         .createTopics([{ name, numPartitions: partitions, replicationFactor, configs }])
         .outcomes()
-      // Another process or task may have been first, even if this broker does not list the topic yet.
+      // Another process or task may have created the topic first, even if this broker does not list it yet.
       for (const error of errors.values()) {
         if (error.code !== 'TOPIC_ALREADY_EXISTS') throw error
       }
@@ -182,7 +182,10 @@ export class Pair {
     }
   }
 
-  /** The number in the settings, or the result of `choose` if there is none. Undefined leaves it to the brokers. */
+  /**
+   * The configured replication factor, or the result of `choose` if none is set. Undefined selects the brokers'
+   * default.
+   */
   async replicationFactor(setting: ReplicasSetting, choose: () => Promise<number>): Promise<number | undefined> {
     const wanted = topicSettings.get(this.settings, setting)
     if (wanted !== 0) return wanted < 0 ? undefined : wanted
@@ -207,7 +210,7 @@ function createPolicy(settings: Settings, source: string): ReplicationPolicy {
   return new DefaultPolicy(mirrorSettings.get(settings, 'replication.policy.separator'), isForInternal)
 }
 
-/** The settings under `prefix` that a client knows; other settings belong to the worker. */
+/** The settings under `prefix` that the client recognizes. Other settings belong to the worker. */
 export function clientSettings(
   settings: Settings,
   prefix: string,
@@ -220,7 +223,7 @@ export function clientSettings(
   return Object.fromEntries(entries)
 }
 
-/** The setting has comma-separated regular expressions. */
+/** Returns a predicate for a setting that lists comma-separated regular expressions. */
 export function selection(settings: Settings, name: (typeof SELECTIONS)[number]): (text: string) => boolean {
   const pattern = wholePattern({ [name]: mirrorSettings.get(settings, name).join('|') || '(?!)' }, name)
   return (text) => pattern.test(text)

@@ -1,7 +1,7 @@
-// The names of copied topics, and of MirrorMaker's own topics.
+// The names of replicated topics, and of MirrorMaker's internal topics.
 
 export interface ReplicationPolicy {
-  /** The name of the copy of a topic from the cluster `source`. */
+  /** The target topic's name for a topic from the cluster `source`. */
   remoteTopic(source: string, topic: string): string
   /** The original cluster of a copied topic; undefined for a local topic. */
   topicSource(topic: string): string | undefined
@@ -21,10 +21,10 @@ export interface ReplicationPolicy {
 
 export const HEARTBEATS = 'heartbeats'
 
-/** `source.topic`. */
+/** Names target topics `source.topic`. */
 export class DefaultPolicy implements ReplicationPolicy {
   readonly #separator: string
-  /** The separator in the names of MirrorMaker's own topics. */
+  /** The separator in the names of MirrorMaker's internal topics. */
   readonly #inner: string
 
   constructor(separator = '.', isForInternal = true) {
@@ -38,7 +38,7 @@ export class DefaultPolicy implements ReplicationPolicy {
 
   topicSource(topic: string): string | undefined {
     const at = topic.indexOf(this.#separator)
-    // An empty separator with empty aliases is the older way to keep names.
+    // An empty separator with empty aliases is the legacy way to keep topic names unchanged.
     return at < 0 || this.#separator === '' ? undefined : topic.slice(0, at)
   }
 

@@ -1,5 +1,5 @@
-// Polls a consumer whose errors must not end the task: a topic that is denied or damaged must not stop the others, and
-// may come back.
+// Polls a consumer without letting its errors fail the task. An unauthorized or corrupt topic must not stop the other
+// topics, and may recover.
 
 import { type Consumer, type ConsumerRecord, KafkaError } from '@odradek/client'
 import { type SourceContext, sleep } from '@odradek/connect'

@@ -1,6 +1,7 @@
-// Detects a flow that would append copies to their originals. The evidence is what the earlier flow in the opposite
-// direction has stored in this flow's source cluster: positions that carry the id of the original topic. Deleting the
-// original therefore ends the finding, and renaming the clusters does not.
+// Detects a reversed flow, which would append replicated records to the topics that they originally came from. The
+// evidence is in this flow's source cluster: the earlier flow in the opposite direction stored positions there that
+// carry the id of the original topic. Deleting the original topic therefore resolves the finding, but renaming the
+// clusters does not.
 
 import { topicPartitionKey } from '@odradek/base'
 import type { World } from '@odradek/world'
@@ -10,13 +11,16 @@ import { isOtherTopic, knownId } from './topic-ids.ts'
 import { readSourceOffsets, type SourceOffset } from './worker-state.ts'
 
 const OFFSETS_TOPIC = /^mm2-offsets\..*\.internal$/
-/** A standby that restarts after losing its source is delayed by this much. */
+/** The longest delay for a standby that restarts while its source cluster is unavailable. */
 const RESTART_TIMEOUT_MS = 3000
 
 export const adviseOnReversal = (source: string): string =>
   `To migrate back, first delete these topics in the target cluster. To copy only new records, set ${source}.consumer.auto.offset.reset=latest.`
 
-/** Returns the affected topics that this flow has not begun to copy. A position in a deleted topic does not count. */
+/**
+ * Returns the affected topics that this flow has not started to replicate. A position in a deleted topic does not
+ * count.
+ */
 export async function findNewlyReversedTopics(
   world: World,
   pair: Pair,
@@ -53,7 +57,8 @@ export async function findReversedTopics(world: World, pair: Pair, own: readonly
 
     const readOffset = async (spec: 'earliest' | 'latest'): Promise<number> =>
       (await target.listOffsets([{ topic, partition, spec }])).get(topicPartitionKey({ topic, partition }))!.offset
-    // Java's positions have no topic id. Until this flow writes to it, a log that reaches the position is the original.
+    // Java's positions have no topic id. Until this flow writes to the topic, it counts as the original if its log
+    // reaches the position.
     const isOriginal =
       knownId(stored.topicId) === undefined
         ? cluster === pair.target && !started.has(topic) && (await readOffset('latest')) > stored.offset

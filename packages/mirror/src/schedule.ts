@@ -1,5 +1,5 @@
 // Periodic work of a connector, with the settings NAME.enabled and NAME.interval.seconds. A failure is logged and the
-// work is retried soon, because a task must outlive an outage of either cluster.
+// work is retried soon, because a task must survive an outage of either cluster.
 
 import { KafkaError } from '@odradek/client'
 import { type Settings, type SourceContext, sleep } from '@odradek/connect'

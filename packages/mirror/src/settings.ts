@@ -1,4 +1,4 @@
-// The settings of MirrorMaker's connectors, apart from those of their clients.
+// The settings of MirrorMaker's connectors, excluding client settings.
 
 import { defineSettings, type Setting, setting } from '@odradek/config/define'
 import { invalidValue } from '@odradek/connect'
@@ -34,10 +34,10 @@ export const mirrorSettings = defineSettings(
     'emit.offset-syncs.enabled': setting.boolean(true),
     'offset-syncs.topic.location': setting.oneOf(SIDES, 'source'),
     'use.defaults.from': setting.oneOf(SIDES, 'target'),
-    /** `odradek mirror status` leaves out the gaps that were found up to this time, in ms since 1970. */
+    /** `odradek mirror status` omits the gaps that were detected up to this time, in ms since the epoch. */
     'odradek.gaps.accepted.until': signedNumber(0),
     'offset.lag.max': setting.wholeNumber(100),
-    /** 0 leaves the timeouts of the admin client as they are. */
+    /** 0 keeps the admin client's own timeouts. */
     'admin.timeout.ms': setting.wholeNumber(0),
     'consumer.poll.timeout.ms': setting.wholeNumber(500),
     'refresh.topics.enabled': setting.boolean(true),

@@ -23,7 +23,7 @@ import { isOtherTopic, knownId, topicIdHeaders, type WithTopicId } from './topic
 import { TopicRefresher } from './topic-refresher.ts'
 
 const POLL_MS = 500
-/** The last offset of a quiet partition is published after this time, also while other partitions are busy. */
+/** The last offset of an idle partition is published after this time, even while other partitions are busy. */
 const PENDING_SYNCS_MS = 2_000
 /** The timeout for records that are still in flight when a task stops. Dropped records never arrive. */
 const LAST_DELIVERIES_MS = 1_000
@@ -105,16 +105,16 @@ class Copier {
   /** By partition, the id of the topic that the consumer's position belongs to. */
   readonly #topicIds = new Map<string, string | undefined>()
   /**
-   * By partition, the last copied record of a position without an id. It is fetched once more, to see whether it is the
-   * same.
+   * By partition, the last replicated record of a position that has no topic id. The record is fetched again, to verify
+   * that the topic has not been recreated.
    */
   readonly #probes = new Map<string, { offset: number; timestamp: number }>()
   /** Records that were read and are not delivered yet. */
   #inFlight = 0
-  /** The partitions of all tasks. */
+  /** The number of partitions across all tasks. */
   #partitionCount = 0
   #nextPendingSyncsMs = 0
-  /** The partition of the last delivered record, which most often is that of the next one. */
+  /** Caches the partition of the last delivered record, which is usually also the partition of the next record. */
   #last: { readonly sourcePartition: ConnectObject; readonly plan: SyncPlan } | undefined
 
   constructor(world: World, pair: Pair, log: SourceContext['log']) {
@@ -142,7 +142,7 @@ class Copier {
     await this.#refresher.start()
   }
 
-  /** Applies the last topic refresh. Returns stored offsets that have gained the id of their topic. */
+  /** Applies the last topic refresh. Returns offset-only records that add the topic id to stored offsets. */
   async refresh(offsetOf: OffsetOf): Promise<SourceRecord[]> {
     const found = this.#refresher.takeFound()
     return found === undefined ? [] : await this.#assign(this.#ownPartitions(found), offsetOf)
@@ -211,8 +211,8 @@ class Copier {
   }
 
   /**
-   * Continues after a stored offset. Returns it with the id of its topic if it had none, because a quiet partition
-   * would never get one.
+   * Resumes after a stored offset. If the offset has no topic id, returns a record that adds the id, because an idle
+   * partition would otherwise never get one.
    */
   #resume(topicPartition: TopicPartition, stored: ConnectObject, log: LogRange | undefined): SourceRecord[] {
     const name = topicPartitionKey(topicPartition)
@@ -224,7 +224,8 @@ class Copier {
     // An operator may alter the offset and leave the other fields as they were.
     const isProbed = stored.timestampAt === stored.offset && log !== undefined && offset >= start && offset < end
     if (isProbed) this.#probes.set(name, { offset, timestamp: Number(stored.timestamp) })
-    // The consumer may have fetched from its default position while the stored one was read. That reset is not a gap.
+    // The consumer may have fetched from its default position while the stored position was being read. That reset is
+    // not a gap.
     this.#resets.delete(name)
     this.#consumer.seek(topicPartition, isProbed ? offset : position)
     const topicId = this.#topicIds.get(name)
@@ -258,7 +259,7 @@ class Copier {
     return [refusals, await this.#findGaps(), ...batches].filter((batch) => batch.length > 0)
   }
 
-  /** A probed record has been copied, so a gap can only begin after it. */
+  /** A probed record has already been replicated, so a gap can only start after it. */
   #onOffsetReset({ topic, partition, offset }: TopicPartition & { readonly offset: number }): void {
     const name = topicPartitionKey({ topic, partition })
     this.#resets.set(name, {
@@ -268,7 +269,9 @@ class Copier {
     })
   }
 
-  /** Each gap is stored with the position after it, or a quiet partition would report it at every start. */
+  /**
+   * Each gap is stored together with the position after it, or an idle partition would report the gap at every startup.
+   */
   async #findGaps(): Promise<SourceRecord[]> {
     const resets = [...this.#resets.values()]
     this.#resets.clear()
@@ -293,7 +296,7 @@ class Copier {
   }
 
   refused(refusal: Refusal): void {
-    // A flow with nothing else to copy fails, which is noticed sooner than a warning.
+    // A flow with no other partition to replicate fails, which is noticed sooner than a warning.
     if (refusal.error !== undefined && this.#partitionCount === 1) throw refusal.error
     this.#inFlight--
     this.#held.onRefused(refusal)
@@ -329,7 +332,7 @@ class Copier {
     return copies
   }
 
-  /** Records of one partition share its object, so that the worker serializes it once. */
+  /** Records of one partition share their `partition` object, so that the worker serializes it only once. */
   #toCopy(record: ConsumerRecord, topicId: string | undefined, previous: SourceRecord | undefined): SourceRecord {
     const { topic, partition, offset, timestamp, rawKey, rawValue, headers } = record
     return {
@@ -381,8 +384,8 @@ class Copier {
   }
 
   /**
-   * At the end of a partition, the exact end offset is stored, so that groups that have read everything can continue
-   * there.
+   * Publishes an offset sync for the last delivered record of each partition, so that a group that has read everything
+   * is translated exactly.
    */
   emitPendingSyncs(): void {
     this.#nextPendingSyncsMs = this.#world.clock.monotonicMs() + PENDING_SYNCS_MS
@@ -398,7 +401,10 @@ class Copier {
     }
   }
 
-  /** The groups of a quiet topic would have no offset in the target cluster if those of the last records were lost. */
+  /**
+   * Flushes the last offset syncs. Without them, the groups of an idle topic would have no offset in the target
+   * cluster.
+   */
   async close(): Promise<void> {
     const { clock } = this.#world
     const endMs = clock.monotonicMs() + LAST_DELIVERIES_MS

@@ -1,5 +1,5 @@
-// The progress of a flow, read from the topics of its workers, so that it is known on any machine and while MirrorMaker
-// is down.
+// The progress of a flow. It is read from the workers' topics, so it is available on any machine, even while
+// MirrorMaker is down.
 
 import { topicPartitionKey } from '@odradek/base'
 import type { Settings } from '@odradek/connect'
@@ -18,14 +18,14 @@ const VERIFY_MS = 5000
 
 export interface FlowStatus {
   readonly flow: string
-  /** The lag counts the offsets of the source after the last stored position, if they include a record. */
+  /** `lag` is the number of source offsets after the last stored position, or 0 if they contain no record. */
   readonly topics: { readonly topic: string; readonly copy: string; readonly lag: number }[]
   readonly problems: string[]
   /** The jobs that a failover would leave behind, if there are any. They do not make the flow unhealthy. */
   warnings?: string[]
 }
 
-/** `source` is the name in `clusters`, which names the workers' topics even if `source.cluster.alias` differs. */
+/** `source` is the name in `clusters`. The workers' topics use that name even if `source.cluster.alias` differs. */
 export async function statusOfFlow(world: World, settings: Settings, source?: string): Promise<FlowStatus> {
   const pair = new Pair(world, { 'admin.timeout.ms': '15000', ...settings })
   const status: FlowStatus = { flow: `${pair.source}->${pair.target}`, topics: [], problems: [] }

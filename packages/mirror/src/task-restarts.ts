@@ -1,7 +1,7 @@
-// Decides when a failed task is started again, and when it has failed permanently.
+// Decides when a failed task is restarted, and when it has failed permanently.
 
 const DELAYS_MS = [1000, 4000, 10_000]
-/** A task that fails this long after its last start has a new problem. */
+/** A failure this long after the last restart counts as a new problem, and resets the backoff. */
 const HEALTHY_MS = 60_000
 
 interface History {
@@ -20,7 +20,7 @@ export class TaskRestarts {
     history.failedMs ??= nowMs
     this.#tasks.set(task, history)
     const { restarts, failedMs } = history
-    // The state of the last failure can still be visible just after a restart, so the last decision waits too.
+    // The status of the previous failure can still be visible just after a restart, so giving up is delayed too.
     if (nowMs - failedMs < (DELAYS_MS[restarts] ?? DELAYS_MS[0])) return 'wait'
     if (restarts === DELAYS_MS.length) return 'give up'
     this.#tasks.set(task, { restarts: restarts + 1, startedMs: nowMs })

@@ -1,7 +1,7 @@
-// A topic that is deleted and created again has the same name and new offsets, so every stored offset comes with the id
-// of its topic: as a further field of a source offset, and as a header of offset syncs and checkpoints. Java's
-// MirrorMaker ignores both. An id is unknown in the records of Java and of earlier versions, and in clusters before
-// Kafka 2.8. Unknown ids match every topic.
+// A topic that is deleted and recreated has the same name but new offsets, so every stored offset carries its topic id:
+// as an additional field of a source offset, and as a header of offset syncs and checkpoints. Java's MirrorMaker
+// ignores both. The id is unknown in records written by Java or by earlier releases, and in clusters before Kafka 2.8.
+// An unknown id matches every topic.
 
 import { isUuid, type Uuid, ZERO_UUID } from '@odradek/base'
 import type { ConsumerRecord } from '@odradek/client'

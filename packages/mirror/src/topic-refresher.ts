@@ -1,5 +1,6 @@
-// Discovers source topics, and creates and repairs their copies. It runs concurrently with replication: the worker
-// stops polling while records for a deleted copy are pending, and only recreating that copy unblocks it.
+// Discovers source topics, and creates and repairs their target topics. It runs concurrently with replication, because
+// the worker stops polling while records for a deleted target topic are pending, and only recreating that topic
+// unblocks the worker.
 
 import { type SourceContext, sleep } from '@odradek/connect'
 import type { World } from '@odradek/world'
@@ -27,7 +28,9 @@ export class TopicRefresher {
   readonly #schedule: Schedule
   readonly #stopping = new AbortController()
   readonly #unmatched = new Set<string>()
-  /** The topics whose records have waited, until a refresh has found or created their copies. */
+  /**
+   * The source topics with stalled deliveries. Each stays here until a refresh has found or created its target topic.
+   */
   readonly #stalled = new Set<string>()
   #copied: ReadonlyMap<string, number> | undefined
   #found: ReadonlyMap<string, number> | undefined
@@ -39,7 +42,7 @@ export class TopicRefresher {
   constructor(world: World, pair: Pair, log: SourceContext['log']) {
     this.#world = world
     this.#pair = pair
-    // Requests fail when their clients are closed.
+    // Requests fail when their clients are closed at shutdown, which needs no warning.
     this.#log = (message, level) => (this.#stopping.signal.aborted ? undefined : log(message, level))
     this.#topics = new Topics(pair, this.#log)
     this.#newCopies = new NewCopies(pair, this.#topics)
@@ -63,7 +66,7 @@ export class TopicRefresher {
     await this.#running
   }
 
-  /** The topics to copy with their number of partitions, once after each refresh. */
+  /** Returns the topics to replicate with their partition counts, once after each refresh. */
   takeFound(): ReadonlyMap<string, number> | undefined {
     if (this.#failure !== undefined) throw this.#failure
     const found = this.#found
@@ -117,8 +120,8 @@ export class TopicRefresher {
   async #search(): Promise<void> {
     await this.#runIfDue('refresh.topics', async () => {
       const found = await this.#topics.find()
-      // The records of a topic that was deleted meanwhile still need their copy, because those of other topics wait
-      // behind them.
+      // The pending records of a deleted source topic still need their target topic, because the records of other
+      // topics are queued behind them.
       const orphans = [...(this.#copied ?? [])].filter(([topic]) => this.#stalled.has(topic))
       const gone = new Set(orphans.map(([topic]) => topic).filter((topic) => !found.has(topic)))
       const ready = await this.#topics.createRemoteTopics(new Map([...orphans, ...found]), gone)
@@ -127,7 +130,7 @@ export class TopicRefresher {
       for (const topic of this.#stalled) {
         if (ready.has(topic)) this.#stalled.delete(topic)
         else this.#topics.isIncomplete = true
-        // The broker may have created the copy with its own defaults.
+        // The broker may have auto-created the target topic with its own defaults.
         this.#schedule.repeatNow('sync.topic.configs')
       }
       this.#searchCount++
@@ -136,7 +139,7 @@ export class TopicRefresher {
     })
   }
 
-  /** The opposite flow starts at the same time, and may create its topic of heartbeats just after the first refresh. */
+  /** The opposite flow starts at the same time, and may create its heartbeats topic just after the first refresh. */
   #expectsHeartbeats(): boolean {
     const { settings } = this.#pair
     return (

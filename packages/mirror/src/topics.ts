@@ -8,9 +8,9 @@ import { mirrorSettings } from './settings.ts'
 import { readBrokerDefaults, readReplicationDefaults, toConfigs } from './topic-facts.ts'
 import { knownId } from './topic-ids.ts'
 
-/** The errors with which brokers refuse all settings of a topic because of one. */
+/** The errors with which a broker rejects all settings of a topic because one of them is invalid. */
 const SETTING_ERRORS: ReadonlySet<string> = new Set(['INVALID_CONFIG', 'INVALID_REQUEST', 'POLICY_VIOLATION'])
-/** A broker may set this for new topics, and refuses to remove it. */
+/** A broker may set this for new topics, and rejects requests to remove it. */
 const TIERED = 'remote.storage.enable'
 
 type Config = [name: string, value: string | null]
@@ -54,7 +54,7 @@ export class Topics {
     const { values, errors } = await this.#source.describeTopics(names).outcomes()
     this.report('cannot be described', errors)
     for (const [name, { topicId }] of values) this.ids.set(name, knownId(topicId))
-    // A topic keeps being copied through a temporary error.
+    // Replication of a topic continues through a retriable error.
     const kept = [...this.#partitionCounts].filter(([name]) => errors.get(name)?.retriable)
     this.#partitionCounts = new Map(kept)
     for (const [name, { partitions }] of values) {
@@ -64,7 +64,7 @@ export class Topics {
     return this.#partitionCounts
   }
 
-  /** The error of one topic must not hold up the others. */
+  /** Logs errors instead of throwing, because one topic's error must not block the other topics. */
   report(problem: string, errors: ReadonlyMap<string, KafkaError>): void {
     for (const [name, error] of errors) {
       if (error.retriable) this.isIncomplete = true
@@ -73,8 +73,8 @@ export class Topics {
   }
 
   /**
-   * Returns the topics that have a copy, with the number of partitions that can be copied. `gone` are no longer in the
-   * source.
+   * Returns the topics that have a target topic, with the number of partitions that can be replicated. `gone` are the
+   * topics that no longer exist in the source.
    */
   async createRemoteTopics(
     topics: ReadonlyMap<string, number>,
@@ -94,8 +94,8 @@ export class Topics {
     const copies = all.filter(({ topic }) => !refused.has(topic))
     const ready = new Map(copies.map(({ topic, partitions }) => [topic, partitions]))
     if (copies.length === 0) return ready
-    // New topics are checked too, because a waiting consumer may have auto-created the copy with another number of
-    // partitions.
+    // New topics are checked too, because a waiting consumer may have auto-created the target topic with a different
+    // partition count.
     const described = await this.#target.describeTopics(copies.map(({ name }) => name)).outcomes()
     // The broker may not know a new topic yet.
     if ([...described.errors.values()].some(({ retriable }) => retriable)) this.isIncomplete = true
@@ -114,7 +114,7 @@ export class Topics {
     return ready
   }
 
-  /** Returns the topics whose copy was not created. */
+  /** Returns the topics whose target topic was not created. */
   async #create(
     missing: readonly { topic: string; name: string; partitions: number }[],
     gone: ReadonlySet<string>
@@ -124,7 +124,7 @@ export class Topics {
     // A deleted topic has no settings to wait for.
     const originals = missing.map(({ topic }) => topic).filter((topic) => !gone.has(topic))
     const { configs, errors: unread } = await this.#readConfigs(originals)
-    // A copy with the default retention could lose records before it gets the settings of its topic.
+    // A target topic with the default retention could lose records before it receives its source's settings.
     const isPostponed = (topic: string): boolean => unread.get(topic)?.retriable === true
     const wanted = missing
       .filter(({ topic }) => !isPostponed(topic))
@@ -165,7 +165,7 @@ export class Topics {
     return factors
   }
 
-  /** Returns false when the topic cannot be created without its refused settings either. */
+  /** Creates the topic with only the settings that the target accepts. Returns false if that fails too. */
   async #createWithAccepted(topic: NewTopic): Promise<boolean> {
     const create = async (configs: readonly Config[], validateOnly: boolean) => {
       const wanted = { ...topic, configs: Object.fromEntries(configs) as NewTopic['configs'] }
@@ -181,7 +181,8 @@ export class Topics {
   }
 
   /**
-   * Adds the settings one by one, and warns of those that `attempt` refuses. Undefined after an error of another kind.
+   * Adds the settings one by one, and warns about each setting that `attempt` rejects. Returns undefined after any
+   * other kind of error.
    */
   async #findAccepted(
     copy: string,
@@ -211,7 +212,7 @@ export class Topics {
     return accepted
   }
 
-  /** Only MirrorMaker may write to a copy: permissions to write are left out, and ALL becomes READ. */
+  /** Only MirrorMaker may write to a target topic, so ACLs that allow WRITE are omitted, and ALL becomes READ. */
   async syncAcls(): Promise<void> {
     const { policy, source } = this.#pair
     const acls = await this.#source
@@ -242,8 +243,8 @@ export class Topics {
   }
 
   /**
-   * Returns the changes by copy. The sync resets an override that the source does not have. If the target's default is
-   * less safe than the source's value, the override gets that value instead.
+   * Returns the changes by target topic. The sync removes an override that the source does not have. If the target's
+   * default is less durable than the source's value, the override is set to the source's value instead.
    */
   async #withoutUnsafeResets({ configs, effective }: TopicConfigs): Promise<Map<string, Config[]>> {
     const changes = new Map<string, Config[]>()
@@ -270,7 +271,10 @@ export class Topics {
     return changes
   }
 
-  /** Applies the changes that the target accepts, and warns of the others. Returns the remaining errors by copy. */
+  /**
+   * Applies the changes that the target accepts, and warns about the others. Returns the remaining errors by target
+   * topic.
+   */
   async alterCopies(changes: ReadonlyMap<string, readonly Config[]>): Promise<Map<string, KafkaError>> {
     if (changes.size === 0) return new Map()
     const errors = await this.#alter(changes)
@@ -300,9 +304,7 @@ export class Topics {
     return (await this.#findAccepted(copy, differing, alter)) !== undefined
   }
 
-  /**
-   * The settings of each topic, except for those that depend on the cluster. Null stands for the default of the target.
-   */
+  /** The settings of each topic, except for cluster-specific settings. Null selects the target's default. */
   async #readConfigs(topics: readonly string[]): Promise<TopicConfigs> {
     if (topics.length === 0) return { configs: new Map(), effective: new Map(), errors: new Map() }
     const isExcluded = selection(this.#pair.settings, 'config.properties.exclude')

@@ -1,4 +1,4 @@
-// Delayed records and parked jobs, which MirrorMaker cannot carry to the target cluster.
+// Finds delayed records and parked jobs, which MirrorMaker cannot replicate to the target cluster.
 
 import { setAsideTopic } from '@odradek/base'
 import { type Admin, KafkaError } from '@odradek/client'

@@ -1,5 +1,5 @@
-// Finds the settings of a properties file that have no effect. Those that Java's MirrorMaker serves with a class are
-// refused by checkPair.
+// Finds the settings of a properties file that have no effect. Settings that name a custom Java class are rejected by
+// checkPair instead.
 
 import { closest } from '@odradek/base'
 import { adminConfigDefinitions, consumerConfigDefinitions, producerConfigDefinitions } from '@odradek/config'
@@ -23,8 +23,8 @@ const KNOWN = new Set<string>([
   'source.cluster.alias'
 ])
 /**
- * The settings of Connect's workers and connectors, and those of the REST interface that Java's processes need for each
- * other.
+ * The settings of Connect workers and connectors, including the REST API that Java's MirrorMaker processes use to reach
+ * each other.
  */
 const OF_CONNECT =
   /^((offset|config|status)\.storage|offset\.flush|config\.providers|tasks?|transforms|predicates|errors|exactly\.once|transaction|topic\.(creation|tracking)|scheduled\.rebalance|rebalance|worker|inter\.worker|connect|connector|plugin|offsets\.storage|dedicated\.mode|listeners|rest)(\.|$)/

@@ -65,7 +65,9 @@ export async function readSourceOffsets(reader: LogReader, offsetsTopic: string)
   })
 }
 
-/** Returns the next offset to copy and the open incidents, by partition key, for the source topics in `ids`. */
+/**
+ * Returns the next offset to replicate and the unresolved incidents, by partition key, for the source topics in `ids`.
+ */
 export function findProgress(
   pair: Pair,
   offsets: readonly SourceOffset[],

@@ -1,5 +1,5 @@
-// The cut-over check: read the evidence, then decide. It writes nothing to either cluster. A failed read ends an
-// attempt with EVIDENCE_UNREADABLE, so the decision only ever sees complete evidence.
+// The cut-over check: read the evidence, then decide. It writes nothing to either cluster. If a read fails, the attempt
+// reports EVIDENCE_UNREADABLE, so the decision only ever sees complete evidence.
 
 import { KafkaError } from '@odradek/client'
 import { ConfigError, type Settings, sleep } from '@odradek/connect'
@@ -21,7 +21,7 @@ export interface CutoverOptions {
   readonly schemasTopic?: string | undefined
   /** Repeats the check until it passes, for at most this long. */
   readonly waitMs?: number | undefined
-  /** Ends the wait after the current attempt. */
+  /** Stops waiting after the current attempt. */
   readonly signal?: AbortSignal | undefined
 }
 

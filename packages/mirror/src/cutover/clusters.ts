@@ -17,7 +17,7 @@ export interface ClusterView {
   readonly topicIds: ReadonlyMap<string, string | undefined>
   /** The topics of the flow. */
   readonly topics: ReadonlyMap<string, TopicFacts>
-  /** Their partitions by key. A log ends at its last stable offset. */
+  /** The partitions of those topics, by partition key. `end` is the last stable offset. */
   readonly logs: ReadonlyMap<string, LogRange & { readonly highWatermark: number }>
 }
 
@@ -33,7 +33,7 @@ export function requireAll<T>({ values, errors }: Outcomes<T>): ReadonlyMap<stri
   return values
 }
 
-/** Heartbeats never stop, and no application depends on them, so they are left out. */
+/** Excludes heartbeat topics, because they are written continuously and no application depends on them. */
 export async function viewClusters(world: World, pair: Pair): Promise<Clusters> {
   const isSelected = pair.topicFilter()
   const source = await view(

@@ -15,7 +15,7 @@ import type {
 } from './evidence.ts'
 import { createFinding, type Finding, type FindingCode, type Reset } from './findings.ts'
 
-/** These findings do not go away unless MirrorMaker runs. */
+/** These findings are resolved only while MirrorMaker runs. */
 const UNFINISHED_WORK: readonly FindingCode[] = ['COPY_MISSING', 'RECORDS_PENDING', 'GROUP_NOT_SYNCED']
 
 /** Each of `accepted` is `CODE` or `CODE:NAME`, and turns the matching blockers into warnings. */
@@ -100,7 +100,10 @@ function* checkRecords(evidence: TopicEvidence, { sourceName: source, groups }: 
   yield* checkUncopiedJobs(topic, evidence)
 }
 
-/** Streams and queue workers delete what they have processed from topics without retention. Nobody needs a copy of it. */
+/**
+ * Streams applications and queue workers delete the records that they have processed from topics with unlimited
+ * retention. Such records do not need to be replicated.
+ */
 function wasPurged(
   { topic, source }: TopicEvidence,
   last: { partition: number; offset: number },
@@ -113,7 +116,10 @@ function wasPurged(
   return isUnlimited && readers.length > 0 && readers.every(({ sourceOffset }) => sourceOffset > last.offset)
 }
 
-/** A crash can lose a partition's last offset sync. A drained group then belongs at the end of the finished copy. */
+/**
+ * A crash can lose a partition's last offset sync. A drained group then belongs at the end of the fully replicated
+ * target partition.
+ */
 function planReset(offsets: readonly OffsetEvidence[], { topics, settings }: Evidence): Reset | undefined {
   const topic = topics.find((each) => each.topic === offsets[0].topic)
   if (topic?.copy === undefined || topic.partitions.some((each) => each.hasPendingRecords || each.hasOpenTransaction))
@@ -152,7 +158,7 @@ function* checkGroup(
       const reset = isActive ? undefined : planReset(ofKind, evidence)
       if (kind === 'unsynced') yield createFinding('GROUP_NOT_SYNCED', { ...fields, isSyncEnabled, reset })
       if (kind === 'ahead') yield createFinding('GROUP_AHEAD', fields)
-      // The copied state already includes the repeated records, so a Streams application would count them twice.
+      // The replicated state already includes the redelivered records, so a Streams application would count them twice.
       if (kind === 'replays')
         yield createFinding('GROUP_REPLAYS', { ...fields, reset }, stateTopics.length > 0 ? 'blocker' : 'warning')
     }

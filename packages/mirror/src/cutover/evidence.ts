@@ -11,7 +11,7 @@ export interface PartitionEvidence {
   /** The source has a record after MirrorMaker's stored position, or grew during the check. */
   readonly hasPendingRecords: boolean
   readonly hasOpenTransaction: boolean
-  /** MirrorMaker has passed records that the source still has and the copy does not. */
+  /** MirrorMaker's position is past records that are still in the source but are missing from the target. */
   readonly isCopyIncomplete: boolean
   /** Whether the flow copies aborted records. It is `possible` for a log that is too long to scan. */
   readonly abortedRecords: 'none' | 'possible' | 'found'
@@ -28,17 +28,17 @@ export interface TopicEvidence {
   readonly parkedCount: number
 }
 
-/** A group's offset in one source partition. Except for `sourceOffset`, these are offsets of the copy. */
+/** A group's offset in one source partition. Except for `sourceOffset`, these are offsets in the target partition. */
 export interface OffsetEvidence extends TopicPartition {
   readonly sourceOffset: number
   /** The group has no unread record in the source. */
   readonly hasCaughtUp: boolean
   readonly targetOffset: number | undefined
-  /** Where MirrorMaker's next sync puts the group, if a offset sync translates its offset. */
+  /** The offset that MirrorMaker's next group sync will commit, if an offset sync can translate the group's offset. */
   readonly translatedOffset: number | undefined
   /** The highest offset that is known to skip no unread record. */
   readonly safeOffset: number
-  /** From `targetOffset`, the group is known to receive no record that it has already processed. */
+  /** True if the group is known to receive no duplicates when it resumes from `targetOffset`. */
   readonly isExact: boolean
 }
 

@@ -1,9 +1,9 @@
-// Every finding of the cut-over check: its code, its fields, and the message and fix for a person.
+// Every finding of the cut-over check: its code, its fields, and the message and fix that the user sees.
 
 import { adviseOnReversal } from '../reversal.ts'
 
 type InPartitions = { topic: string; partitions: readonly number[] }
-/** Where a drained group can be reset to the end. */
+/** The target topic and brokers for the command that resets a drained group to the end offsets. */
 export type Reset = { copy: string; brokers: string }
 type OfGroup = InPartitions & { group: string; reset?: Reset | undefined }
 type OfSchema = { subject: string; version: number; id: number }

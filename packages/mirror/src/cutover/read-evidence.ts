@@ -1,9 +1,11 @@
 // Collects the evidence of the cut-over check. Any read that fails throws.
 //
-// The reads are not atomic, so their order matters. MirrorMaker's positions come before the copies' offsets, so a copy
-// includes everything that its position claims. The source's end offsets are read again last, to notice late writes.
-// The groups' offsets in the target come before the logs and their offsets in the source, or a group that is synced
-// during the check would seem to be ahead.
+// The reads are not atomic, so their order matters:
+// - MirrorMaker's positions are read before the target's offsets, so the target includes everything that a position
+//   claims.
+// - The groups' offsets in the target are read before the logs and before their offsets in the source. Otherwise a
+//   group that is synced during the check would appear to be ahead.
+// - The source's end offsets are read again last, to detect writes during the check.
 
 import { SCHEMAS_TOPIC, topicPartitionKey } from '@odradek/base'
 import { findGroupGap, findTopicGap } from '@odradek/operations/whole-lists'
@@ -72,7 +74,7 @@ export async function readEvidence(
   }
 }
 
-/** Brokers silently leave out topics and groups that the user may not describe, and groups without a coordinator. */
+/** Brokers silently omit topics and groups that the user may not describe, and groups without a coordinator. */
 async function findListGaps({ pair, source }: Clusters, schemasTopic: string): Promise<string[]> {
   const topicGap = await findTopicGap(source.admin, source.topicIds.keys())
   const hidden = topicGap?.hidden ?? []

@@ -8,7 +8,10 @@ import { type Clusters, requireAll } from './clusters.ts'
 import type { GroupEvidence, OffsetEvidence } from './evidence.ts'
 import type { SyncHistory } from './sync-history.ts'
 
-/** Streams names its internal topics APPLICATION_ID-NAME-SUFFIX. A classic group has no other sign of being one. */
+/**
+ * Streams names its internal topics APPLICATION_ID-NAME-SUFFIX. Nothing else identifies a classic group as a Streams
+ * application.
+ */
 const STREAMS_TOPIC = /-(changelog|repartition|subscription-(registration|response)(-\d+)?-topic)$/i
 
 interface SourceGroup extends GroupRef, Omit<GroupEvidence, 'offsets'> {

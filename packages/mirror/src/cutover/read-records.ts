@@ -10,7 +10,7 @@ import type { Clusters, ClusterView } from './clusters.ts'
 import type { PartitionEvidence, TopicEvidence } from './evidence.ts'
 import type { SyncHistory } from './sync-history.ts'
 
-/** The most offsets of one partition that a search reads. */
+/** The maximum number of offsets that a scan reads from one partition. */
 const SCAN_OFFSETS_MAX = 100_000
 
 interface Context extends Clusters {
@@ -48,7 +48,7 @@ async function readPartition(context: Context, key: string): Promise<PartitionEv
   const position = positions.get(key) ?? 0
   const skipsAborted =
     settingsOfClient(pair.settings, 'source', 'consumer')['isolation.level']?.trim() === 'read_committed'
-  // A position beyond the end belongs to another log, and proves nothing about this one.
+  // A position beyond the end offset belongs to another log, and proves nothing about this log.
   const copiedEnd = position > log.highWatermark ? 0 : Math.min(position, log.end)
 
   return {
@@ -77,11 +77,12 @@ async function isCopyIncomplete({ pair, source, target, history, nowMs }: Contex
   const { last, firstCopiedOffset } = history.get(passed)
   if (copy.start === copy.highWatermark || oldest.offset < firstCopiedOffset) return true
   if (last !== undefined && last.downstreamOffset >= copy.highWatermark) {
-    // The offset sync may be newer than the copy's offsets.
+    // The offset sync may be newer than the target offsets that were read earlier, so read the end offset again.
     const [{ end }] = await target.uncommitted.ranges([copy])
     if (last.downstreamOffset >= end) return true
   }
-  // Compaction may have removed the oldest record from the copy first, but then it does not move the log start.
+  // Compaction may have removed the oldest record from the target first, but compaction does not move the log start
+  // offset.
   if (policy.includes('compact') && (copy.start === 0 || passed.start > 0 || isExpiring)) return false
 
   const start = await findOffset(target, copy, oldest.timestamp)
@@ -106,7 +107,7 @@ async function findOffset({ admin }: ClusterView, { topic, partition, start, end
   return offset < 0 ? end : Math.max(start, offset)
 }
 
-/** Counts the newest records under both isolation levels. */
+/** Detects aborted records by counting the newest records under both isolation levels. */
 async function findAborted(source: ClusterView, log: LogRange): Promise<PartitionEvidence['abortedRecords']> {
   const scanned = { ...log, start: Math.max(log.start, log.end - SCAN_OFFSETS_MAX) }
   // Retention and compaction between the two reads can only lower the second count.

@@ -1,6 +1,6 @@
-// What the offset-syncs and checkpoints topics prove about a flow. A running task keeps only 64 offset syncs for a
-// partition, so it may have translated a group's offset with one that it has dropped since. This reader keeps the
-// closest sync for each offset that it is asked about, which bounds its memory by the number of committed offsets.
+// The evidence in a flow's offset-syncs and checkpoints topics. A running task keeps only 64 offset syncs per
+// partition, so it may have translated a group's offset with a sync that it has since dropped. This reader keeps the
+// closest sync for each committed offset, which bounds its memory by the number of committed offsets.
 
 import { topicPartitionKey } from '@odradek/base'
 import type { TopicPartition } from '@odradek/client'
@@ -12,7 +12,7 @@ import type { Clusters, ClusterView } from './clusters.ts'
 
 interface PartitionHistory {
   last?: OffsetSync
-  /** The current copy has no record from below this source offset. */
+  /** The current target partition has no record from below this source offset. */
   firstCopiedOffset: number
   /** By committed offset, the newest offset sync at or before it. */
   readonly closest: Map<number, OffsetSync | undefined>
@@ -43,7 +43,7 @@ export class SyncHistory {
     return history
   }
 
-  /** Takes a partition of the source. */
+  /** Returns the history of a source partition. */
   get(partition: TopicPartition): PartitionHistory {
     const key = topicPartitionKey(partition)
     const history = this.#partitions.get(key) ?? { firstCopiedOffset: 0, closest: new Map(), checkpoints: new Map() }
@@ -67,7 +67,7 @@ export class SyncHistory {
   }
 }
 
-/** Skips foreign records, as the checkpoint task does. */
+/** Skips records that are not in MirrorMaker's format, as the checkpoint task does. */
 async function* readParsed<T>(
   cluster: ClusterView,
   topic: string,
