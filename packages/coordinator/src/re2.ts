@@ -1,40 +1,40 @@
-// The regular expressions of clients. RE2 needs a time in proportion to the length of the text and to the size of the
+// Regular expressions from clients. RE2's matching time is proportional to the length of the text times the size of the
 // compiled expression. A short expression can compile to millions of instructions, or take seconds to compile, so both
-// have limits, and callers match in slices. The engine is loaded on first use, because most nodes never need its
-// Unicode tables.
+// are limited, and callers match in slices. The engine is loaded lazily, because most nodes never need its Unicode
+// tables.
 
 import { createRequire } from 'node:module'
 import { errorText } from '@odradek/base'
 import type { RE2JS } from 're2js'
 
-/** Many times the length of a topic name. */
+/** The maximum length of an expression, many times the maximum length of a topic name. */
 const LENGTH_MAX = 4_096
-/** The limit of the length with all repetitions written out. */
+/** The maximum length of an expression with all its repetitions expanded. */
 const EXPANDED_LENGTH_MAX = 5_000
-/** Without regard to case, the compiler folds each character of a range by itself. */
+/** In case-insensitive mode, the compiler folds each character of a range individually. */
 const FOLDED_CHARACTERS_MAX = 70_000
 /** A class such as `\pL` has hundreds of ranges, which the compiler sorts. */
 const UNICODE_CLASSES_MAX = 16
 /**
- * The instructions times characters in one turn of the event loop: some thousand ordinary names, or 12 ms for the worst
- * expressions.
+ * The budget of one event loop iteration, in instructions times characters: a few thousand ordinary names, or 12 ms for
+ * the worst expressions.
  */
 export const SLICE_STEPS = 500_000
 
 /**
- * An escape, a class of characters, a counted repetition, or one character. An open class takes the rest, so that the
- * time is linear.
+ * Matches an escape, a character class, a counted repetition, or one character. An unclosed class consumes the rest of
+ * the input, so that tokenizing takes linear time.
  */
 const TOKEN =
   /\\Q.*?(?:\\E|$)|\\[pPx]\{[^}]*\}|\\.|\[\^?\]?(?:\[:\^?\w+:\]|\\.|[^\]\\])*(?:\]|\\?$)|\{(\d+)(?:,(\d*))?\}|./gs
 
 /**
- * An alternative that matches nothing. With it the engine builds no tables for an expression that begins with `^`,
- * which take the time of its instructions times the ranges of their classes.
+ * An alternative that never matches. It keeps the engine from building tables for an expression that starts with `^`,
+ * which would take time proportional to its instructions times the ranges of their classes.
  */
 const NEVER = '\\b\\B|'
 
-/** Undefined: the expression is valid. */
+/** Returns why the expression is rejected, or undefined if it is valid. */
 export function regexProblem(regex: string): string | undefined {
   if (regex.length > LENGTH_MAX) return `it is longer than ${LENGTH_MAX} characters`
   if (expandedLength(regex) > EXPANDED_LENGTH_MAX)
@@ -58,17 +58,23 @@ export function compileRe2(regex: string): RE2JS {
   return engine.RE2JS.compile(NEVER + regex)
 }
 
-/** `matches` of the expression itself would build an automaton, whose cost `matchCost` does not bound. */
+/**
+ * Uses a matcher, because the expression's own `matches` would build an automaton whose cost `matchCost` does not
+ * bound.
+ */
 export function matchesWhole(expression: RE2JS, text: string): boolean {
   return expression.matcher(text).matches()
 }
 
-/** The most steps of one match. */
+/** An upper bound for the steps of one match. */
 export function matchCost(expression: RE2JS, text: string): number {
   return expression.programSize() * (text.length + 1)
 }
 
-/** A class or an escape counts as one character. The length is known before the compilation, which can take seconds. */
+/**
+ * Estimates the length with all repetitions expanded, without compiling, which can take seconds. A class or an escape
+ * counts as one character.
+ */
 function expandedLength(regex: string): number {
   const groupStarts: number[] = []
   let length = 0
@@ -91,7 +97,7 @@ const RANGE_END = /-(?=(\\x\{[^}]*|.))/gsu
 /** The largest value of an escape without braces: octal 777. */
 const ESCAPED_CHARACTER_MAX = 511
 
-/** An upper bound: every range counts from the first character, wherever the expression sets the flag i. */
+/** An upper bound: if the expression sets the flag i anywhere, every range is counted from code point 0. */
 function foldedCharacters(regex: string): number {
   if (!/\(\?[a-zA-Z]*i/.test(regex)) return 0
   let count = 0

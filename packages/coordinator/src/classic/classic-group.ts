@@ -1,8 +1,9 @@
-// The membership of one classic group: its members, the requests that wait in a rebalance, and the votes for a
-// protocol. This state is lost with the coordinator, as the protocol intends; everything that must survive is in the
-// GroupMetadata record, which the handlers write when a generation is stable or empty. Handlers own all transitions and
-// timers; this class has only the rules within one group. Every step is O(1) in the number of members, except for those
-// that end a phase of a rebalance.
+// The membership of one classic group: its members, the requests that are parked during a rebalance, and the protocol
+// votes. This state is lost with the coordinator, as the protocol allows. Everything that must survive is in the
+// GroupMetadata record, which the handlers write when a generation becomes stable or empty.
+//
+// The handlers own all transitions and timers; this class only enforces the rules within one group. Every operation is
+// O(1) in the number of members, except for the operations that complete a phase of a rebalance.
 import { assert } from '@odradek/base'
 import type { GroupMetadataValue, JoinGroupResponse, SyncGroupResponse } from '@odradek/protocol'
 import {
@@ -35,8 +36,8 @@ export interface ClassicMember {
   /** The assignment from the group's leader, opaque to the coordinator. */
   assignment: Buffer
   /**
-   * True for a member that joined after the last completed join phase: its session runs even while its JoinGroup is
-   * parked.
+   * True for a member that joined after the last completed join phase. Its session can expire even while its JoinGroup
+   * is parked.
    */
   isNew: boolean
   awaitingJoin: ((response: JoinGroupResponse) => void) | undefined
@@ -44,7 +45,7 @@ export interface ClassicMember {
 }
 
 export const NO_BYTES = Buffer.alloc(0)
-/** The timer of a pending member id, and the group in memory if the id is its only one. */
+/** The estimated memory of a pending member id: its timer, and the in-memory group if the group has no other ids. */
 const PENDING_JOIN_BYTES = 1024
 
 const PREVIOUS_STATES: Record<ClassicGroupState, readonly ClassicGroupState[]> = {
@@ -69,7 +70,7 @@ export class ClassicGroup {
   leaderId: string | undefined
   /** The wall clock time of the last transition; -1 when an old record does not contain it. */
   currentStateTimestamp: number
-  /** A member joined during the initial rebalance, which may now wait longer. */
+  /** True if a member joined during the initial rebalance delay, which may then be extended. */
   hasNewMember = false
   /** Topics of the consumers' subscriptions; undefined when unknown. */
   subscribedTopics: ReadonlySet<string> | undefined
@@ -78,7 +79,7 @@ export class ClassicGroup {
   readonly #supporters = new Map<string, number>()
   #awaitingJoins = 0
   #metadataBytes = 0
-  /** The total that includes the bytes of this group while it is active. */
+  /** Reports this group's metadata bytes to the node-wide total while the group is active. */
   #count: ((bytes: number) => void) | undefined
 
   constructor(groupId: string, currentStateTimestamp: number) {
@@ -130,7 +131,9 @@ export class ClassicGroup {
     return this.#metadataBytes
   }
 
-  /** Reports the bytes of this group's metadata and their changes from now on; undefined stops that. */
+  /**
+   * Reports the current size of this group's metadata to `count`, and then every change. Undefined stops the reporting.
+   */
   countMetadataWith(count: ((bytes: number) => void) | undefined): void {
     this.#count?.(-this.#metadataBytes)
     count?.(this.#metadataBytes)
@@ -168,7 +171,7 @@ export class ClassicGroup {
     return this.#memberIdByInstance.get(groupInstanceId)
   }
 
-  /** 0, or the error code for a request of this member. */
+  /** Returns NONE, or the error code for a request from this member. */
   validateMember(memberId: string, groupInstanceId: string | null): number {
     if (groupInstanceId !== null) {
       const current = this.#memberIdByInstance.get(groupInstanceId)
@@ -210,7 +213,7 @@ export class ClassicGroup {
     if (this.#pendingJoins.delete(memberId)) this.#countBytes(-pendingMemberBytes(this.groupId, memberId))
   }
 
-  /** Removes a member or a pending member id. The caller must answer its waiting requests first. */
+  /** Removes a member or a pending member id. The caller must respond to the member's parked requests first. */
   removeMember(memberId: string): void {
     const member = this.members.get(memberId)
     if (member !== undefined) {
@@ -238,7 +241,7 @@ export class ClassicGroup {
   }
 
   /**
-   * KIP-345: the same instance returns with a new member id and replaces the old member, whose waiting requests are
+   * KIP-345: the same instance rejoins with a new member id and replaces the old member, whose parked requests are
    * fenced.
    */
   replaceStaticMember(groupInstanceId: string, oldMemberId: string, newMemberId: string): ClassicMember {
@@ -254,7 +257,7 @@ export class ClassicGroup {
     return replacement
   }
 
-  /** Answers a parked JoinGroup; false when none is parked. */
+  /** Responds to a parked JoinGroup. Returns false if none is parked. */
   completeJoin(member: ClassicMember, response: Parameters<typeof JoinGroupResponseCodec.create>[0]): boolean {
     const respond = member.awaitingJoin
     if (respond === undefined) return false
@@ -264,7 +267,7 @@ export class ClassicGroup {
     return true
   }
 
-  /** Answers a parked SyncGroup; false when none is parked. */
+  /** Responds to a parked SyncGroup. Returns false if none is parked. */
   completeSync(member: ClassicMember, response: Parameters<typeof SyncGroupResponseCodec.create>[0]): boolean {
     const respond = member.awaitingSync
     if (respond === undefined) return false
@@ -273,7 +276,7 @@ export class ClassicGroup {
     return true
   }
 
-  /** Ensures that the leader is a member that has joined; false when none has. */
+  /** Ensures that the leader is a member that has rejoined. Returns false if no member has rejoined. */
   electJoinedLeader(): boolean {
     if (this.leaderId === undefined) return false
     if (this.members.get(this.leaderId)?.awaitingJoin !== undefined) return true
@@ -293,7 +296,7 @@ export class ClassicGroup {
     this.currentStateTimestamp = now
   }
 
-  /** Ends the join phase: the next generation starts with the current members, or the group becomes empty. */
+  /** Completes the join phase: the next generation starts with the current members, or the group becomes empty. */
   startNextGeneration(now: number): void {
     this.generationId++
     const isEmpty = this.members.size === 0
@@ -303,7 +306,7 @@ export class ClassicGroup {
     this.pendingSyncs.clear()
   }
 
-  /** The protocol that most members list first among those that all support. */
+  /** Selects the protocol that most members prefer, among the protocols that all members support. */
   selectProtocol(): string {
     const votes = new Map<string, number>()
     for (const member of this.members.values()) {
@@ -328,7 +331,7 @@ export class ClassicGroup {
     }))
   }
 
-  /** The member's metadata of the protocol that the generation uses. */
+  /** The member's metadata for the protocol of the current generation. */
   memberMetadata(member: ClassicMember): Buffer {
     return member.protocols.find(({ name }) => name === this.protocolName)?.metadata ?? NO_BYTES
   }
@@ -338,7 +341,7 @@ export class ClassicGroup {
     return this.subscribedTopics?.has(topic) ?? this.usesConsumerProtocol
   }
 
-  /** The group's record; `assignments` replaces those of the members. */
+  /** The group's record. If given, `assignments` replaces the members' current assignments. */
   toRecordValue(assignments?: ReadonlyMap<string, Buffer>): GroupMetadataValue {
     return GroupMetadataValueCodec.create({
       protocolType: this.protocolType ?? '',
@@ -385,7 +388,7 @@ export class ClassicGroup {
   }
 }
 
-/** The memory that a member keeps of its JoinGroup. Names count too, because each may have 32 KiB. */
+/** The memory that a member retains from its JoinGroup request. Names count too, because each can be 32 KiB long. */
 export function memberBytes(
   groupId: string,
   {
@@ -398,7 +401,7 @@ export function memberBytes(
   return estimateBytes([groupId, clientId, groupInstanceId, protocolType, protocols])
 }
 
-/** The memory of a pending member id, which is also in the name of its timer. */
+/** The memory of a pending member id, which is also stored in the key of its timer. */
 export function pendingMemberBytes(groupId: string, memberId: string): number {
   return PENDING_JOIN_BYTES + estimateBytes([groupId, memberId, memberId])
 }

@@ -1,4 +1,4 @@
-// The interface of a classic group for requests that apply to all groups.
+// Adapts a classic group to the `Group` interface, for requests that apply to all group types.
 import { ErrorCode } from '@odradek/protocol'
 import type { Committer, Group } from '../group/group.ts'
 import type { GroupState } from '../group/group-state.ts'

@@ -2,7 +2,7 @@ import { DecodeError } from '@odradek/base'
 import { ConsumerProtocolSubscription } from '@odradek/protocol'
 
 export const CONSUMER_PROTOCOL_TYPE = 'consumer'
-/** A subscription is bytes in its request, whose limits therefore do not cover it. */
+/** A subscription is an opaque byte field of its request, so the request's decoding limits do not cover it. */
 export const SUBSCRIPTION_LIMITS = { elementsMax: 100_000, textBytesMax: 1024 * 1024 }
 
 /**

@@ -31,10 +31,13 @@ interface Joining {
 
 const MEMBER_ID_REQUIRED_VERSION = 4
 const SKIP_ASSIGNMENT_VERSION = 9
-/** Clients offer a few assignors. The time to choose among the protocols of all members grows with their square. */
+/**
+ * Clients offer only a few assignors. The limit bounds protocol selection, which is quadratic in the number of
+ * protocols.
+ */
 const PROTOCOLS_MAX = 100
 
-/** The response goes to `respond`: at once for a refusal, otherwise when the join phase ends (rebalance.ts). */
+/** Calls `respond` immediately for a rejection, and otherwise when the join phase completes (rebalance.ts). */
 export function joinGroup(
   state: GroupState,
   context: GroupRequestContext,
@@ -47,7 +50,8 @@ export function joinGroup(
   if (hasTooMany) return refuse(joining, memberId, ErrorCode.INCONSISTENT_GROUP_PROTOCOL)
 
   const stored = state.groups.get(groupId)
-  // A consumer group with members checks the memory itself, because only it can tell its members from new ones.
+  // A non-empty consumer group checks the memory limit itself, because only it can distinguish its members from new
+  // members.
   const isForConsumerGroup = stored?.type === 'consumer' && stored.members.size > 0
   if (!isForConsumerGroup && !hasMemoryFor(state, joining)) {
     return refuse(joining, memberId, ErrorCode.COORDINATOR_NOT_AVAILABLE)
@@ -56,7 +60,7 @@ export function joinGroup(
   if (stored !== undefined && stored.type !== 'classic') {
     const other = state.group(groupId)
     if (other === undefined || !other.isRemovable) {
-      // Only a consumer group takes members of the classic protocol.
+      // Of the other group types, only a consumer group accepts members that use the classic protocol.
       if (stored.type === 'consumer') return joinConsumerGroup(state, stored, context, request, respond)
       return refuse(joining, '', ErrorCode.INCONSISTENT_GROUP_PROTOCOL)
     }
@@ -118,7 +122,8 @@ function joinWithoutMemberId(state: GroupState, group: ClassicGroup, joining: Jo
   const newMemberId = state.newMemberId(context.clientId)
   if (context.apiVersion < MEMBER_ID_REQUIRED_VERSION) return addMember(state, group, joining, newMemberId)
 
-  // The client must join again with this id (KIP-394), so that one that never gets the response is no member.
+  // The client must rejoin with this id (KIP-394), so that a client that never receives the response does not become a
+  // member.
   group.addPendingJoin(newMemberId)
   state.environment.timers.schedule(sessionTimer(group.groupId, newMemberId), request.sessionTimeoutMs, () =>
     onSessionEnd(state, group, newMemberId)
@@ -153,7 +158,8 @@ function joinWithMemberId(state: GroupState, group: ClassicGroup, joining: Joini
     }
 
     case 'Stable':
-      // The leader's join starts a rebalance: it may know of a change that its metadata lacks, such as new partitions.
+      // A JoinGroup from the leader always starts a rebalance, because the leader may know of a change that is not in
+      // its member metadata, such as new partitions.
       if (group.isLeader(memberId) || !hasSameProtocols) return rejoin(state, group, member, joining, why)
       joining.respond(JoinGroupResponseCodec.create(joinSuccess(group, member, [])))
       return DONE
@@ -204,7 +210,10 @@ function rejoin(
   return rebalanceOrCompleteJoin(state, group, reason)
 }
 
-/** A static member returns with a new id. In a stable group it keeps its assignment, without a rebalance (KIP-345). */
+/**
+ * A static member rejoins with a new member id. In a stable group it keeps its assignment, without a rebalance
+ * (KIP-345).
+ */
 function replaceStaticMember(
   state: GroupState,
   group: ClassicGroup,
@@ -248,14 +257,15 @@ function replaceStaticMember(
         const isLeader = canSkip && group.isLeader(newMemberId)
         group.completeJoin(member, {
           ...joinSuccess(group, member, isLeader ? group.membersForLeader() : []),
-          // An older client gets the previous leader's id: as the leader, it would assign the partitions again.
+          // An older client gets the previous leader's id, because it would compute a new assignment if it saw itself
+          // as the leader.
           leader: (canSkip ? group.leaderId : leaderBefore) ?? '',
           skipAssignment: isLeader
         })
         return
       }
 
-      // The record was not written, so the old member comes back.
+      // The record was not written, so the old member is restored.
       group.completeJoin(member, {
         ...joinSuccess(group, member, []),
         errorCode: clientError(errorCode),
@@ -270,7 +280,7 @@ function replaceStaticMember(
 }
 
 function updateMember(group: ClassicGroup, member: ClassicMember, { request, protocols, respond }: Joining): void {
-  // Respond to an earlier request that still waits. Its client has timed out and sent this one.
+  // Respond to an earlier request that is still parked. The client has timed out and sent this request instead.
   group.completeJoin(member, { memberId: member.memberId, errorCode: ErrorCode.REBALANCE_IN_PROGRESS })
   group.updateMember(member, {
     protocols,
@@ -285,7 +295,10 @@ function refuse(joining: Joining, memberId: string, errorCode: number): GroupSte
   return DONE
 }
 
-/** The memory that the request would add. A member that exists, or a static one, only replaces its protocols. */
+/**
+ * The memory that the request would add. An existing member, including a static member that rejoins, only replaces its
+ * protocols.
+ */
 function addedBytes(group: ClassicGroup | undefined, { context, request, protocols }: Joining): number {
   const { groupId, memberId, groupInstanceId, protocolType } = request
   const member = group?.members.get(
@@ -297,7 +310,7 @@ function addedBytes(group: ClassicGroup | undefined, { context, request, protoco
   return group?.pendingJoins.has(memberId) ? bytes - pendingMemberBytes(groupId, memberId) : bytes
 }
 
-/** Checks a limit of memory, and logs a refusal, because its error code names no cause. */
+/** Checks a memory limit. A rejection is logged, because the error code does not indicate the cause. */
 function isWithinLimit(
   state: GroupState,
   { request }: Joining,
@@ -313,7 +326,7 @@ function isWithinLimit(
   return false
 }
 
-/** True when the metadata of all groups has room for the request. */
+/** True if the request fits within the metadata limit that all groups share. */
 function hasMemoryFor(state: GroupState, joining: Joining): boolean {
   const added = addedBytes(state.activeGroup(joining.request.groupId), joining)
   if (added <= 0) return true
@@ -327,7 +340,7 @@ function hasMemoryFor(state: GroupState, joining: Joining): boolean {
   )
 }
 
-/** True when this group's limits of metadata, pending members and members allow the request. */
+/** True if the request fits within this group's limits on metadata, pending members and members. */
 function hasRoomFor(state: GroupState, group: ClassicGroup, joining: Joining): boolean {
   const { memberId } = joining.request
   const member = group.members.get(memberId)
@@ -340,7 +353,8 @@ function hasRoomFor(state: GroupState, group: ClassicGroup, joining: Joining): b
   const max = state.config.groupMembersMax
   switch (group.state) {
     case 'PreparingRebalance':
-      // Only members that have rejoined count, so that the last ones are refused after the limit was lowered.
+      // Only members that have rejoined count, so that the last members to rejoin are rejected if the limit was
+      // lowered.
       return member?.awaitingJoin !== undefined || group.awaitingJoins < max
     case 'CompletingRebalance':
     case 'Stable':

@@ -1,5 +1,5 @@
-// LeaveGroup for one or several members, sent by the members themselves or by an administrator that names static
-// members by their instance.
+// LeaveGroup for one or several members. It is sent by the members themselves, or by an administrator who identifies
+// static members by their instance id.
 import type { LeaveGroupRequest, LeaveGroupResponse } from '@odradek/protocol'
 import { ErrorCode, LeaveGroupResponse as LeaveGroupResponseCodec } from '@odradek/protocol'
 import { leaveConsumerGroup } from '../consumer/classic-members.ts'

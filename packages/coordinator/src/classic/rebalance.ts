@@ -16,7 +16,7 @@ export function rebalanceOrCompleteJoin(state: GroupState, group: ClassicGroup, 
   return group.canRebalance ? prepareRebalance(state, group, reason) : completeJoinIfAllJoined(state, group)
 }
 
-/** Begins the join phase. It ends when all members have rejoined, or after the rebalance timeout. */
+/** Starts the join phase. It completes when all members have rejoined, or after the rebalance timeout. */
 export function prepareRebalance(state: GroupState, group: ClassicGroup, reason: string): GroupStep {
   if (group.state === 'CompletingRebalance') resetAssignments(state, group, ErrorCode.REBALANCE_IN_PROGRESS)
   group.pendingSyncs.clear()
@@ -45,7 +45,7 @@ export function prepareRebalance(state: GroupState, group: ClassicGroup, reason:
   return DONE
 }
 
-/** Ends the join phase when all members have rejoined. The initial rebalance still waits for its delay. */
+/** Completes the join phase if all members have rejoined. The initial rebalance still waits for its delay. */
 export function completeJoinIfAllJoined(state: GroupState, group: ClassicGroup): GroupStep {
   const canComplete =
     group.state === 'PreparingRebalance' && group.previousState !== 'Empty' && group.hasAllMembersJoined
@@ -53,7 +53,8 @@ export function completeJoinIfAllJoined(state: GroupState, group: ClassicGroup):
 }
 
 /**
- * Ends the join phase. Members that have not rejoined are removed, except static ones; the rest get a new generation.
+ * Completes the join phase. Dynamic members that have not rejoined are removed, and the remaining members get a new
+ * generation.
  */
 export function completeJoin(state: GroupState, group: ClassicGroup): GroupStep {
   const { timers } = state.environment
@@ -67,7 +68,7 @@ export function completeJoin(state: GroupState, group: ClassicGroup): GroupStep 
   }
 
   if (!group.electJoinedLeader() && group.members.size > 0) {
-    // Only static members are left and none has rejoined: wait until one does, or until their sessions end.
+    // Only static members are left, and none has rejoined. Wait until one rejoins, or until their sessions expire.
     scheduleJoinEnd(state, group)
     return DONE
   }
@@ -82,7 +83,8 @@ export function completeJoin(state: GroupState, group: ClassicGroup): GroupStep 
         if (errorCode === ErrorCode.NONE) {
           state.forgetIfIdle(group)
         } else {
-          // That does no harm: the log keeps an older generation with members, whose sessions expire after a load.
+          // This is harmless: the log keeps an older generation with members, whose sessions expire after the next
+          // load.
           const message = `the record of its empty generation could not be written: error code ${errorCode}`
           state.log('WARN', group.groupId, message)
         }
@@ -120,7 +122,7 @@ export function joinSuccess(
   }
 }
 
-/** Restarts the session timer of a member that has shown that it is alive. */
+/** Restarts a member's session timer after a sign of liveness. */
 export function restartSession(
   state: GroupState,
   group: ClassicGroup,
@@ -147,7 +149,7 @@ export function distributeAssignments(
       protocolName: group.protocolName ?? null,
       assignment: member.assignment
     })
-    // A session timer that expired while the response was being sent was ignored, and must be started again.
+    // A session timeout is ignored while the member's request is parked, so the timer must be restarted.
     if (hasResponded) restartSession(state, group, member)
   }
 
@@ -197,7 +199,7 @@ export function onSessionEnd(state: GroupState, group: ClassicGroup, memberId: s
 
   const member = group.members.get(memberId)
   if (member === undefined) return DONE
-  // A member that waits for a response counts as alive, unless it is new: see `addMember` in join.ts.
+  // A member with a parked request counts as alive, unless it is new: see `addMember` in join.ts.
   const isWaiting = member.awaitingJoin !== undefined || member.awaitingSync !== undefined
   if (isWaiting && !member.isNew) return DONE
 
@@ -205,7 +207,7 @@ export function onSessionEnd(state: GroupState, group: ClassicGroup, memberId: s
   return removeMember(state, group, member, `the session of member ${memberId} ended`)
 }
 
-/** Removes the members that did not ask for their assignment, and rebalances without them. */
+/** Removes the members that did not send SyncGroup in time, and rebalances without them. */
 function onSyncTimeout(state: GroupState, group: ClassicGroup, generationId: number): GroupStep {
   const isStale = !state.isCurrent(group) || group.generationId !== generationId
   const awaitsSyncs = (group.state === 'CompletingRebalance' || group.state === 'Stable') && group.pendingSyncs.size > 0
@@ -227,7 +229,10 @@ function onJoinEnd(state: GroupState, group: ClassicGroup): GroupStep {
   return state.isCurrent(group) && group.state === 'PreparingRebalance' ? completeJoin(state, group) : DONE
 }
 
-/** Waits `delayMs` for more members of a new group, and again as long as some come and `remainingMs` lasts. */
+/**
+ * Waits `delayMs` for more members to join a new group. Repeats the wait while members keep joining, for at most
+ * `remainingMs`.
+ */
 function scheduleInitialRebalance(state: GroupState, group: ClassicGroup, delayMs: number, remainingMs: number): void {
   state.environment.timers.schedule(joinTimer(group.groupId), delayMs, () => {
     if (!state.isCurrent(group) || group.state !== 'PreparingRebalance') return DONE

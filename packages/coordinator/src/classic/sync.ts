@@ -1,4 +1,4 @@
-// SyncGroup: the leader sends the assignments, the others wait for theirs.
+// SyncGroup: the leader sends the assignments, and the other members wait for their own assignment.
 import type { SyncGroupRequest, SyncGroupResponse } from '@odradek/protocol'
 import { ErrorCode, SyncGroupResponse as SyncGroupResponseCodec } from '@odradek/protocol'
 import { syncConsumerGroup } from '../consumer/classic-members.ts'
@@ -39,7 +39,7 @@ export function syncGroup(state: GroupState, request: SyncGroupRequest, respond:
     return DONE
   }
 
-  // Respond to an earlier request that still waits. Its client has timed out and sent this one.
+  // Respond to an earlier request that is still parked. The client has timed out and sent this request instead.
   group.completeSync(member, { errorCode: ErrorCode.REBALANCE_IN_PROGRESS })
   member.awaitingSync = respond
   return group.isLeader(member.memberId) ? acceptAssignments(state, group, member, request) : DONE
@@ -49,7 +49,7 @@ function validate(group: ClassicGroup, request: SyncGroupRequest): number {
   const errorCode = group.validateMember(request.memberId, request.groupInstanceId)
   if (errorCode !== ErrorCode.NONE) return errorCode
   if (request.generationId !== group.generationId) return ErrorCode.ILLEGAL_GENERATION
-  // A member with another protocol than the group's would misread the assignment (KIP-559).
+  // A member whose protocol differs from the group's would misread the assignment (KIP-559).
   if (isOther(request.protocolType, group.protocolType) || isOther(request.protocolName, group.protocolName)) {
     return ErrorCode.INCONSISTENT_GROUP_PROTOCOL
   }
@@ -60,14 +60,17 @@ function isOther(ofMember: string | null, ofGroup: string | undefined): boolean 
   return ofMember !== null && ofGroup !== undefined && ofMember !== ofGroup
 }
 
-/** Writes the leader's assignments to the log, then hands them out. Members that it left out get an empty one. */
+/**
+ * Writes the leader's assignments to the log, then distributes them. Members that the leader omitted get an empty
+ * assignment.
+ */
 function acceptAssignments(
   state: GroupState,
   group: ClassicGroup,
   leader: ClassicMember,
   request: SyncGroupRequest
 ): GroupStep {
-  // Only the assignments of members are copied, because the size of the record limits those.
+  // Only the assignments of current members are copied, because only those are bounded by the record's size limit.
   const given = request.assignments.filter(({ memberId }) => group.members.has(memberId))
   const assignments = new Map(given.map(({ memberId, assignment }) => [memberId, Buffer.from(assignment)]))
 
@@ -76,7 +79,7 @@ function acceptAssignments(
     records: [groupMetadataRecord(group.groupId, group.toRecordValue(assignments))],
     response: undefined,
     onAppended: (appendError) => {
-      // Another rebalance has begun if members joined or left during the write.
+      // If members joined or left during the write, another rebalance has started.
       const isSameRebalance =
         state.isCurrent(group) && group.state === 'CompletingRebalance' && group.generationId === generationId
       if (!isSameRebalance) return

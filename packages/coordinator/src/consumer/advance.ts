@@ -1,5 +1,5 @@
-// The common part of all requests of a member, in either protocol: stores its subscription, starts a new epoch when
-// topics have changed, and moves the member one step towards its target assignment.
+// The logic shared by all member requests, in either protocol: stores the member's subscription, starts a new epoch if
+// the topics have changed, and moves the member one step towards its target assignment.
 import type { GroupState } from '../group/group-state.ts'
 import type { GroupRecord } from '../group/records.ts'
 import type { ConsumerGroup } from './consumer-group.ts'
@@ -14,7 +14,7 @@ interface Step {
   readonly subscribed: ConsumerMember
   /** The id of the member that this member replaces. */
   readonly replaces: string | undefined
-  /** Undefined when the member does not send them. */
+  /** The partitions that the member reports as owned; undefined if the request omits them. */
   readonly owned: Partitions | undefined
   /** Returns whether the sender may describe a topic. */
   readonly maySee?: ((topic: string) => boolean) | undefined

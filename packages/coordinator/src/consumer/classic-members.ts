@@ -1,5 +1,5 @@
-// Members of the classic protocol in a consumer group: JoinGroup, SyncGroup, Heartbeat and LeaveGroup in terms of
-// epochs. Such a member gets a new assignment only when it joins, so the responses to its heartbeats request that
+// Classic-protocol members of a consumer group: JoinGroup, SyncGroup, Heartbeat and LeaveGroup, mapped to member
+// epochs. Such a member receives a new assignment only when it rejoins, so its heartbeat responses request a rejoin
 // (REBALANCE_IN_PROGRESS) whenever its assignment changes.
 
 import {
@@ -119,8 +119,8 @@ export function joinConsumerGroup(
 }
 
 /**
- * A static member returns with the classic protocol. If it was the last one of the other, the group becomes a classic
- * group, without a rebalance when all members have their final partitions.
+ * Handles a static member that rejoins with the classic protocol. If it was the last member that used the consumer
+ * protocol, the group is downgraded to a classic group, without a rebalance if all members have their final partitions.
  */
 function replaceLastConsumer(
   state: GroupState,
@@ -141,7 +141,7 @@ function replaceLastConsumer(
   return step && { ...step, member }
 }
 
-/** The classic members have a common protocol, so the group can become a classic group again. */
+/** True if the member shares a protocol with all classic members, so that the group can be downgraded later. */
 function fitsOthers(group: ConsumerGroup, { protocols }: JoinGroupRequest): boolean {
   const others = [...group.members.values()].flatMap((member) => member.classic ?? [])
   return protocols.some(({ name }) =>
@@ -198,7 +198,7 @@ function syncProblem(
   const isOther = protocolName !== null && protocolName !== member.classic.supportedProtocols[0].name
   if (isOther || (protocolType !== null && protocolType !== CONSUMER_PROTOCOL_TYPE))
     return ErrorCode.INCONSISTENT_GROUP_PROTOCOL
-  // A member that gives up partitions always joins once more afterwards.
+  // A member that is revoking partitions always rejoins afterwards.
   const isBehind = group.targetEpoch > member.epoch && member.state !== MemberState.UNREVOKED_PARTITIONS
   return isBehind ? ErrorCode.REBALANCE_IN_PROGRESS : ErrorCode.NONE
 }
@@ -223,7 +223,7 @@ export function beatConsumerGroup(
  * free.
  */
 function hasToJoin(state: GroupState, group: ConsumerGroup, member: ConsumerMember): boolean {
-  // A JoinGroup within the assignment interval would bring the same epoch again.
+  // A JoinGroup within the assignment interval would only return the same epoch again.
   const nextEpoch = mayAssign(state, group) ? group.epoch : group.targetEpoch
   if (member.epoch < nextEpoch || member.state === MemberState.UNREVOKED_PARTITIONS) return true
   if (member.state !== MemberState.UNRELEASED_PARTITIONS) return false

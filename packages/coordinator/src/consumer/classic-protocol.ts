@@ -25,8 +25,8 @@ export function decodeSubscription(metadata: Buffer, image: MetadataImage): Clas
 }
 
 /**
- * Undefined when the bytes are no assignment of a consumer, or contain data of a custom assignor, which a consumer
- * group would lose. Empty bytes are an empty assignment.
+ * Returns undefined if the bytes are not a consumer assignment, or contain a custom assignor's user data, which a
+ * consumer group would lose. Empty bytes are an empty assignment.
  */
 export function partitionsOfAssignment(assignment: Buffer, image: MetadataImage): Partitions | undefined {
   if (assignment.length === 0) return new Map()
@@ -36,7 +36,7 @@ export function partitionsOfAssignment(assignment: Buffer, image: MetadataImage)
   })
 }
 
-/** The assignment in the version of the member's subscription. */
+/** Encodes the assignment in the same version as the member's subscription. */
 export function assignmentBytes(
   held: HeldPartitions,
   { supportedProtocols }: ClassicMetadata,

@@ -1,6 +1,7 @@
-// The replicated state of a consumer group (KIP-848): members, the target assignment, and the owner of each partition,
-// in timeline collections that only replay changes. The state does not depend on an order of records that compaction
-// may change: a partition has the owner that claimed it last, and only that owner gives it up.
+// The replicated state of a consumer group (KIP-848): its members, the target assignment, and the owner of each
+// partition. It is kept in timeline collections, which only replay changes. The state must not depend on a record order
+// that compaction can change, so a partition belongs to the member that claimed it last, and only that member can
+// release it.
 import type { SnapshotRegistry, Uuid } from '@odradek/base'
 import { TimelineCell, TimelineMap } from '@odradek/base'
 import { AssignedGroup } from '../group/assigned-group.ts'
@@ -12,7 +13,7 @@ export type ConsumerGroupState = 'Empty' | 'Assigning' | 'Reconciling' | 'Stable
 
 export interface ResolvedRegex {
   readonly topics: readonly string[]
-  /** Offset of the metadata that the topics were taken from. */
+  /** The offset of the metadata image that the topics were matched against. */
   readonly version: number
   readonly timestampMs: number
 }
@@ -58,7 +59,7 @@ export class ConsumerGroup extends AssignedGroup<ConsumerMember, Partitions> {
     return memberId === undefined ? undefined : this.members.get(memberId)
   }
 
-  /** Another member still holds the partition. */
+  /** True if another member still holds the partition. */
   isHeldByOther(memberId: string, topicId: Uuid, partition: number): boolean {
     const owner = this.#owners.get(ownerKey(topicId, partition))
     return owner !== undefined && owner.memberId !== memberId
@@ -140,7 +141,7 @@ export class ConsumerGroup extends AssignedGroup<ConsumerMember, Partitions> {
   }
 
   #replayHeld(memberId: string, progress: typeof NEW_PROGRESS): void {
-    // After a compaction the member's own record follows this one, if the member has changed since.
+    // After compaction, the member's subscription record follows this record if the subscription has changed since.
     const member = this.members.get(memberId) ?? newMember(memberId)
     this.#release(member)
     this.members.set(memberId, { ...member, ...progress })

@@ -1,5 +1,5 @@
-// The interface of a consumer group for requests that apply to all groups, with the newest state or the state at a
-// committed offset.
+// Adapts a consumer group to the `Group` interface, for requests that apply to all group types. It shows the latest
+// state, or the state at a committed offset.
 
 import { ErrorCode } from '@odradek/protocol'
 import { type Committer, type Group, isBareTransaction } from '../group/group.ts'
@@ -47,7 +47,7 @@ export class ConsumerView implements Group {
   }
 
   /**
-   * A member that has not received its new epoch yet commits partitions with the old one, which it still owns
+   * A member that has not received its new epoch yet may commit with its old epoch, for partitions that it still owns
    * (KIP-1251).
    */
   checkPartitionCommit(

@@ -49,7 +49,7 @@ function describeMember(state: GroupState, group: ConsumerGroup, member: Consume
   }
 }
 
-/** A partition is shown with its member until that has confirmed the revocation. */
+/** A partition is listed under its member until the member has confirmed the revocation. */
 function stillHeld({ assigned, revoking }: ConsumerMember): HeldPartitions {
   const held = new Map(assigned)
   for (const [topicId, partitions] of revoking)

@@ -11,7 +11,8 @@ import type { ConsumerGroup } from './consumer-group.ts'
 import type { ConsumerMember } from './member.ts'
 
 /**
- * Converts the consumer group to a classic one when only classic members are left; undefined when that is impossible.
+ * Converts the consumer group to a classic group if only classic members are left. Returns undefined if that is
+ * impossible.
  */
 export function downgrade(
   state: GroupState,
@@ -22,7 +23,7 @@ export function downgrade(
   const { canDowngrade } = state.config.consumer
   if (!canDowngrade || members.length === 0 || members.length > state.config.groupMembersMax) return undefined
 
-  // All members must be classic ones, with a protocol in common.
+  // All members must use the classic protocol, and must have an assignor in common.
   const classics = members.flatMap((member) => (member.classic === null ? [] : [{ member, classic: member.classic }]))
   if (classics.length < members.length) return undefined
   const protocol = classics[0].classic.supportedProtocols.find(({ name }) =>

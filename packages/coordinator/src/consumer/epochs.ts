@@ -1,6 +1,6 @@
-// The progress of a consumer group: a new epoch when subscriptions or topics have changed, its target assignment, and
-// the removal of members. Only reproducible state is kept outside of the log, such as the time of the last metadata
-// check.
+// The epochs of a consumer group: a new epoch when subscriptions or topics have changed, the target assignment for that
+// epoch, and the removal of members. Only state that can be recomputed is kept outside the log, such as the time of the
+// last metadata check.
 
 import type { MetadataImage } from '@odradek/metadata'
 import { ConsumerGroupMetadataValue, ErrorCode } from '@odradek/protocol'
@@ -29,7 +29,7 @@ interface Change {
   readonly hasNewTopics: boolean
   /** True when the change makes the group prefer another assignor. */
   readonly hasNewAssignor: boolean
-  /** An expression only matches topics that its sender may describe. */
+  /** A regex subscription matches only the topics that its sender is authorized to describe. */
   readonly maySee: ((topic: string) => boolean) | undefined
   /** The change adds its records here. */
   readonly records: GroupRecord[]
@@ -49,7 +49,7 @@ export function beginEpoch(
 
   const isChanged = change.hasNewTopics || change.hasNewAssignor
   const isCurrent = !isChanged && state.metadataCache.isCurrent(group, image)
-  // Most heartbeats end here, and their cost does not depend on the number of members.
+  // Most heartbeats return here, so their cost does not depend on the number of members.
   if (isCurrent && group.epoch === group.targetEpoch)
     return { targetEpoch: group.targetEpoch, target: targetAssignment(member.memberId) }
 
@@ -80,14 +80,14 @@ export function beginEpoch(
   return { targetEpoch: epoch, target: assigned.targetAssignment(member.memberId) }
 }
 
-/** False within the assignment interval of the group. */
+/** Returns false while the group's assignment interval has not elapsed. */
 export function mayAssign(state: GroupState, group: ConsumerGroup): boolean {
   return state.now - group.targetTimestampMs >= state.consumerSettings(group.groupId).assignmentIntervalMs
 }
 
 /**
- * Expressions are matched again when topics or ACLs were created or deleted. A result that takes longer than one turn
- * is used by a later heartbeat.
+ * Resolves the subscribed topics. Regular expressions are matched again after topics or ACLs were created or deleted.
+ * If matching takes more than one event loop iteration, a later heartbeat uses the result.
  */
 export function resolveTopics(
   state: GroupState,
@@ -99,7 +99,7 @@ export function resolveTopics(
   const known = (of: string): readonly string[] | undefined => group.regexes.get(of)?.topics
   const isNew = hasNewTopics && !group.regexes.has(regex)
   const isWanted = regex !== '' && (isNew || isDue(state, group, image, regex))
-  // A slow match would never end if it began again at each interval.
+  // A match in progress is not restarted, or a slow match would never finish.
   if (!isWanted || state.environment.timers.has(matchTimer(group.groupId, regex)))
     return new SubscribedTopics(image, known)
   const match = new RegexMatch(regex, image, maySee)
@@ -146,8 +146,8 @@ function isSame(a: readonly string[] | undefined, b: readonly string[]): boolean
 }
 
 /**
- * Removes members and starts a new epoch for the others. The sessions continue until the removal is written, because
- * the log may refuse it.
+ * Removes members and starts a new epoch for the remaining members. The sessions continue until the removal is written,
+ * because the append may fail.
  */
 export function removeMembers(state: GroupState, group: ConsumerGroup, leaving: readonly ConsumerMember[]): GroupStep {
   const { groupId } = group
@@ -181,7 +181,7 @@ export function removeMembers(state: GroupState, group: ConsumerGroup, leaving: 
   return { records, response: undefined, onAppended }
 }
 
-/** The tombstones of the expressions that none of these members has. */
+/** Returns tombstones for the regular expressions that none of these members uses. */
 export function unusedRegexes(group: ConsumerGroup, members: readonly ConsumerMember[]): ConsumerGroupRecord[] {
   const used = new Set(members.map(({ regex }) => regex))
   return [...group.regexes.keys()].flatMap((regex) =>
@@ -220,7 +220,8 @@ export function scheduleRevocation(state: GroupState, groupId: string, member: C
       'it did not give up its partitions in time',
       ({ epoch, state: now }) => epoch === member.epoch && now === member.state
     )
-    // The log may refuse the removal, and the member's heartbeats keep its session alive.
+    // The append of the removal may fail, and the member's heartbeats would keep its session alive, so re-arm the
+    // timer.
     if (step !== DONE) scheduleRevocation(state, groupId, member)
     return step
   })

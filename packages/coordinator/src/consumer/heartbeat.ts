@@ -1,7 +1,7 @@
-// ConsumerGroupHeartbeat (KIP-848), the only request of a member. It joins the group, keeps the session, changes the
-// subscription, confirms revoked partitions, and returns the new assignment.
+// ConsumerGroupHeartbeat (KIP-848), the only request that a member sends. It joins the group, keeps the session alive,
+// changes the subscription, confirms revoked partitions, and returns the new assignment.
 //
-// A heartbeat takes at most four steps, in this order (advance.ts): store the member, start an epoch when subscriptions
+// A heartbeat takes at most four steps, in this order (advance.ts): store the member, start an epoch if subscriptions
 // or their topics have changed, compute the target assignment of that epoch, and move the member one step towards it.
 
 import { randomUuid, SnapshotRegistry, type Uuid } from '@odradek/base'
@@ -30,7 +30,7 @@ import { upgrade } from './upgrade.ts'
 type Request = ConsumerGroupHeartbeatRequest
 type Response = ConsumerGroupHeartbeatResponse
 
-/** From this version on a member brings its id (KIP-1082). */
+/** From this version on, the client generates its member id (KIP-1082). */
 const OWN_MEMBER_ID_VERSION = 1
 
 export function consumerGroupHeartbeat(
@@ -129,7 +129,8 @@ function joinOrRenew(state: GroupState, context: GroupRequestContext, request: R
   })
   scheduleSession(state, groupId, member)
 
-  // The response has the assignment if it has changed, or if the member sends all fields because it lost track.
+  // The response includes the assignment if it has changed, or if the member sent a full request because it lost its
+  // state.
   const hasSubscription = request.subscribedTopicNames !== null || request.subscribedTopicRegex !== null
   const isFull = isJoining || (request.rebalanceTimeoutMs !== -1 && hasSubscription && request.topicPartitions !== null)
   const response = ConsumerGroupHeartbeatResponse.create({
@@ -166,8 +167,8 @@ function leave(state: GroupState, request: Request): GroupResult<Response> {
     return { ...removeMembers(state, group, [member]), response }
   }
 
-  // The partitions stay assigned for the session timeout, because the static member is expected to return.
-  // Its successor starts at epoch 0, and may commit for them with any epoch.
+  // The partitions stay assigned for the session timeout, because the static member is expected to return. Its
+  // successor starts at epoch 0, and may commit offsets for these partitions with any epoch.
   const away = progressValue({
     ...member,
     assigned: heldSince(0, member.assigned),
@@ -179,7 +180,7 @@ function leave(state: GroupState, request: Request): GroupResult<Response> {
   return { records: [consumerRecord('held', groupId, memberId, away)], response }
 }
 
-/** Finds the group, or makes one for a member that joins. `records` remove or convert an earlier group of this name. */
+/** Finds the group, or creates it for a joining member. `records` remove or convert an earlier group with this id. */
 function openGroup(
   state: GroupState,
   groupId: string,

@@ -1,4 +1,4 @@
-// Finds the member of a heartbeat and checks its id, instance and epoch.
+// Finds the member that sent a heartbeat, and validates its member id, instance id and epoch.
 
 import { ErrorCode } from '@odradek/protocol'
 import type { GroupState } from '../group/group-state.ts'
@@ -25,7 +25,7 @@ export interface Identity {
 
 export interface Found {
   readonly member: ConsumerMember
-  /** Replaces the member that had the instance id before. */
+  /** The records that replace the member that previously had the instance id. */
   readonly records: readonly ConsumerGroupRecord[]
   /** The member id that previously had the instance id. */
   readonly replaced: string | undefined
@@ -85,12 +85,12 @@ export function memberTombstones(groupId: string, memberId: string): ConsumerGro
 }
 
 /**
- * A member may join again at any time. It may send its previous epoch if it owns no partitions beyond its assignment:
- * the response with the new epoch was lost.
+ * A member may rejoin with epoch 0 at any time. Its previous epoch is also accepted if it owns no partitions outside
+ * its assignment, because the response with the new epoch may have been lost.
  */
 function epochProblem(member: ConsumerMember, { memberEpoch, owned }: Identity): GroupFailure | undefined {
   if (memberEpoch === 0 || memberEpoch === member.epoch) return undefined
-  // A late heartbeat must not bring back a static member that has left, which would keep its successor out.
+  // A delayed heartbeat must not revive a static member that has left, because that would block its successor.
   const isPrevious = memberEpoch === member.previousEpoch && member.epoch !== STATIC_LEAVE_EPOCH
   if (isPrevious && owned !== undefined && holdsAll(member.assigned, owned)) return undefined
   const errorMessage = `The member ${member.memberId} sent epoch ${memberEpoch}, but has epoch ${member.epoch}: it must give up its partitions and rejoin.`
@@ -114,7 +114,9 @@ function unknown(errorMessage: string): GroupFailure {
   return { errorCode: ErrorCode.UNKNOWN_MEMBER_ID, errorMessage }
 }
 
-/** From Kafka 4.4 on a static member that returns takes its own seat, so it also fits into a full group. */
+/**
+ * From Kafka 4.4 on, a returning static member replaces its previous incarnation, so it can also rejoin a full group.
+ */
 export function hasRoomFor(
   state: GroupState,
   group: ConsumerGroup,

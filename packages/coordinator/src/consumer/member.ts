@@ -14,7 +14,7 @@ export type Partitions = ReadonlyMap<Uuid, ReadonlySet<number>>
 /** The assignment epoch of each partition of the member, by topic id and partition. */
 export type HeldPartitions = ReadonlyMap<Uuid, ReadonlyMap<number, number>>
 
-/** The numbers in the records. */
+/** The values are the numbers that are stored in the records. */
 export const MemberState = { STABLE: 0, UNREVOKED_PARTITIONS: 1, UNRELEASED_PARTITIONS: 2 } as const
 
 /** The epoch of a static member that has left temporarily and keeps its partitions. */
@@ -140,7 +140,7 @@ function heldValue(held: HeldPartitions): HeldTopic[] {
   }))
 }
 
-/** The partitions with one assignment epoch for all. */
+/** Returns the partitions, all with the given assignment epoch. */
 export function heldSince(epoch: number, partitions: Partitions | HeldPartitions): HeldPartitions {
   return new Map(
     [...partitions].map(([topicId, of]) => [topicId, new Map(Array.from(of.keys(), (partition) => [partition, epoch]))])
@@ -156,7 +156,7 @@ export function isReconciled(member: MemberProgress, targetEpoch: number): boole
   return member.state === MemberState.STABLE && member.epoch === targetEpoch
 }
 
-/** Assignment epochs are not compared. */
+/** Compares two sets of partitions, ignoring their assignment epochs. */
 export function holdsSame<P extends Partitions | HeldPartitions>(a: P, b: P): boolean {
   if (a.size !== b.size) return false
   for (const [topicId, partitions] of a) {

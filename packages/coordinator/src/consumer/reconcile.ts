@@ -1,5 +1,6 @@
-// The next step of a member towards its target assignment. A member first revokes partitions, and stays in its epoch
-// until it has confirmed that; then it gets free partitions. So a partition never has two owners (KIP-848).
+// Computes a member's next step towards its target assignment. The member first revokes partitions, and stays in its
+// epoch until it has confirmed the revocation. It then receives the partitions that are free. A partition therefore
+// never has two owners (KIP-848).
 import type { Uuid } from '@odradek/base'
 import type { HeldPartitions, MemberProgress, Partitions } from './member.ts'
 import { holdsSame, isHeldBy, isReconciled, MemberState } from './member.ts'
@@ -7,11 +8,11 @@ import { holdsSame, isHeldBy, isReconciled, MemberState } from './member.ts'
 export interface ReconcileOptions {
   readonly targetEpoch: number
   readonly target: Partitions
-  /** Another member holds the partition. */
+  /** Returns whether another member holds the partition. */
   isHeldByOther(topicId: Uuid, partition: number): boolean
   /** The partitions that the member reports; undefined when it does not report them. */
   readonly owned: Partitions | undefined
-  /** The target may be older than the subscription, because assignments keep an interval. Default: all topics. */
+  /** The target may be older than the subscription, because of the assignment interval. Default: all topics. */
   readonly isSubscribed?: (topicId: Uuid) => boolean
   readonly hasNewTopics?: boolean
 }
@@ -23,7 +24,7 @@ export function reconcile<Member extends MemberProgress>(member: Member, options
   return options.hasNewTopics ? dropUnsubscribed(member, options) : member
 }
 
-/** A member loses the topics that it has left at once, within its epoch. */
+/** Revokes the topics that the member has unsubscribed from, immediately and without a new epoch. */
 function dropUnsubscribed<Member extends MemberProgress>(
   member: Member,
   { isSubscribed, owned }: ReconcileOptions

@@ -1,5 +1,6 @@
-// The records of consumer groups (KIP-848) in `__consumer_offsets`. A member is three records: its subscription, its
-// part of the group's target assignment, and the partitions that it holds. The group's own record ends with the group.
+// The records of consumer groups (KIP-848) in `__consumer_offsets`. Each member has three records: its subscription,
+// its part of the group's target assignment, and the partitions that it holds. The tombstone of the group's own record
+// deletes the group.
 import {
   ConsumerGroupCurrentMemberAssignmentKey,
   ConsumerGroupCurrentMemberAssignmentValue,

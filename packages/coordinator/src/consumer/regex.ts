@@ -23,7 +23,7 @@ export class RegexMatch {
     this.#names = image.topics()
   }
 
-  /** True when all topics have been looked at. */
+  /** Matches the next slice of topics. Returns true when all topics have been matched. */
   advance(): boolean {
     for (let steps = 0; steps < SLICE_STEPS; ) {
       const next = this.#names.next()

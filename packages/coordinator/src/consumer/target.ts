@@ -13,7 +13,7 @@ const assignors = new Map<string, Assignor>(
   [uniformAssignor, rangeAssignor].map((assignor) => [assignor.name, assignor])
 )
 
-/** Kafka's settings may also name an assignor by its Java class. */
+/** Kafka's settings may also specify an assignor by its Java class name. */
 const CLASS_PREFIX = 'org.apache.kafka.coordinator.group.assignor.'
 
 export function assignorCalled(name: string): Assignor | undefined {
@@ -26,7 +26,7 @@ export function namesOfAssignors(configured: readonly string[]): string[] {
   return configured.flatMap((name) => assignorCalled(name)?.name ?? [])
 }
 
-/** The assignor that most members request, or the broker's first one when no member requests an available one. */
+/** The assignor that most members request, or the first configured assignor if no member requests an available one. */
 export function chosenAssignor(members: Iterable<ConsumerMember>, configured: readonly string[]): string {
   const names = namesOfAssignors(configured)
   const votes = new Map<string, number>()
@@ -46,7 +46,7 @@ export interface NewTarget {
   targetAssignment(memberId: string): Partitions
 }
 
-/** `members` are those after the change, `targets` the previous assignments. */
+/** `members` are the members after the change. `targetAssignment` returns a member's previous target assignment. */
 export function assignTarget(options: {
   readonly group: ConsumerGroup
   readonly members: readonly ConsumerMember[]
@@ -58,7 +58,7 @@ export function assignTarget(options: {
 }): NewTarget {
   const { group, members, targetAssignment, epoch, assignor, topics, now } = options
 
-  // Members with one subscription share one list, so that assignors can compare lists by identity.
+  // Members with the same subscription share one list, so that assignors can compare lists by identity.
   const lists = new Map<string, readonly Uuid[]>()
   const topicIds = (member: ConsumerMember): readonly Uuid[] => {
     const key = JSON.stringify([member.regex, member.topics])

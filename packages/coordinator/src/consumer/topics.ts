@@ -25,7 +25,7 @@ export class SubscribedTopics {
     return this.subscribedNames(member).flatMap((name) => this.image.topicIds.get(name) ?? [])
   }
 
-  /** Changes when a topic of the members is created, deleted, recreated or gets partitions; 0 without topics. */
+  /** Changes when a subscribed topic is created, deleted or recreated, or gains partitions. It is 0 without topics. */
   hash(members: Iterable<Pick<ConsumerMember, 'topics' | 'regex'>>): bigint {
     const names = new Set<string>()
     for (const member of members) {

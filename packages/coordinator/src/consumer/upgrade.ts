@@ -16,7 +16,9 @@ import { SubscribedTopics } from './topics.ts'
 interface Upgrade {
   readonly group: ConsumerGroup
   readonly records: readonly GroupRecord[]
-  /** Ends the classic membership, which a refused heartbeat must leave as it is. */
+  /**
+   * Discards the classic membership. It is a callback because a rejected heartbeat must leave that membership intact.
+   */
   readonly onAccepted: () => void
 }
 
@@ -68,7 +70,7 @@ export function upgrade(state: GroupState, groupId: string): Upgrade | string {
   for (const record of records) group.replay(record)
   const onAccepted = (): void => {
     state.log('INFO', groupId, `becomes a consumer group with ${members.length} members of the classic protocol`)
-    // Members that wait for a generation join again, and get one from the consumer group.
+    // Members with a parked request rejoin, and get their generation from the consumer group.
     state.endMembership(groupId, ErrorCode.REBALANCE_IN_PROGRESS)
     for (const member of members) scheduleSession(state, groupId, member)
   }

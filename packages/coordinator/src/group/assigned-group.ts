@@ -1,5 +1,5 @@
-// The common part of groups whose members get their assignment from the coordinator: members, target assignment, and
-// the epochs of both. They are timeline collections that only replay changes.
+// The base class of groups whose assignment the coordinator computes. It holds the members, the target assignment, and
+// the epochs of both, in timeline collections that only replay changes.
 import { type SnapshotRegistry, TimelineCell, TimelineMap } from '@odradek/base'
 
 /** Epochs begin at 1, because a joining member sends 0. */
@@ -59,7 +59,7 @@ export abstract class AssignedGroup<Member, Target> {
     this.#metadataHash.set(metadataHash)
   }
 
-  /** An epoch record deletes nothing: the group's own tombstone comes last. */
+  /** A tombstone only resets the target epoch. The group is deleted by its own tombstone, which comes last. */
   protected replayTargetEpoch(
     value: { readonly assignmentEpoch: number; readonly assignmentTimestamp: number } | null
   ): void {

@@ -18,7 +18,9 @@ export interface GroupCoordinatorConfig {
   readonly offsetsRetentionCheckIntervalMs: number
   readonly consumer: ConsumerGroupConfig
   readonly share: ShareGroupConfig
-  /** A setting of a group: its own value limited to the broker's bounds, or the broker's value. */
+  /**
+   * A group's effective setting: its group-level override, clamped to the broker's bounds, or else the broker's value.
+   */
   readonly ownSetting: (own: ReadonlyMap<string, string>, name: OwnGroupSetting) => number
   readonly ownRackAwareTags: (own: ReadonlyMap<string, string>) => readonly string[]
   readonly streams: StreamsGroupConfig
@@ -48,7 +50,7 @@ export interface ConsumerGroupSettings {
   readonly heartbeatIntervalMs: number
   /** The shortest time between two target assignments of a group. */
   readonly assignmentIntervalMs: number
-  /** Assignors by name; the first one is used for groups whose members name none. */
+  /** The assignor names. The first is used for groups whose members request no assignor. */
   readonly assignors: readonly string[]
 }
 
@@ -78,21 +80,22 @@ export interface StreamsGroupSettings {
   readonly heartbeatIntervalMs: number
   /** The shortest time between two target assignments of a group. */
   readonly assignmentIntervalMs: number
-  /** How long a group without members waits for more when the first one joins. */
+  /** How long an empty group waits for more members after the first member joins. */
   readonly initialDelayMs: number
-  /** The number of copies of a task's state on other processes. */
+  /** The number of standby replicas of each task's state. */
   readonly standbyReplicas: number
   /** The client tags that each member should have. As in Apache Kafka, the sticky assignor does not use them. */
   readonly rackAwareTags: readonly string[]
 }
 
-/** How long a new member may wait in a rebalance before its request ends. Kafka's constant. */
+/** How long a new member's JoinGroup may be parked in a rebalance before it fails. The same constant as in Kafka. */
 export const NEW_MEMBER_JOIN_TIMEOUT_MS = 5 * 60 * 1000
 
 /**
- * Odradek's own limits, far above the needs of a working group. A group whose subscriptions exceed max.message.bytes
- * can never be stored, so larger ones can only be an attack. Exceeding the limits of a group gives
- * GROUP_MAX_SIZE_REACHED; exceeding those of all groups together gives COORDINATOR_NOT_AVAILABLE, which clients retry.
+ * Odradek's own limits, far above what a working group needs. A group whose subscriptions exceed max.message.bytes can
+ * never be stored, so larger subscriptions can only be an attack. Exceeding a per-group limit returns
+ * GROUP_MAX_SIZE_REACHED. Exceeding the limit that all groups share returns COORDINATOR_NOT_AVAILABLE, which clients
+ * retry.
  */
 export const GROUP_METADATA_BYTES_MAX = 64 * 1024 * 1024
 export const ALL_METADATA_BYTES_MAX = 256 * 1024 * 1024

@@ -6,6 +6,6 @@ export interface GroupRequestContext {
   readonly clientHost: string
   /** The owner of the groups that the request creates. */
   readonly owner?: string
-  /** Topics that the client may see; undefined for all. */
+  /** Returns whether the client is authorized to describe a topic. If undefined, all topics are allowed. */
   readonly maySee?: (topic: string) => boolean
 }

@@ -1,7 +1,7 @@
-// The group coordinator of a node: classic consumer groups and committed offsets, kept in `__consumer_offsets`. It
-// converts request data to response data of the same version, without access to sockets, the authorizer or metadata:
-// topics in requests have both name and id (zero if unknown). A response without a wait is a plain value instead of a
-// promise. The transaction coordinator uses the methods for transactional commits.
+// The group coordinator of a node: groups of all types and their committed offsets, stored in `__consumer_offsets`. It
+// converts request data to response data of the same version, without access to sockets or the authorizer. Topics in
+// requests have both a name and an id (zero if unknown). A response that does not have to wait is a plain value instead
+// of a promise. The transaction coordinator uses the methods for transactional commits.
 
 import { coordinatorPartition, GROUP_METADATA_TOPIC } from '@odradek/base'
 import { MetadataImage } from '@odradek/metadata'
@@ -255,7 +255,7 @@ export class GroupCoordinator {
       ({ state }) => leaveGroup(state, leaving),
       (errorCode) => LeaveGroupResponseCodec.create({ errorCode: clientError(errorCode) })
     )
-    // A request for one member has its error at the top level.
+    // A single-member request reports its error at the top level.
     const shape = (left: LeaveGroupResponse): LeaveGroupResponse =>
       isSingle
         ? LeaveGroupResponseCodec.create({
@@ -345,7 +345,8 @@ export class GroupCoordinator {
   }
 
   /**
-   * Topics have their names; with `requireStable` the response waits for the writes before and flags open transactions.
+   * Topics are identified by name. With `requireStable`, the response waits for earlier writes, and flags partitions
+   * that have open transactions.
    */
   fetchOffsets(
     context: GroupRequestContext,
@@ -453,7 +454,9 @@ export class GroupCoordinator {
     )
   }
 
-  /** Also deletes the committed offsets of deleted topics. Resolves when their tombstones are committed. */
+  /**
+   * Deletes the committed offsets and share group progress of deleted topics. Resolves when the records are committed.
+   */
   async onTopicsDeleted(topics: readonly DeletedTopic[]): Promise<void> {
     if (topics.length === 0) return
     await Promise.all(
@@ -497,7 +500,7 @@ export class GroupCoordinator {
     }
   }
 
-  /** True while `committedOffsets` lacks the offsets of a partition that this node leads. */
+  /** True while a partition that this node leads is not loaded, so that `committedOffsets` is incomplete. */
   get isLoading(): boolean {
     return this.#runtime.partitions().some((partition) => this.#runtime.availability(partition) !== 0)
   }

@@ -53,11 +53,11 @@ export class GroupShard implements CoordinatorShard<GroupRecord> {
         for (const memberId of stored.members.keys()) scheduleSession(state, groupId, memberId)
       }
       if (stored.type !== 'classic' || stored.value.members.length === 0) continue
-      // The sessions of its members start again, because the times of their last heartbeats are unknown.
+      // Restart the members' sessions, because the times of their last heartbeats are unknown.
       const group = state.classicGroup(groupId)
       if (group === undefined || group.members.size <= state.config.groupMembersMax) continue
-      // The limit was lowered: the last members of the rebalance are removed. Nothing has to be written before members
-      // rejoin.
+      // The limit was lowered, so rebalance and reject the last members to rejoin. Nothing has to be written before
+      // they rejoin.
       prepareRebalance(state, group, `its ${group.members.size} members are more than group.max.size`)
     }
     scheduleExpiration(state)

@@ -1,8 +1,8 @@
-// The state of one shard of the group coordinator, as its handlers use it: the replayed state (`groups`, `offsets`),
-// which is reverted with a failed append, and the membership of active classic groups, which is only in memory. A
-// classic group exists exactly while `groups` has it. Its ClassicGroup is created from the record on first use, and
-// dropped when it contains nothing more than the record.
-// In Apache Kafka: GroupMetadataManager.
+// The state of one shard of the group coordinator, as its handlers see it. The replayed state (`groups`, `offsets`) is
+// rolled back if an append fails. The membership of active classic groups exists only in memory.
+//
+// A classic group exists if and only if it is in `groups`. Its ClassicGroup is created from the record on first use,
+// and dropped when it holds no more information than the record. In Apache Kafka: GroupMetadataManager.
 import { assert, shorten } from '@odradek/base'
 import { CONFIG_RESOURCE_GROUP, type MetadataImage } from '@odradek/metadata'
 import { ErrorCode } from '@odradek/protocol'
@@ -40,7 +40,10 @@ export interface GroupShardParts {
   readonly nodeMemory?: NodeMemory
 }
 
-/** What the state needs from the types of groups, whose code uses the state. */
+/**
+ * The type-specific operations that GroupState needs. They are injected, because their implementations import
+ * GroupState.
+ */
 export interface GroupTypes {
   view(state: GroupState, group: { groupId: string; stored: StoredGroup; offset: number | undefined }): Group
   /** Runs for a classic group with members that is restored from its record. */
@@ -105,8 +108,8 @@ export class GroupState {
   }
 
   /**
-   * The limit of `allMetadataBytes` for a group. Owners of little get a reserve, so that one owner cannot keep all
-   * others out.
+   * The limit on `allMetadataBytes` that applies to a group. Owners that use little memory get an extra reserve, so
+   * that one owner cannot lock out all others.
    */
   allMetadataBytesMax(groupId: string): number {
     const owner = this.memory.owner(groupId)
@@ -114,7 +117,7 @@ export class GroupState {
     return ALL_METADATA_BYTES_MAX + (isSmall ? METADATA_RESERVE_BYTES : 0)
   }
 
-  /** The reason to refuse more member metadata; undefined while there is enough memory. */
+  /** The error with which to reject more member metadata; undefined while there is enough memory. */
   shortage(groupId: string): { readonly errorCode: number; readonly errorMessage: string } | undefined {
     if (this.hasRoomFor(groupId) && this.allMetadataBytes <= this.allMetadataBytesMax(groupId)) return undefined
     return {
@@ -177,7 +180,7 @@ export class GroupState {
     }
   }
 
-  /** The group's additional state in memory, if any. */
+  /** The in-memory membership of an active classic group, if any. */
   activeGroup(groupId: string): ClassicGroup | undefined {
     return this.#classicGroups.get(groupId)
   }
@@ -204,14 +207,14 @@ export class GroupState {
     group.countMetadataWith((bytes) => {
       this.metrics.memberMetadataBytes += bytes
       this.#nodeMemory?.addUnlogged(owner, -countedBytes)
-      // A loaded group gets its owner when it grows.
+      // A group that was loaded from the log has no owner until it grows.
       if (bytes > 0) owner ||= this.memory.owner(group.groupId)
       countedBytes += bytes
       this.#nodeMemory?.addUnlogged(owner, countedBytes)
     })
   }
 
-  /** A new group with its records, and the step to take when these are lost. */
+  /** Creates a group, and returns it with its records and a callback that discards the group if the append fails. */
   createClassicGroup(groupId: string): {
     group: ClassicGroup
     records: readonly GroupRecord[]
@@ -230,7 +233,7 @@ export class GroupState {
     return this.#classicGroups.get(group.groupId) === group
   }
 
-  /** Ends the membership of a group without members that is being deleted. */
+  /** Drops the in-memory state and the timers of an empty group that is being deleted. */
   forget(groupId: string): void {
     const group = this.#classicGroups.get(groupId)
     if (group === undefined) return
@@ -241,18 +244,20 @@ export class GroupState {
     this.#drop(group)
   }
 
-  /** Ends the classic membership because the group continues with another protocol: waiting requests get the error. */
+  /**
+   * Discards the classic membership when the group switches to another protocol. Parked requests fail with `errorCode`.
+   */
   endMembership(groupId: string, errorCode: number): void {
     const group = this.#classicGroups.get(groupId)
     if (group !== undefined) this.#abandon(group, errorCode)
   }
 
-  /** A group without members needs no additional state, because its record contains everything. */
+  /** Drops the in-memory state of an idle group, because its record contains everything. */
   forgetIfIdle(group: ClassicGroup): void {
     if (group.isIdle && this.isCurrent(group)) this.#drop(group)
   }
 
-  /** Answers all waiting requests of all groups, because this node no longer coordinates them. */
+  /** Fails the parked requests of all groups, because this node no longer coordinates them. */
   closeAll(errorCode: number): void {
     for (const group of [...this.#classicGroups.values()]) this.#abandon(group, errorCode)
     this.streams.taskOffsets.clear()

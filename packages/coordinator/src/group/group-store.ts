@@ -1,5 +1,5 @@
-// The groups of a shard as the log contains them: the last GroupMetadata of each classic group, and the newer kinds of
-// groups as their records define them. Timeline collections, changed only by replay.
+// The groups of a shard, as stored in the log: the last GroupMetadata record of each classic group, and the replayed
+// state of the other group types. They are kept in timeline collections, which only replay changes.
 import type { SnapshotRegistry } from '@odradek/base'
 import { TimelineCell, TimelineMap } from '@odradek/base'
 import { GroupMetadataValue } from '@odradek/protocol'
@@ -119,8 +119,8 @@ export class GroupStore {
 const STRING_BYTES = 24
 
 /**
- * The size of strings and bytes in a value. Assignments are in maps and not counted: the number of partitions and tasks
- * limits them.
+ * Estimates the size of the strings and buffers in a value. Maps, which hold assignments, are not counted, because the
+ * number of partitions and tasks bounds them.
  */
 export function estimateBytes(value: unknown): number {
   if (typeof value === 'string') return STRING_BYTES + value.length

@@ -1,5 +1,5 @@
-// The interface that requests for any kind of group use; classic, consumer, share and streams groups implement it. A
-// `Group` is a view of one group at one moment, created by `GroupState.group` and not kept.
+// The interface for requests that apply to all group types. Classic, consumer, share and streams groups implement it. A
+// `Group` is a short-lived view of one group, created by `GroupState.group`, and must not be stored.
 import type { CommittedOffset } from '../offsets/offset-store.ts'
 import type { GroupRecord } from './records.ts'
 
@@ -9,7 +9,7 @@ export type GroupType = 'classic' | 'consumer' | 'share' | 'streams'
 export interface Committer {
   readonly memberId: string
   readonly groupInstanceId: string | null
-  /** The member's generation or epoch; negative from a consumer or an administrator outside the membership. */
+  /** The member's generation or epoch; negative for a consumer or administrator that is not a member. */
   readonly generationId: number
   readonly isTransactional: boolean
   /** True for TxnOffsetCommit before version 6, whose clients do not know STALE_MEMBER_EPOCH. */
@@ -17,7 +17,7 @@ export interface Committer {
   readonly apiVersion: number
 }
 
-/** A producer outside of the group: only its transaction protects its commits. */
+/** True for a transactional producer that is not a group member, so that only its transaction fences its commits. */
 export function isBareTransaction({ memberId, groupInstanceId, generationId, isTransactional }: Committer): boolean {
   return isTransactional && generationId === -1 && memberId === '' && groupInstanceId === null
 }
@@ -42,6 +42,6 @@ export interface Group {
   retentionStart(committed: CommittedOffset): number | undefined
   /** True without members, so that the group can be deleted with its last offset. */
   readonly isRemovable: boolean
-  /** The records that delete the group; the call also ends its timers and additional state. */
+  /** Returns the records that delete the group. Also cancels its timers and drops its in-memory state. */
   remove(): readonly GroupRecord[]
 }

@@ -6,7 +6,7 @@ type TopicIds = MetadataImage['topicIds']
 
 interface MetadataSnapshot {
   readonly image: MetadataImage
-  /** The epoch of the group with this image; a lower current one means that its record was lost. */
+  /** The group's epoch for this image. If the current epoch is lower, the epoch's record was rolled back. */
   readonly epoch: number
 }
 
@@ -44,7 +44,7 @@ export class GroupMetadataCache {
 
   noteRegex(group: ConsumerGroup, regex: string, { topicIds, acls }: MetadataImage, atMs: number): void {
     const matches = this.#matches.get(group) ?? new Map<string, Match>()
-    // Removes expressions that no member has any more.
+    // Removes the regular expressions that no member uses any more.
     for (const other of matches.keys()) {
       if (!group.regexes.has(other)) matches.delete(other)
     }

@@ -1,10 +1,10 @@
-// Estimates the memory that the state of a record takes. The store of offsets counts its own.
+// Estimates the memory used by the state of each record. OffsetStore accounts for committed offsets itself.
 import type { GroupState } from './group-state.ts'
 import type { GroupRecord } from './records.ts'
 
 const RECORD_BYTES = 200
 const OBJECT_BYTES = 64
-/** A number in a record is mostly a partition, which is an entry in several maps. */
+/** A number in a record is usually a partition, which has an entry in several maps. */
 const PARTITION_BYTES = 64
 /** A partition of a share group also has its state in the share coordinator, under the group's id. */
 const SHARE_PARTITION_BYTES = 256

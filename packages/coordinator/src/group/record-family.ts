@@ -2,7 +2,7 @@
 // member, an assignment). Its key is the group id, with the member id for records of a member.
 import { decodeVersioned, encodeRecordKey, encodeVersioned, type MessageCodec } from '@odradek/protocol'
 
-/** `of` is the member id or the expression, and empty for records of the whole group. */
+/** `of` is the member id or the regular expression, and is empty for records of the whole group. */
 export type FamilyRecord<Kind extends string, Values> = {
   [P in keyof Values]: {
     readonly kind: Kind

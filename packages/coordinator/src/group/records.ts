@@ -38,7 +38,7 @@ export type GroupRecord =
   | ShareGroupRecord
   | StreamsGroupRecord
 
-/** Only version 1 of the record can contain an expiry of the commit (OffsetCommit up to version 4). */
+/** Only version 1 of the record can hold a commit's own expiration time (OffsetCommit requests up to version 4). */
 const OFFSET_COMMIT_VERSION = 4
 const OFFSET_COMMIT_VERSION_WITH_EXPIRY = 1
 const GROUP_METADATA_VERSION = 3

@@ -3,13 +3,15 @@ import type { CoordinatorResult } from '../runtime/shard.ts'
 import type { GroupRecord } from './records.ts'
 
 export type GroupResult<Response> = CoordinatorResult<Response, GroupRecord>
-/** A change of the membership, with the responses to waiting requests. */
+/**
+ * The result of a membership change. It has no response, because parked requests are completed through their callbacks.
+ */
 export type GroupStep = GroupResult<void>
 export type GroupFailure = Readonly<{ errorCode: number; errorMessage: string | null }>
 
 const NO_RECORDS: readonly GroupRecord[] = []
 
-/** No record is written. */
+/** A step that writes no records. */
 export const DONE: GroupStep = { records: NO_RECORDS, response: undefined }
 
 export function respondWith<Response>(response: Response): GroupResult<Response> {
@@ -30,7 +32,7 @@ export function clientError(errorCode: number): number {
     case ErrorCode.RECORD_LIST_TOO_LARGE:
     case ErrorCode.INVALID_FETCH_SIZE:
       return ErrorCode.UNKNOWN_SERVER_ERROR
-    // An older client of a transactional commit does not know NETWORK_EXCEPTION; this error makes it retry.
+    // Older clients do not expect NETWORK_EXCEPTION from a transactional commit, but they retry this error.
     case ErrorCode.NETWORK_EXCEPTION:
       return ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
     default:

@@ -34,7 +34,7 @@ interface PartitionCommit {
 }
 
 const NO_RETENTION = -1
-/** Clients know the error for a missing group from this version on. */
+/** The first version of OffsetCommit whose clients know GROUP_ID_NOT_FOUND. */
 const GROUP_NOT_FOUND_VERSION = 9
 /** The first version of TxnOffsetCommit with GROUP_ID_NOT_FOUND and STALE_MEMBER_EPOCH. */
 const TXN_MEMBER_EPOCH_VERSION = 6
@@ -127,13 +127,15 @@ function failedTopics(request: OffsetCommitRequest | TxnOffsetCommitRequest, err
   }))
 }
 
-/** 0, or the error for the whole commit. Commits of a client without a membership create a group. */
+/**
+ * Returns NONE, or the error for the whole commit. A commit from a non-member creates the group if it does not exist.
+ */
 function validateCommit(group: Group | undefined, committer: Committer, groupNotFound: number): number {
   if (group !== undefined) return group.checkCommit(committer)
   return committer.generationId < 0 ? ErrorCode.NONE : groupNotFound
 }
 
-/** One partition that the member did not have in its epoch refuses the whole commit. */
+/** Rejects the whole commit if it contains any partition that the member did not own in its epoch. */
 function checkStaleCommit(
   state: GroupState,
   group: Group | undefined,
@@ -151,7 +153,7 @@ function checkStaleCommit(
   return ErrorCode.NONE
 }
 
-/** A commit that only replaces offsets needs no memory and always passes. */
+/** A commit that only replaces existing offsets needs no memory, and is always accepted. */
 function checkMemory(
   state: GroupState,
   { groupId, topics }: { groupId: string; topics: readonly TopicCommit[] }
@@ -169,7 +171,7 @@ function isTooLarge(state: GroupState, { committedMetadata }: PartitionCommit): 
   return committedMetadata !== null && committedMetadata.length > state.config.offsetMetadataMax
 }
 
-/** A commit of a member counts as a heartbeat. */
+/** A member's commit counts as a heartbeat. */
 function keepAlive(state: GroupState, groupId: string, memberId: string): void {
   const group = state.activeGroup(groupId)
   const member = group?.members.get(memberId)
@@ -188,7 +190,7 @@ function commit(
 ): number {
   const metadata = partition.committedMetadata ?? ''
   if (isTooLarge(state, partition)) return ErrorCode.OFFSET_METADATA_TOO_LARGE
-  // The record version with an expiry contains neither epoch nor topic id.
+  // The record version with an expiration time has no leader epoch or topic id.
   const isExpiring = expireTimestamp !== -1
   records.push(
     offsetCommitRecord(groupId, topic.name, partition.partitionIndex, {

@@ -60,7 +60,7 @@ export interface DeletedTopic {
   readonly name: string
 }
 
-/** Offsets of a deleted topic are invalid for a new one with its name. */
+/** Deletes the offsets of deleted topics, because they would be invalid for a new topic with the same name. */
 export function onTopicsDeleted(state: GroupState, topics: readonly DeletedTopic[]): GroupStep {
   const idByName = new Map(topics.map(({ name, topicId }) => [name, topicId]))
   const records = new Map<string, GroupRecord>()

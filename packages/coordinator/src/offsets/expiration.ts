@@ -1,6 +1,6 @@
-// Expires committed offsets, and then empty groups (offsets.retention.minutes, KIP-211). The retention counts from the
-// time when the group became empty. In a stable group of consumers it applies to topics without subscribers, and in a
-// group that never had members to all offsets; there it counts from the commit.
+// Expires committed offsets, and then empty groups (offsets.retention.minutes, KIP-211). The retention period starts
+// when the group becomes empty. It starts at the commit instead for the unsubscribed topics of a stable consumer group,
+// and for all offsets of a group that never had members.
 import type { GroupState } from '../group/group-state.ts'
 import type { GroupRecord } from '../group/records.ts'
 import { offsetTombstone } from '../group/records.ts'
@@ -8,7 +8,7 @@ import type { GroupStep } from '../group/result.ts'
 import type { CommittedOffset } from './offset-store.ts'
 
 const TIMER = 'expire groups'
-/** The number of offsets that are checked in one turn of the event loop. */
+/** The number of offsets that are checked in one event loop iteration. */
 const SLICE_OFFSETS = 20_000
 
 export function scheduleExpiration(state: GroupState): void {

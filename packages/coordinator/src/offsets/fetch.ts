@@ -1,4 +1,4 @@
-// OffsetFetch: committed offsets of a group, of given partitions or of all.
+// OffsetFetch: a group's committed offsets, for the given partitions or for all partitions.
 import type { Uuid } from '@odradek/base'
 import { ZERO_UUID } from '@odradek/base'
 import { ErrorCode } from '@odradek/protocol'
@@ -19,8 +19,8 @@ const NO_LEADER_EPOCH = -1
 const TOP_LEVEL_ERROR_VERSION = 2
 
 /**
- * `committedOffset` undefined asks for the newest state and flags partitions that wait for the end of a transaction
- * (`require_stable`); otherwise it is the state as of that offset. Topics are given by name.
+ * Reads the state as of `committedOffset`. If that is undefined (`require_stable`), reads the latest state and flags
+ * the partitions with an open transaction. Topics are identified by name.
  */
 export function fetchOffsets(
   state: GroupState,
@@ -90,7 +90,10 @@ function isOfTopic(committed: CommittedOffset, topicId: Uuid): boolean {
   return committed.topicId === topicId || committed.topicId === ZERO_UUID || topicId === ZERO_UUID
 }
 
-/** A deleted topic keeps its offsets if their coordinator was loading at the time. They are not those of a namesake. */
+/**
+ * A deleted topic keeps its offsets if their coordinator was loading at the time. Those offsets do not apply to a new
+ * topic with the same name.
+ */
 export function isOfPresentTopic(state: GroupState, committed: CommittedOffset): boolean {
   return isOfTopic(committed, state.image().topicIds.get(committed.topic) ?? ZERO_UUID)
 }

@@ -1,6 +1,5 @@
-// Committed offsets of a shard's groups, and those of open transactions, in timeline collections that only replay
-// changes.
-// In Apache Kafka: OffsetMetadataManager.
+// The committed offsets of a shard's groups, and the pending offsets of open transactions, in timeline collections that
+// only replay changes. In Apache Kafka: OffsetMetadataManager.
 import type { SnapshotRegistry, Uuid } from '@odradek/base'
 import { TimelineCell, TimelineMap, TimelineSet } from '@odradek/base'
 import type { OffsetCommitRecord } from '../group/records.ts'
@@ -17,7 +16,10 @@ export interface CommittedOffset {
   readonly expireTimestampMs: number
   /** All zero when the record does not contain it. */
   readonly topicId: Uuid
-  /** The offset of the commit in the record topic: the later record of a plain and a transactional commit wins. */
+  /**
+   * The offset of the commit's record in `__consumer_offsets`. Between a plain and a transactional commit, the later
+   * record wins.
+   */
   readonly recordOffset: number
 }
 
@@ -28,7 +30,7 @@ type PendingCommit = CommittedOffset & { readonly groupId: string }
 
 const NO_PRODUCER_ID = -1
 const OFFSET_BYTES = 250
-/** A pending commit is in three more collections. */
+/** A pending commit is stored in three more collections. */
 const PENDING_FACTOR = 3
 
 export function offsetKey(topic: string, partition: number): string {
@@ -46,7 +48,7 @@ export class OffsetStore {
 
   readonly #count: (groupId: string, bytes: number) => void
 
-  /** `count` is told each change of a group's memory. */
+  /** `count` is called with each change in a group's memory usage. */
   constructor(registry: SnapshotRegistry, count: (groupId: string, bytes: number) => void) {
     this.#count = count
     this.#registry = registry
@@ -195,7 +197,7 @@ export class OffsetStore {
   }
 }
 
-/** The group id counts, because each tombstone of an expiry repeats it. */
+/** The group id is included, because each tombstone repeats it when the offsets expire. */
 function offsetBytes(groupId: string, committed: CommittedOffset | undefined): number {
   return committed === undefined
     ? 0

@@ -1,5 +1,5 @@
-// Keyed deadlines of one shard in a heap. Moving a deadline later, as every heartbeat does, does not change the heap:
-// the entry is inserted again when its old place reaches the top. The owner passes the time and asks for the next
+// The keyed deadlines of one shard, in a heap. Postponing a deadline, as every heartbeat does, does not touch the heap:
+// the entry is reinserted when its old deadline reaches the top. The caller supplies the time and polls for the next
 // deadline.
 import { Heap } from '@odradek/base'
 

@@ -6,7 +6,7 @@ interface Deferred {
   readonly complete: (errorCode: number) => void
 }
 
-/** Takes the place of a completed item, whose callback would keep its request in memory. */
+/** A placeholder for a completed item, whose callback would otherwise keep its request in memory. */
 const COMPLETED: Deferred = { offset: 0, deadlineMs: 0, complete: () => undefined }
 
 export class DeferredQueue {

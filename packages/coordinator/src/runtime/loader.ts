@@ -1,7 +1,6 @@
-// Replays a partition of the record topic into a shard: reads from the log's start to its end in slices, one slice a
-// turn of the event loop, so that a large partition does not stop the node. Transaction markers end the pending writes
-// of their producer. A record type that this version does not know is skipped with a warning; bytes that do not decode
-// fail the load.
+// Replays a partition of the coordinator's topic into a shard. It reads the whole log in slices, one per event loop
+// iteration, so that a large partition does not block the node. A transaction marker commits or aborts its producer's
+// pending writes. An unknown record type is skipped with a warning; bytes that cannot be decoded fail the load.
 import { OdradekError } from '@odradek/base'
 import type { RecordBatch } from '@odradek/protocol'
 import {
@@ -38,7 +37,7 @@ export interface LoaderOptions<Rec> {
   readonly onBatch: (nextOffset: number, highWatermark: number) => void
 }
 
-/** The number of bytes replayed in one turn of the event loop, whatever offsets.load.buffer.size allows. */
+/** The maximum number of bytes replayed in one event loop iteration, regardless of offsets.load.buffer.size. */
 const SLICE_BYTES_MAX = 512 * 1024
 
 export class PartitionLoader<Rec> {

@@ -4,9 +4,9 @@
  * run inside `append`.
  */
 export interface CoordinatorLog {
-  /** Appends one whole batch as leader of `leaderEpoch` with all acks; offsets are assigned by the log. */
+  /** Appends one complete batch with acks=all, as the leader in `leaderEpoch`. The log assigns the offsets. */
   append(partition: number, batch: Buffer, leaderEpoch: number): CoordinatorAppendResult
-  /** Whole batches from `offset` on, about `maxBytes` of them and at least one; empty at the end of the log. */
+  /** Reads complete batches from `offset`: about `maxBytes`, but at least one batch. Empty at the end of the log. */
   read(partition: number, offset: number, maxBytes: number): CoordinatorReadResult | Promise<CoordinatorReadResult>
   /** Undefined when this node does not lead the partition. */
   offsets(partition: number): CoordinatorLogOffsets | undefined
@@ -18,7 +18,9 @@ export interface CoordinatorLog {
 
 export interface CoordinatorLogListener {
   onHighWatermark(highWatermark: number): void
-  /** Appended records were lost before they were committed, as on a full disk: the state has to be loaded again. */
+  /**
+   * Called when appended records were lost before they were committed, as on a full disk. The state must be reloaded.
+   */
   onLost(): void
 }
 

@@ -1,9 +1,9 @@
-// One partition of the record topic: its shard, the current batch, the responses that wait for the high watermark, and
-// its timers. States: loading → active → closed, or failed from the first two. Only replay changes the shard; after a
-// failed append the shard returns to the snapshot before the batch. The runtime owns it. Methods never block: a
-// response that is not ready is returned as a promise.
+// One partition of the coordinator's topic: its shard, the open batch, the responses that wait for the high watermark,
+// and its timers. States: loading → active → closed, and loading or active → failed. Only replay changes the shard;
+// after a failed append, the shard is rolled back to the snapshot before the batch. CoordinatorRuntime owns this class.
+// Methods never block: a response that is not ready is returned as a promise.
 //
-// Limits: at most `maxPendingWrites` answers wait, and further requests get COORDINATOR_NOT_AVAILABLE; a batch never
+// Limits: at most `maxPendingWrites` responses wait, and further requests get COORDINATOR_NOT_AVAILABLE; a batch never
 // exceeds the topic's max.message.bytes; a write waits at most `writeTimeoutMs`.
 import { SnapshotRegistry } from '@odradek/base'
 import type { MetadataDelta, MetadataImage } from '@odradek/metadata'
@@ -29,7 +29,9 @@ import type {
 } from './shard.ts'
 
 export interface RuntimeConfig {
-  /** `group.coordinator.append.linger.ms`: -1 ends a batch with the turn of the event loop, 0 at once. */
+  /**
+   * `group.coordinator.append.linger.ms`: -1 flushes at the end of the event loop iteration, and 0 flushes immediately.
+   */
   readonly appendLingerMs: number
   readonly writeTimeoutMs: number
   readonly compression: CompressionType
@@ -184,8 +186,9 @@ export class PartitionCoordinator<Shard extends CoordinatorShard<Rec>, Rec> {
   }
 
   /**
-   * The previous leader may have acknowledged records that this one does not know to be committed. Until then a read
-   * would miss them, and a decision based on them could be lost.
+   * Waits until the high watermark has passed the loaded records. The previous leader may have acknowledged records
+   * that this leader does not yet know to be committed. Until then a read would miss them, and a decision based on them
+   * could be lost.
    */
   #awaitCommit(offset: number, done: (error?: LoadError) => void): void {
     const { log } = this.#parts
@@ -248,7 +251,7 @@ export class PartitionCoordinator<Shard extends CoordinatorShard<Rec>, Rec> {
     return this.#run(name, operation, fail, producer)
   }
 
-  /** Timers and tasks come here without the limit of `write`, because no client would repeat them. */
+  /** Timers and tasks call this directly and bypass the limit in `write`, because no client would retry them. */
   #run<Response>(
     name: string,
     operation: CoordinatorOperation<Shard, Response, Rec>,
@@ -270,7 +273,7 @@ export class PartitionCoordinator<Shard extends CoordinatorShard<Rec>, Rec> {
     )
   }
 
-  /** Ends a transaction of offsets: replays the marker and writes it. */
+  /** Completes a transaction that committed offsets: replays the marker and appends it. */
   completeTransaction<Response>(
     marker: EndTransactionMarker,
     response: Response,
@@ -370,7 +373,10 @@ export class PartitionCoordinator<Shard extends CoordinatorShard<Rec>, Rec> {
     return ErrorCode.NONE
   }
 
-  /** Returns an error code as soon as the records cannot fit into a batch, because each may repeat a long id. */
+  /**
+   * Encodes the records. Returns an error code as soon as they cannot fit into a batch, because each record may repeat
+   * a long id.
+   */
   #encode(
     name: string,
     { records, isSplittable }: CoordinatorResult<unknown, Rec>,
@@ -446,7 +452,7 @@ export class PartitionCoordinator<Shard extends CoordinatorShard<Rec>, Rec> {
     batch.lingerAlarm?.cancel()
 
     const errorCode = this.#appendToLog(
-      // The log sets the base offset, and refuses a compressed batch that does not start at 0.
+      // The log sets the base offset, and rejects a compressed batch that does not start at offset 0.
       encodeBatch({
         compression: this.#parts.config.compression,
         producerId: batch.producer.producerId,
@@ -480,7 +486,7 @@ export class PartitionCoordinator<Shard extends CoordinatorShard<Rec>, Rec> {
       return result.errorCode
     }
     if (result.baseOffset !== baseOffset) {
-      // Another writer has used the partition, so the replayed offsets are wrong.
+      // Another writer has appended to the partition, so the replayed offsets are invalid.
       this.#onLost(`the log put a batch at offset ${result.baseOffset} where ${baseOffset} was expected`)
       return ErrorCode.NOT_COORDINATOR
     }
@@ -510,7 +516,7 @@ export class PartitionCoordinator<Shard extends CoordinatorShard<Rec>, Rec> {
     this.#armDeferred()
   }
 
-  /** The replayed state differs from the log. */
+  /** Reloads the partition, because the replayed state no longer matches the log. */
   #onLost(reason: string): void {
     if (this.#state !== 'active') return
     this.#error(`${reason}; the partition is loaded again`)
@@ -527,7 +533,7 @@ export class PartitionCoordinator<Shard extends CoordinatorShard<Rec>, Rec> {
   #advance(): void {
     const committed = Math.min(this.#highWatermark, this.#lastWrittenOffset)
     if (committed > this.#lastCommittedOffset) {
-      // Reads use a snapshot. There is one at the end of each batch, where high watermarks are.
+      // Reads use a snapshot. Each batch ends with a snapshot, and the high watermark falls on batch boundaries.
       const epoch = this.#registry.hasSnapshot(committed)
         ? committed
         : this.#registry.epochs().findLast((candidate) => candidate <= committed)
@@ -647,7 +653,7 @@ export class PartitionCoordinator<Shard extends CoordinatorShard<Rec>, Rec> {
     this.#info(`unloaded in epoch ${this.epoch}`)
   }
 
-  /** Loads of empty partitions are not logged, because the first group creates fifty of them. */
+  /** Loads of empty partitions are logged only at DEBUG level, because the first group creates fifty of them. */
   #info(message: string): void {
     const level = this.#lastWrittenOffset === 0 ? 'DEBUG' : 'INFO'
     this.#parts.world.logger.log(

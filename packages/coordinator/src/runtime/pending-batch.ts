@@ -26,7 +26,7 @@ export class PendingBatch {
     this.producer = producer
   }
 
-  /** The largest uncompressed size of a batch with these records. */
+  /** An upper bound for the uncompressed size of a batch with these records. */
   static batchSize(records: readonly EncodedRecord[]): number {
     let size = RECORD_BATCH_OVERHEAD
     for (const { key, value } of records) size += recordSizeUpperBound(key, value)

@@ -29,8 +29,9 @@ export class CoordinatorRuntime<Shard extends CoordinatorShard<Rec>, Rec> {
   }
 
   /**
-   * This node leads the partition in `epoch`. A loading or active coordinator continues in the newer epoch: the leader
-   * kept its log, and only its followers have changed. `onLoaded` is called when a load that this call began has ended.
+   * Called when this node leads the partition in `epoch`. A loading or active coordinator continues in the newer epoch,
+   * because the leader kept its log and only its followers have changed. `onLoaded` is called only if this call starts
+   * a load, when that load finishes.
    */
   load(partition: number, epoch: number, onLoaded?: (error?: LoadError) => void): void {
     const current = this.#partitions.get(partition)
@@ -135,7 +136,7 @@ export class CoordinatorRuntime<Shard extends CoordinatorShard<Rec>, Rec> {
     return [...this.#partitions.keys()]
   }
 
-  /** 0 when the partition responds, else COORDINATOR_LOAD_IN_PROGRESS or NOT_COORDINATOR. */
+  /** Returns NONE if the partition is being served, otherwise COORDINATOR_LOAD_IN_PROGRESS or NOT_COORDINATOR. */
   availability(partition: number): number {
     return this.#partitions.get(partition)?.availability ?? ErrorCode.NOT_COORDINATOR
   }

@@ -25,18 +25,24 @@ export interface CoordinatorShard<Rec> {
   /** `producerId` is -1 outside a transaction. */
   replay(offset: number, producerId: number, producerEpoch: number, record: Rec): void
   replayEndTransactionMarker(producerId: number, producerEpoch: number, isCommit: boolean): void
-  /** The partition is loaded and this node serves it now: start timers. */
+  /** Called when the partition is loaded and this node starts serving it. The shard starts its timers here. */
   onLoaded(): void
   /**
-   * The metadata of the cluster has changed. Only loaded shards are called: `onLoaded` begins with the image of that
-   * time.
+   * Called when the cluster metadata has changed, but only for loaded shards. `onLoaded` starts from the image that is
+   * current at that time.
    */
   onMetadata?(delta: MetadataDelta, image: MetadataImage): void
-  /** This node no longer serves the partition: answers waiting requests. The timers are already removed. */
+  /**
+   * Called when this node stops serving the partition. The shard must fail its parked requests. Its timers are already
+   * cancelled.
+   */
   onUnloaded(): void
 }
 
-/** Timers of one shard. An operation runs as a write of the shard; all timers end when the shard is unloaded. */
+/**
+ * The timers of one shard. Each operation runs as a write to the shard. All timers are cancelled when the shard is
+ * unloaded.
+ */
 export interface ShardTimers<Rec> {
   /** Replaces a timer with the same key. */
   schedule(key: string, delayMs: number, operation: () => CoordinatorResult<void, Rec>): void
@@ -45,11 +51,15 @@ export interface ShardTimers<Rec> {
 }
 
 /**
- * Long work of one shard: assignments of large groups, requests to other nodes. It runs beside the shard and ends with
- * a write, which has to check whether its initial state is still valid.
+ * The background work of one shard, such as assignments of large groups or requests to other nodes. A task runs
+ * concurrently with the shard and finishes with a write, which must check that the state it started from is still
+ * valid.
  */
 export interface ShardTasks<Rec> {
-  /** Replaces a task with the same key: its outcome is dropped, as are all outcomes after the shard was unloaded. */
+  /**
+   * Replaces any task with the same key, whose outcome is then dropped. Outcomes are also dropped once the shard is
+   * unloaded.
+   */
   start<T>(
     key: string,
     work: () => Promise<T>,

@@ -1,21 +1,21 @@
-// The memory that groups and transactional ids take on a node, and the shares of their owners. The owner of an id is
-// the principal whose request created it. The log does not contain owners: a loaded group gets the first principal that
-// enlarges it, and until then it makes all shares smaller, so that a restart gives no principal the room of the others.
-// Sizes are estimates.
+// Accounts for the memory that groups and transactional ids use on a node, and for each owner's quota. The owner of an
+// id is the principal whose request created it. The log does not store owners, so a loaded group is assigned to the
+// first principal that makes it grow. Until then it reduces every owner's quota, so that a restart does not let one
+// principal take the memory of the others. All sizes are estimates.
 //
-// New ids are refused earlier than the growth of existing ones, and one owner earlier than the others, so that a client
-// that invents ids stops neither running applications nor other principals. Requests that need no more memory are never
-// refused.
+// New ids are rejected earlier than the growth of existing ids, and a single owner is rejected earlier than the node as
+// a whole. A client that invents ids therefore blocks neither running applications nor other principals. Requests that
+// need no additional memory are never rejected.
 import { type SnapshotRegistry, TimelineCell, TimelineMap } from '@odradek/base'
 import type { CoordinatorWorld } from './shard.ts'
 
-/** Parts of the node's limit. */
+/** The quotas, as fractions of the node's limit. */
 const NEW_IDS = { owner: 0.5, node: 0.85 }
 const GROWTH = { owner: 0.75, node: 1 }
 const WARNING_INTERVAL_MS = 10_000
 const NO_OWNER = ''
 const ID_BYTES = 1_000
-/** An id is also in the keys of timers and in each listing. */
+/** An id is also copied into timer keys and into each listing. */
 const ID_COPIES = 8
 
 interface Account {
@@ -25,7 +25,7 @@ interface Account {
   readonly parts: TimelineMap<string, number> | undefined
 }
 
-/** The accounts of one shard. They change in `replay`, and are reverted with it. */
+/** The memory accounts of one shard. They change in `replay`, and are rolled back together with the shard. */
 export class ShardMemory {
   /** The owner of the ids that the next records create. */
   sender = NO_OWNER
@@ -60,7 +60,7 @@ export class ShardMemory {
     return owner === NO_OWNER && this.#claim?.id === id ? this.#claim.owner : owner
   }
 
-  /** If the id has no owner, the sender becomes it with the id's next growth. */
+  /** If the id has no owner, the sender becomes its owner the next time that it grows. */
   claim(id: string): void {
     if (this.#accounts.get(id)?.owner === NO_OWNER) this.#claim = { id, owner: this.sender }
   }
@@ -113,11 +113,11 @@ export interface NodeMemoryOptions {
   /** Undefined: no limit. */
   readonly bytesMax: (() => number) | undefined
   readonly shards: () => readonly ShardMemory[]
-  /** Idle ids make room, so those without an owner need not make the shares smaller. */
+  /** If true, idle ids expire to free memory, so ids without an owner need not reduce the quotas. */
   readonly expiresEarly?: boolean
 }
 
-/** The sum of all shards of a coordinator. */
+/** The memory usage of all shards of a coordinator. */
 export class NodeMemory {
   readonly #options: NodeMemoryOptions
   readonly #unlogged = new Map<string, number>()
@@ -140,15 +140,18 @@ export class NodeMemory {
     return this.#options.shards().reduce((bytes, shard) => bytes + shard.bytes(owner), this.#unlogged.get(owner) ?? 0)
   }
 
-  /** Returns whether the id may be created or may grow. A refusal is logged, because its error code names no cause. */
+  /**
+   * Returns whether the id may be created or may grow. A rejection is logged, because the error code does not indicate
+   * the cause.
+   */
   hasRoom(shard: ShardMemory, id: string): boolean {
     const shortage = this.#shortage(shard, id)
     return shortage === undefined || this.#refuse(shortage.owner ?? 'all clients', shortage.bytes)
   }
 
   /**
-   * The owner that has to make room for the id: its own beyond its share, or else the largest. Undefined while there is
-   * room.
+   * The owner whose ids must expire to make room for this id: the id's own owner if that owner is over its quota,
+   * otherwise the largest owner. Undefined while there is room.
    */
   ownerToShrink(shard: ShardMemory, id: string): string | undefined {
     const shortage = this.#shortage(shard, id)
@@ -160,7 +163,7 @@ export class NodeMemory {
     return [...totals].reduce((largest, total) => (total[1] > largest[1] ? total : largest), [NO_OWNER, 0])[0]
   }
 
-  /** Without an owner, the node as a whole is full. */
+  /** Describes the exceeded limit, if any. A result without `owner` means that the node as a whole is full. */
   #shortage(shard: ShardMemory, id: string): { owner?: string; bytes: number } | undefined {
     const bytesMax = this.#options.bytesMax?.()
     if (bytesMax === undefined) return undefined

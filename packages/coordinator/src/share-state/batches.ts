@@ -1,6 +1,6 @@
 /**
- * Ranges of delivered offsets in the state of a share partition: sorted, without overlap, and joined if neighbours have
- * the same state.
+ * A range of delivered offsets in the state of a share partition. Batches are sorted and do not overlap, and adjacent
+ * batches with the same state are merged.
  */
 export interface StateBatch {
   readonly firstOffset: number
@@ -10,13 +10,13 @@ export interface StateBatch {
   readonly deliveryCount: number
 }
 
-/** The batches from `startOffset` on, after applying the newer ones. */
+/** Applies the newly written batches to the existing batches, and returns the batches from `startOffset` on. */
 export function combineBatches(
   soFar: readonly StateBatch[],
   written: readonly StateBatch[],
   startOffset: number
 ): readonly StateBatch[] {
-  // No log has offsets beyond 2^53, where a number plus one is the same number and the overlay would never end.
+  // No log has offsets beyond 2^53, where adding one does not change a number and `overlay` would never terminate.
   const newer = written.filter(
     ({ firstOffset, lastOffset }) => Number.isSafeInteger(firstOffset) && Number.isSafeInteger(lastOffset)
   )
@@ -35,7 +35,7 @@ function isOrdered(batches: readonly StateBatch[]): boolean {
   return batches.every((batch, index) => index === 0 || batch.firstOffset > batches[index - 1].lastOffset)
 }
 
-/** Where two batches overlap, the one with more deliveries applies, then the one with the later state. */
+/** Where two batches overlap, the higher delivery count wins, and then the higher delivery state. */
 function overlay(lower: readonly StateBatch[], upper: readonly StateBatch[]): StateBatch[] {
   const combined: StateBatch[] = []
   let from = 0

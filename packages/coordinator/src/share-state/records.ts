@@ -1,4 +1,4 @@
-// The records of `__share_group_state`: whole states of share partitions, and changes since the last of them.
+// The records of `__share_group_state`: snapshots of share partition states, and updates since the last snapshot.
 import type { Uuid } from '@odradek/base'
 import {
   decodeRecordType,

@@ -1,5 +1,5 @@
 // The share coordinator of a node: the progress of share groups in their partitions, stored in `__share_group_state`.
-// The leaders of partitions read and write it; the group coordinator creates and deletes it.
+// Partition leaders read and write this state, and the group coordinator creates and deletes it.
 import { coordinatorPartition, SHARE_STATE_TOPIC } from '@odradek/base'
 import type { MetadataDelta, MetadataImage } from '@odradek/metadata'
 import { ErrorCode } from '@odradek/protocol'
@@ -55,7 +55,7 @@ export interface ShareCoordinatorOptions {
 }
 
 export class ShareCoordinator implements ShareStateStore {
-  /** The number of changes that leaders of partitions have sent. */
+  /** The number of writes that partition leaders have sent. */
   writeCount = 0
   readonly #partitions: () => number
   readonly #runtime: CoordinatorRuntime<ShareStateShard, ShareStateRecord>
@@ -82,7 +82,7 @@ export class ShareCoordinator implements ShareStateStore {
     return coordinatorPartition(typeof key === 'string' ? key : coordinatorKey(key), this.#partitions())
   }
 
-  /** All states that this node stores; undefined while it loads some, or if there are more than `countMax`. */
+  /** All states that this node stores; undefined while a partition is loading, or if there are more than `countMax`. */
   states(countMax: number): readonly ShareState[] | undefined {
     const found: ShareState[] = []
     const collect = ({ states }: ShareStateShard): boolean => {

@@ -1,5 +1,6 @@
 // One partition of `__share_group_state`: the progress of share groups in their partitions. The topic is not compacted.
-// A state that has not changed for long is written again, so that all records before the oldest state can be deleted.
+// Instead, a state that has not changed for a long time is written again as a snapshot, so that all records before the
+// oldest snapshot can be deleted.
 import { TimelineCell, TimelineMap } from '@odradek/base'
 import type { MetadataDelta, MetadataImage } from '@odradek/metadata'
 import { ErrorCode, ShareSnapshotValue, ShareUpdateValue } from '@odradek/protocol'
@@ -15,9 +16,9 @@ export interface ShareState {
   readonly stateEpoch: number
   /** The epoch of the share partition's leader. */
   readonly leaderEpoch: number
-  /** -1 when the group has not read the partition yet; its leader then chooses the start. */
+  /** -1 if the group has not read the partition yet. The partition leader then chooses the start offset. */
   readonly startOffset: number
-  /** The number of records from the start offset on that need no delivery any more; -1 when unknown. */
+  /** The number of records at or after the start offset whose delivery is complete; -1 if unknown. */
   readonly deliveryCompleteCount: number
   readonly batches: readonly StateBatch[]
   readonly createdMs: number
@@ -170,7 +171,7 @@ export class ShareStateShard implements CoordinatorShard<ShareStateRecord> {
   #change(state: ShareState, change: ShareStateWrite): ShareStateRecord {
     const { key, snapshotEpoch } = state
     const leaderEpoch = change.leaderEpoch === UNSET ? state.leaderEpoch : change.leaderEpoch
-    // Writes can overtake each other, and the batches before the newer start offset are gone.
+    // Writes can arrive out of order, and the batches before the newer start offset have already been dropped.
     const startOffset = Math.max(state.startOffset, change.startOffset)
     const current = [state, change].filter((each) => each.startOffset === startOffset)
     const deliveryCompleteCount = Math.max(...current.map((each) => each.deliveryCompleteCount))
@@ -204,7 +205,7 @@ export class ShareStateShard implements CoordinatorShard<ShareStateRecord> {
     return { kind: 'snapshot', key, value }
   }
 
-  /** In Kafka 4.3 the epoch -1 passes every fence. */
+  /** Rejects negative epochs, as Kafka 4.4 does. In Kafka 4.3 the epoch -1 bypasses fencing. */
   #negativeEpoch(kind: 'leader' | 'state', epoch: number): ShareStateOutcome | undefined {
     if (epoch >= 0 || !this.#image().hasKafka44Rules) return undefined
     return { errorCode: ErrorCode.INVALID_REQUEST, errorMessage: `The ${kind} epoch ${epoch} is negative.` }
@@ -243,7 +244,7 @@ export class ShareStateShard implements CoordinatorShard<ShareStateRecord> {
   #snapshotCold(): Result<void> {
     const before = this.#environment.now() - this.#config.coldSnapshotIntervalMs
     const states = [...this.states.values()]
-    // All states were written again, so another round could not free any earlier records.
+    // All states have already been rewritten, so new snapshots could not free any earlier records.
     if (states.every(({ createdMs, writtenMs }) => createdMs !== writtenMs)) return DONE
     const records = states
       .filter(({ writtenMs }) => writtenMs <= before)
@@ -256,7 +257,7 @@ export class ShareStateShard implements CoordinatorShard<ShareStateRecord> {
     for (const { snapshotOffset } of this.states.values()) oldest = Math.min(oldest, snapshotOffset)
     if (oldest <= 0) return DONE
 
-    // The newest snapshots can be lost until they are committed.
+    // The newest snapshots could be lost until they are committed, so old records are deleted only after that.
     const onAppended = (errorCode: number): void => {
       if (errorCode === ErrorCode.NONE) this.#deleteBefore(this.#environment.partition, oldest)
     }

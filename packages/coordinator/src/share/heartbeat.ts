@@ -1,5 +1,5 @@
-// ShareGroupHeartbeat (KIP-932): the only request of a member. The state of a new partition is first created at the
-// share coordinator; a later heartbeat assigns the partition.
+// ShareGroupHeartbeat (KIP-932), the only request that a member sends to the coordinator. A new partition's state is
+// first created at the share coordinator, and a later heartbeat assigns the partition.
 import { SnapshotRegistry, type Uuid } from '@odradek/base'
 import type { MetadataImage } from '@odradek/metadata'
 import {
@@ -136,8 +136,8 @@ function beat(
   if (member !== subscribed) records.push(heldRecord(groupId, member))
   scheduleSession(state, groupId, memberId)
 
-  // A member with its previous epoch has missed a response. It cannot know that when a heartbeat that it had given up
-  // arrived late.
+  // A member that sends its previous epoch has missed a response, and gets the full assignment. The member cannot
+  // detect this itself if a heartbeat that it had abandoned arrived late.
   const isFull = memberEpoch === 0 || memberEpoch !== before.epoch || request.subscribedTopicNames !== null
   const response = ShareGroupHeartbeatResponse.create({
     memberId,
@@ -253,7 +253,7 @@ function assign(
   return { targetEpoch: epoch, target: assignment.get(member.memberId) ?? new Map() }
 }
 
-/** A member gets its new assignment immediately, because others may read the same partitions. */
+/** A member gets its new assignment immediately, because several members may read the same partitions. */
 function reconcile(member: ShareMember, targetEpoch: number, target: Partitions, image: MetadataImage): ShareMember {
   if (member.epoch !== targetEpoch)
     return { ...member, epoch: targetEpoch, previousEpoch: member.epoch, assigned: target }
@@ -268,7 +268,7 @@ function groupRecord(groupId: string, epoch: number, metadataHash: bigint): Grou
   return shareRecord('group', groupId, '', ShareGroupMetadataValue.create({ epoch, metadataHash }))
 }
 
-/** The member's session continues until its removal is written, because the log may refuse it. */
+/** The member's session continues until its removal is written, because the append may fail. */
 function removeMember(state: GroupState, group: ShareGroup, memberId: string): GroupStep {
   const { groupId } = group
   const others = [...group.members.values()].filter((member) => member.memberId !== memberId)

@@ -12,10 +12,10 @@ import type { ShareStateOutcome, ShareStateWrite } from '../share-state/share-st
 import type { ShareGroup, ShareMember } from './share-group.ts'
 import { sharedRecord, union, without } from './shared-partitions.ts'
 
-/** The start offset that lets the leader of the partition decide by `share.auto.offset.reset`. */
+/** The sentinel start offset that lets the partition leader apply `share.auto.offset.reset`. */
 const BY_RESET = -1
 
-/** The next step after the records are committed; undefined when no partition is new. */
+/** Returns the callback to run once the records are committed; undefined if no partition is new. */
 export function initializePartitions(
   state: GroupState,
   group: ShareGroup,
@@ -41,7 +41,8 @@ export function initializePartitions(
     return undefined
   const deleting = new Set([...shared.deleting].filter((id) => !missing.has(id)))
   records.push(sharedRecord(groupId, { ...shared, initializing: union(shared.initializing, missing), deleting }, image))
-  // With `latest`, the records between the creation of a further partition and its first fetch would be skipped.
+  // A partition that is added to a topic in use starts at offset 0. With `latest`, the records between its creation and
+  // its first fetch would be skipped.
   const read = new Set(Array.from(group.targets.values(), (target) => [...target.keys()]).flat())
   const initialState = (topicId: Uuid) => ({
     stateEpoch: epoch,
@@ -97,7 +98,7 @@ export function noteInitialized(state: GroupState, groupId: string, keys: readon
   return { records: [sharedRecord(groupId, next, state.image())], response: undefined }
 }
 
-/** The number of parallel requests for a group with thousands of partitions. */
+/** The maximum number of concurrent requests, for a group with thousands of partitions. */
 const AT_ONCE_MAX = 100
 
 export async function forEachPartition<Outcome extends ShareStateOutcome>(

@@ -1,8 +1,9 @@
-// Decides the lag of a share group in one partition.
+// Computes the lag of a share group in one partition.
 
 /**
- * The leader's count of due, unfinished records. 'uncounted': the topic has no delayed delivery, or its leader does not
- * count. 'unavailable': the leader cannot count at the moment.
+ * The partition leader's count of records that are due and unfinished. 'uncounted' means that the topic has no delayed
+ * delivery, or that its leader does not support counting. 'unavailable' means that the leader cannot count at the
+ * moment.
  */
 export type CountedLag = number | 'uncounted' | 'unavailable'
 export type CountLag = (key: { groupId: string; topic: string; partition: number }) => Promise<CountedLag>

@@ -1,5 +1,5 @@
-// The offsets of a share group, and their changes by an administrator while the group has no members. The group
-// coordinator knows which partitions have a state; the share coordinator stores the state itself.
+// Administrative changes to the offsets of a share group, which require the group to be empty. The group coordinator
+// tracks which partitions have share state, and the share coordinator stores that state.
 import { SnapshotRegistry, type Uuid, ZERO_UUID } from '@odradek/base'
 import {
   type AlterShareGroupOffsetsRequest,
@@ -21,7 +21,7 @@ import { sharedRecord, union, withoutTopics } from './shared-partitions.ts'
 type AlteredTopic = Input<messages.AlterShareGroupOffsetsResponseTopic>
 type DeletedOffsets = Input<messages.DeleteShareGroupOffsetsResponseTopic>
 
-/** Apache Kafka returns this text too, and commands print it. */
+/** Apache Kafka returns the same message, and command-line tools print it. */
 export const UNKNOWN_TOPIC = {
   errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
   errorMessage: 'This server does not host this topic-partition.'
@@ -68,7 +68,7 @@ export function beginAlter(
   )
   const deleting = new Set([...shared.deleting].filter((id) => !offsets.has(id)))
   const records = offsets.size === 0 ? [] : [sharedRecord(groupId, { ...shared, initializing, deleting }, image)]
-  // A group that is created by its offsets needs its own record, so that it exists after a restart.
+  // A group that is created by altering its offsets needs its own record, so that it exists after a restart.
   if (stored === undefined && records.length > 0)
     records.unshift(
       shareRecord('group', groupId, '', ShareGroupMetadataValue.create({ epoch: group.epoch, metadataHash: 0n }))
@@ -136,7 +136,7 @@ export function deletionRefused(refusal: {
   return DeleteShareGroupOffsetsResponse.create(refusal)
 }
 
-/** The state of the topics was deleted. */
+/** Records that the share state of these topics has been deleted. */
 export function noteDeleted(state: GroupState, groupId: string, topicIds: ReadonlySet<Uuid>): GroupStep {
   const group = state.groups.get(groupId)
   if (group?.type !== 'share' || topicIds.size === 0) return DONE
@@ -144,7 +144,9 @@ export function noteDeleted(state: GroupState, groupId: string, topicIds: Readon
   return { records: [sharedRecord(groupId, { ...group.shared, deleting }, state.image())], response: undefined }
 }
 
-/** All partitions that the share coordinator may have a state of; the group notes that they are being deleted. */
+/**
+ * Marks the group's topics as being deleted, and returns all partitions that may have state at the share coordinator.
+ */
 export function beginGroupDeletion(state: GroupState, groupId: string): GroupResult<Partitions> {
   const group = state.groups.get(groupId)
   if (group?.type !== 'share' || !group.isEmpty()) return respondWith(new Map())
@@ -160,7 +162,7 @@ export function beginGroupDeletion(state: GroupState, groupId: string): GroupRes
   return { records: [sharedRecord(groupId, next, image)], response: partitions }
 }
 
-/** The progress of the group is deleted with the topics. */
+/** Removes deleted topics from the partition metadata of all share groups. */
 export function forgetTopics(state: GroupState, topicIds: ReadonlySet<Uuid>): GroupStep {
   const image = state.image()
   const records = []

@@ -82,7 +82,7 @@ export class ShareGroup extends AssignedGroup<ShareMember, Partitions> {
         else this.targets.set(of, partitionsFrom(record.value.topicPartitions))
         break
       case 'held': {
-        // After a compaction the member's own record follows this one, if the member has changed since.
+        // After compaction, the member's subscription record follows this record if the subscription has changed since.
         const member = this.members.get(of) ?? (record.value === null ? undefined : newShareMember(of))
         if (member !== undefined) this.members.set(of, { ...member, ...progressFrom(record.value) })
         break

@@ -34,7 +34,7 @@ type OffsetsRequest = messages.DescribeShareGroupOffsetsRequestGroup
 type DescribedOffsets = messages.DescribeShareGroupOffsetsResponseGroup
 type DescribedPartition = Input<messages.DescribeShareGroupOffsetsResponsePartition>
 
-/** The end of the readable records of a partition, which another node may lead. */
+/** Returns the end offset of the readable records of a partition, which another node may lead. */
 export type EndOffset = (
   topic: string,
   partition: number
@@ -208,7 +208,7 @@ export class ShareGroups {
     return errorCode ?? ErrorCode.NONE
   }
 
-  /** Errors by topic. */
+  /** Deletes the share state of the partitions, and returns the error codes by topic. */
   async #deleteStates(groupId: string, partitions: Partitions): Promise<ReadonlyMap<Uuid, number>> {
     const results = await forEachPartition(groupId, partitions, (key) => this.#options.store.delete(key))
     const failed = results.filter(({ outcome }) => outcome.errorCode !== ErrorCode.NONE)
@@ -226,7 +226,7 @@ export class ShareGroups {
   }
 }
 
-/** The next request finds and repeats a step that could not be stored. */
+/** Ignores a failed write, because the next request detects and repeats a step that was not stored. */
 const ignore = (): void => undefined
 
 function described(group: Input<DescribedOffsets>): DescribedOffsets {

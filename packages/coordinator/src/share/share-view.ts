@@ -1,5 +1,5 @@
-// The interface of a share group for requests that apply to all groups, with the newest state or the state at a
-// committed offset.
+// Adapts a share group to the `Group` interface, for requests that apply to all group types. It shows the latest state,
+// or the state at a committed offset.
 import { ErrorCode } from '@odradek/protocol'
 import type { Group } from '../group/group.ts'
 import { type GroupState, sessionTimer } from '../group/group-state.ts'

@@ -1,5 +1,5 @@
-// The partitions of a share group with a state at the share coordinator. A partition is assigned only when its state
-// exists. `deleting` lists topics whose state has to be deleted, in case that failed.
+// The partitions of a share group that have state at the share coordinator. A partition is assigned only once its state
+// exists. `deleting` lists the topics whose state is being deleted, so that a failed deletion can be retried.
 import type { Uuid } from '@odradek/base'
 import type { MetadataImage } from '@odradek/metadata'
 import { ShareGroupStatePartitionMetadataValue } from '@odradek/protocol'

@@ -1,6 +1,6 @@
-// The `simple` assignor of share groups. The number of members per partition, rounded up, is the number of readers of
-// each partition, and all members get equal parts. Members keep their partitions. Among several equally good
-// assignments it returns that of Apache Kafka, which depends on the order of Java's hash maps.
+// The `simple` assignor of share groups. Each partition is assigned to ceil(members / partitions) members, and all
+// members get an equal number of partitions. Members keep their current partitions. Among equally good assignments it
+// returns the same assignment as Apache Kafka, which depends on the order of Java's hash maps.
 import { type Uuid, uuidHash } from '@odradek/base'
 import { inHashOrder } from '@odradek/java'
 import { type AssignedMember, type Assignor, isHomogeneous } from '../consumer/assignors/assignor.ts'

@@ -1,7 +1,7 @@
-// Members that call themselves workers (docs/reference/workers.md) read all partitions of their topics. With the
-// assignor's parts, the jobs of a busy or dead worker's partitions would wait while other workers are idle.
+// Members that identify themselves as workers (docs/reference/workers.md) read all partitions of their topics. With the
+// assignor's split, the jobs in a busy or dead worker's partitions would wait while other workers are idle.
 //
-// Only the member's current assignment differs from Apache Kafka's. The target assignment stays that of the assignor.
+// Only the member's current assignment differs from Apache Kafka's. The target assignment is still the assignor's.
 import type { Uuid } from '@odradek/base'
 import type { MetadataImage } from '@odradek/metadata'
 import { holdsSame } from '../consumer/member.ts'
@@ -10,7 +10,9 @@ import type { ShareGroup, ShareMember } from './share-group.ts'
 
 const SHORT_INTERVAL_MS_MIN = 10
 
-/** The member with every partition of its topics that has a state; the same object if it already has them. */
+/**
+ * Assigns every initialized partition of the member's topics. Returns the same object if the member already has them.
+ */
 export function assignToWorker(group: ShareGroup, member: ShareMember, image: MetadataImage): ShareMember {
   const assigned = new Map<Uuid, ReadonlySet<number>>()
   for (const [topicId, partitions] of group.shared.initialized) {
@@ -21,7 +23,8 @@ export function assignToWorker(group: ShareGroup, member: ShareMember, image: Me
 }
 
 /**
- * The heartbeat interval. It is short while a topic or the state of a partition is missing, and grows if that lasts.
+ * The heartbeat interval of a worker. It is short while a topic or a partition's share state is missing, and backs off
+ * if that persists.
  */
 export function workerIntervalMs(state: GroupState, group: ShareGroup, member: ShareMember): number {
   const { heartbeatIntervalMs } = state.shareSettings(group.groupId)

@@ -1,4 +1,5 @@
-// The progress of a streams group: a new epoch after a change, a new assignment of tasks, and the removal of members.
+// The epochs of a streams group: a new epoch after a change, the task assignment for that epoch, and the removal of
+// members.
 import {
   ErrorCode,
   StreamsGroupMetadataValue,
@@ -70,7 +71,7 @@ function readAssignmentConfigs(state: GroupState, groupId: string): AssignmentCo
   return configs
 }
 
-/** Apache Kafka stores them in the order of a hash map. */
+/** Ignores the order, because Apache Kafka stores these configs in hash map order. */
 function isSameConfigs(a: AssignmentConfigs, b: AssignmentConfigs): boolean {
   return (
     a.length === b.length && a.every(({ key, value }) => b.some((other) => other.key === key && other.value === value))
@@ -80,7 +81,9 @@ function isSameConfigs(a: AssignmentConfigs, b: AssignmentConfigs): boolean {
 interface Wanted {
   /** The member after the change. */
   readonly member: StreamsMember
-  /** The id under which the group has the member; another one while a static member is replaced. */
+  /**
+   * The member id that is stored in the group. It differs from the member's id while a static member is being replaced.
+   */
   readonly storedId: string
   readonly configured: ConfiguredTopology
   readonly epoch: number
@@ -118,7 +121,7 @@ export function assign(
   return { targetEpoch: epoch, target: assignment.get(member.memberId) ?? NO_TASKS }
 }
 
-/** The wait for the members of a new group is over. */
+/** Computes the first assignment when the initial rebalance delay has elapsed. */
 function assignDelayed(state: GroupState, groupId: string): GroupStep {
   const group = state.groups.get(groupId)
   if (group?.type !== 'streams' || group.isEmpty() || group.topology === undefined || group.epoch <= group.targetEpoch)
@@ -178,7 +181,7 @@ export function targetValue(tasks: Partitions): StreamsGroupTargetAssignmentMemb
   })
 }
 
-/** The member's session continues until its removal is written, because the log may refuse it. */
+/** The member's session continues until its removal is written, because the append may fail. */
 export function removeMember(state: GroupState, group: StreamsGroup, memberId: string): GroupStep {
   const { groupId, metadataHash, basis } = group
   const value = StreamsGroupMetadataValue.create({
@@ -234,7 +237,8 @@ export function scheduleRevocation(state: GroupState, groupId: string, member: S
       'it did not give up its tasks in time',
       (now) => isRevoking(now) && now.epoch === epoch
     )
-    // The log may refuse the removal, and the member's heartbeats keep its session alive.
+    // The append of the removal may fail, and the member's heartbeats would keep its session alive, so re-arm the
+    // timer.
     if (step !== DONE) scheduleRevocation(state, groupId, member)
     return step
   })
@@ -248,7 +252,7 @@ export function resumeStreamsMembers(state: GroupState, group: StreamsGroup): vo
   }
 }
 
-/** Drops what is only in memory. */
+/** Drops the member's in-memory state: its timers and its reported task offsets. */
 export function forgetMember(state: GroupState, groupId: string, memberId: string): void {
   state.streams.taskOffsets.delete(groupId, memberId)
   state.environment.timers.cancel(revocationTimer(groupId, memberId))
@@ -264,7 +268,7 @@ function putOut(
 ): GroupStep {
   const group = state.groups.get(groupId)
   const member = group?.type === 'streams' ? group.members.get(memberId) : undefined
-  // The log may have refused the member's first records.
+  // The member may not exist because the append of its first records failed.
   if (member === undefined) state.streams.taskOffsets.delete(groupId, memberId)
   if (group?.type !== 'streams' || member === undefined || !isStill(member)) return DONE
   state.log('INFO', groupId, `member ${JSON.stringify(memberId)} is removed: ${reason}`)

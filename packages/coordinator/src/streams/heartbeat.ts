@@ -1,6 +1,9 @@
-// StreamsGroupHeartbeat (KIP-1071): the only request of a member. The first one contains the application's topology.
-// Each has up to four steps: store the member and the topology, start an epoch if these, their topics or the settings
-// have changed, assign the tasks for that epoch, and move the member one step towards its assignment.
+// StreamsGroupHeartbeat (KIP-1071), the only request that a member sends. A member's first heartbeat contains the
+// application's topology.
+//
+// A heartbeat takes at most four steps: store the member and the topology, start an epoch if the member, the topology,
+// its topics or the settings have changed, assign the tasks for that epoch, and move the member one step towards its
+// assignment.
 
 import { SnapshotRegistry } from '@odradek/base'
 import {
@@ -105,7 +108,7 @@ function requestProblem(request: Request): GroupFailure | undefined {
   return errorMessage === undefined ? undefined : { errorCode: ErrorCode.STREAMS_INVALID_TOPOLOGY, errorMessage }
 }
 
-/** The records of its first member create a group. `records` remove an earlier group of the same name. */
+/** Finds the group, or creates it for its first member. `records` remove an earlier group with the same id. */
 function openGroup(
   state: GroupState,
   { groupId, memberEpoch }: Request
@@ -142,7 +145,8 @@ function memberProblem(
     return { errorCode: ErrorCode.GROUP_MAX_SIZE_REACHED, errorMessage }
   }
   if (memberEpoch <= 0 || memberEpoch === member.epoch) return undefined
-  // The response with the new epoch was lost: the member has no tasks beyond its assignment.
+  // The previous epoch is accepted if the member owns no tasks outside its assignment, because a response may have been
+  // lost.
   if (memberEpoch === member.previousEpoch && memberEpoch < member.epoch && holdsAll(member, request)) return undefined
   const errorMessage = `The member ${memberId} sent epoch ${memberEpoch}, but has epoch ${member.epoch}: it must give up its tasks and rejoin.`
   return { errorCode: ErrorCode.FENCED_MEMBER_EPOCH, errorMessage }
@@ -159,13 +163,13 @@ function holdsAll({ assigned }: StreamsMember, request: Request): boolean {
   return true
 }
 
-/** Undefined when the member does not send them. */
+/** The tasks that the member reports as owned; undefined if the request omits them. */
 function ownedTasks({ activeTasks, standbyTasks, warmupTasks }: Request): ReturnType<typeof tasksFrom> | undefined {
   if (activeTasks === null || standbyTasks === null || warmupTasks === null) return undefined
   return tasksFrom({ activeTasks, standbyTasks, warmupTasks } satisfies TaskLists)
 }
 
-/** A task that the topology does not have. */
+/** Rejects a request that reports a task that the topology does not have. */
 function strangeTask(request: Request, { subtopologies }: ConfiguredTopology): GroupFailure | undefined {
   if (subtopologies === undefined) return undefined
   const counts = new Map(subtopologies.map(({ subtopologyId, taskCount }) => [subtopologyId, taskCount]))
@@ -187,7 +191,7 @@ interface Beat {
   readonly request: Request
   /** The heartbeat adds its records here. */
   readonly records: GroupRecord[]
-  /** The static member whose tasks this one takes over. The group still has it. */
+  /** The static member whose tasks this member takes over. It is still in the group. */
   readonly replaced?: StreamsMember
 }
 
@@ -201,7 +205,7 @@ function beat(
   const { memberId } = before
   const work = state.streams.of(group)
 
-  // Record what the member says about itself and its topology.
+  // Store the member's metadata and its topology.
   const described = describeItself(before, context, request)
   const shortage = described === before ? undefined : state.shortage(request.groupId)
   if (shortage !== undefined) return respondWith(refusedStreams(shortage))
@@ -268,7 +272,10 @@ function beat(
   return { records, response: { response, newTopics: configured.newTopics } }
 }
 
-/** The group's topology, or that of its first member; undefined when the member has a different one. */
+/**
+ * The group's topology, or the request's topology for a new group. Returns undefined if the member's topology conflicts
+ * with the group's.
+ */
 function resolveTopology(group: StreamsGroup, { topology: brought }: Request): StreamsGroupTopologyValue | undefined {
   const { topology } = group
   if (brought === null) return topology

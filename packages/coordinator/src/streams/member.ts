@@ -15,7 +15,7 @@ export interface StreamsMember extends MemberProgress {
   readonly profile: StreamsGroupMemberMetadataValue
 }
 
-/** Records number the states of streams members from 1, those of consumers from 0. */
+/** Records number the states of streams members from 1, but the states of consumer members from 0. */
 const STATE_OFFSET = 1
 
 export function newStreamsMember(memberId: string): StreamsMember {
@@ -68,7 +68,7 @@ export function hasSameEndpoint(a: StreamsGroupMemberMetadataValue, b: StreamsGr
   return a.userEndpoint?.host === b.userEndpoint?.host && a.userEndpoint?.port === b.userEndpoint?.port
 }
 
-/** Compares what an assignor may depend on. Other changes of a static member start no rebalance. */
+/** Compares the fields that an assignor may depend on. Other changes to a static member do not trigger a rebalance. */
 export function isAssignedAlike({ profile: a }: StreamsMember, { profile: b }: StreamsMember): boolean {
   return (
     a.rackId === b.rackId &&

@@ -1,5 +1,5 @@
-// Static members of streams groups. One that leaves with epoch -2 keeps its tasks for its session, and the next member
-// with its instance id takes them over without a rebalance.
+// Static members of streams groups. A member that leaves with epoch -2 keeps its tasks until its session expires, and
+// the next member with the same instance id takes them over without a rebalance.
 import { ErrorCode, type StreamsGroupHeartbeatRequest } from '@odradek/protocol'
 import { heldSince, STATIC_LEAVE_EPOCH } from '../consumer/member.ts'
 import type { GroupFailure } from '../group/result.ts'
@@ -23,7 +23,7 @@ export function instanceProblem(group: StreamsGroup, request: StreamsGroupHeartb
   }
 }
 
-/** The member that has left, and whose tasks the joining one takes over. */
+/** The static member that has left, and whose tasks the joining member takes over. */
 export function findReplaced(
   group: StreamsGroup,
   { instanceId, memberEpoch }: StreamsGroupHeartbeatRequest

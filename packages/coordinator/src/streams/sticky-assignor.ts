@@ -1,6 +1,6 @@
-// Kafka's `sticky` assignor of tasks. A task stays on its member, otherwise it moves to a member with a copy of its
-// state, otherwise to the process with the lowest load for its number of members. Standbys are on other processes than
-// the active task. No member gets more than its share while another has less.
+// Kafka's `sticky` task assignor. A task stays on its member if possible. Otherwise it moves to a member with a copy of
+// its state, or else to the process with the lowest load per member. Standbys are placed on different processes than
+// the active task. No member exceeds its quota while another member is below its quota.
 import type { Partitions } from '../consumer/member.ts'
 import { byTask, type TaskOffset } from './task-offsets.ts'
 import { keyOfTasks, kindOfTasks, subtopologyOfTasks, type TaskKind } from './tasks.ts'
@@ -10,7 +10,7 @@ export interface AssignedStreamsMember {
   readonly processId: string
   /** The member's tasks in the last assignment. */
   readonly current: Partitions
-  /** The state on the member's disk, which it may have without the task. */
+  /** The offsets of the state on the member's disk, which may include tasks that the member is not assigned. */
   readonly taskOffsets?: readonly TaskOffset[]
 }
 
@@ -69,8 +69,8 @@ interface Process {
 }
 
 /**
- * The tasks that a member may get. A member with a full share leaves the rest to the others, whose shares may be
- * smaller then.
+ * The maximum number of tasks per member. When a member reaches this quota, the quota is recomputed for the remaining
+ * members, and may shrink.
  */
 class Share {
   #tasks: number
@@ -99,7 +99,7 @@ class Assignment {
   readonly #shareOfAll: Share
   /** The previous owners by task. */
   readonly #owners = new Map<string, Worker>()
-  /** The members with a copy of a task's state: its standbys, and then the others from the highest offset on. */
+  /** The members with a copy of each task's state: its standbys first, and then other members by descending offset. */
   readonly #standbys = new Map<string, Worker[]>()
 
   constructor(members: readonly AssignedStreamsMember[], tasks: { readonly active: number; readonly all: number }) {
@@ -153,7 +153,7 @@ class Assignment {
       this.#give(worker, task, 'active')
       return true
     }
-    // Tasks are assigned partition by partition, so that members with too many give up some of each subtopology.
+    // Tasks are assigned partition by partition, so that overloaded members give up some tasks of each subtopology.
     const rest = [...tasks]
       .sort((a, b) => a.partition - b.partition)
       .filter((task) => !keep(task, this.#owners.get(task.id)))

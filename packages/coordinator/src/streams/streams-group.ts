@@ -17,14 +17,14 @@ import { keyOfTasks, kindOfTasks, NO_TASKS, subtopologyOfTasks, TASK_KINDS, task
 export type StreamsGroupState = 'Empty' | 'NotReady' | 'Assigning' | 'Reconciling' | 'Stable'
 export type AssignmentConfigs = NonNullable<StreamsGroupMetadataValue['lastAssignmentConfigs']>
 
-/** The inputs of the group's epoch, beside the hash of its topics. */
+/** The inputs of the group's epoch, in addition to the hash of its topics. */
 interface Basis {
   /** The epoch of the topology whose topics exist; -1 while some are missing. */
   readonly validatedTopologyEpoch: number
   readonly assignmentConfigs: AssignmentConfigs
   /**
-   * Apache Kafka's plug-in for topology descriptions finds its stored data by these, so each new record of the group
-   * keeps them.
+   * Apache Kafka's topology description plugin finds its stored data by these epochs, so each new group record
+   * preserves them.
    */
   readonly descriptionEpochs: Partial<
     Pick<StreamsGroupMetadataValue, 'storedDescriptionTopologyEpoch' | 'failedDescriptionTopologyEpoch'>
@@ -38,7 +38,7 @@ export class StreamsGroup extends AssignedGroup<StreamsMember, Partitions> {
   readonly type = 'streams'
   readonly #topology: TimelineCell<StreamsGroupTopologyValue | undefined>
   readonly #basis: TimelineCell<Basis>
-  /** Member ids by task. Standbys and warm-ups have several. */
+  /** Member ids by task. Standby and warm-up tasks can have several members. */
   readonly #holders: TimelineMap<string, readonly string[]>
   /** Member ids by instance id. */
   readonly #staticMembers: TimelineMap<string, string>
@@ -162,7 +162,7 @@ export class StreamsGroup extends AssignedGroup<StreamsMember, Partitions> {
   }
 
   #replayHeld(memberId: string, progress: MemberProgress): void {
-    // After a compaction the member's own record follows this one, if the member has changed since.
+    // After compaction, the member's metadata record follows this record if the metadata has changed since.
     const member = this.members.get(memberId) ?? newStreamsMember(memberId)
     this.#release(member)
     this.members.set(memberId, { ...member, ...progress })

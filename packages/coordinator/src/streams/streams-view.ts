@@ -1,5 +1,5 @@
-// The interface of a streams group for requests that apply to all groups, with the newest state or the state at a
-// committed offset.
+// Adapts a streams group to the `Group` interface, for requests that apply to all group types. It shows the latest
+// state, or the state at a committed offset.
 
 import { ErrorCode } from '@odradek/protocol'
 import { type Committer, type Group, isBareTransaction } from '../group/group.ts'
@@ -45,7 +45,7 @@ export class StreamsView implements Group {
     return generationId < 0 || generationId > member.epoch ? staleCode(expectsGeneration) : ErrorCode.NONE
   }
 
-  /** A member that has not received its new epoch yet commits for its previous tasks, which it still has. */
+  /** A member that has not received its new epoch yet may commit with its old epoch, for tasks that it still owns. */
   checkPartitionCommit(
     { memberId, generationId, expectsGeneration }: Committer,
     topicId: string,

@@ -11,7 +11,7 @@ export interface TaskOffsetReport {
 
 type Reported = Pick<StreamsGroupHeartbeatRequest, keyof TaskOffsetReport>
 
-/** The memory of groups, in which reports count for the owner of their group. */
+/** The memory accounting of groups. A report is charged to the owner of its group. */
 export interface ReportMemory {
   owner(groupId: string): string
   hasRoomFor(groupId: string): boolean
@@ -24,10 +24,13 @@ interface GroupReports {
   count: number
 }
 
-/** For one group: 10,000 tasks with two standbys. A report beyond it is dropped, which costs only restoration time. */
+/**
+ * The limit per group, enough for 10,000 tasks with two standbys. A report that exceeds it is dropped, which costs only
+ * restoration time.
+ */
 const OFFSETS_MAX = 60_000
 const OFFSET_BYTES = 150
-/** Longer ids of subtopologies count as further offsets. */
+/** Each multiple of this length in a subtopology id counts as an additional offset. */
 const ID_LENGTH = 64
 const NO_REPORT: TaskOffsetReport = { taskOffsets: [], taskEndOffsets: [] }
 
@@ -80,12 +83,12 @@ export class TaskOffsets {
   }
 }
 
-/** Unknown tagged fields would keep the whole request in memory. */
+/** Copies only the known fields, because unknown tagged fields would keep the whole request in memory. */
 function copy({ subtopologyId, partition, offset }: TaskOffset): TaskOffset {
   return { subtopologyId, partition, offset }
 }
 
-/** A task that one of the lists has twice. */
+/** Finds a task that appears twice in one of the lists. */
 export function findRepeatedTask({ taskOffsets, taskEndOffsets }: Reported): TaskOffset | undefined {
   const find = (offsets: readonly TaskOffset[] | null) =>
     offsets?.toSorted(byTask).find((each, index, all) => index > 0 && byTask(each, all[index - 1]) === 0)

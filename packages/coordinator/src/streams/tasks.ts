@@ -9,7 +9,7 @@ export type TaskKind = (typeof TASK_KINDS)[number]
 export interface TaskIds {
   readonly subtopologyId: string
   readonly partitions: readonly number[]
-  /** The epoch in which the member got each task; missing for planned tasks. */
+  /** The epoch in which each task was assigned to the member; absent in a target assignment. */
   readonly assignmentEpochs?: readonly number[] | null
 }
 
@@ -71,7 +71,7 @@ export function listTasks(
   }))
 }
 
-/** The log stores the epoch of an assignment only for active tasks, because offset commits are checked by it. */
+/** The log stores assignment epochs only for active tasks, because they are used to validate offset commits. */
 export function listHeldTasks(
   tasks: HeldPartitions
 ): { subtopologyId: string; partitions: number[]; assignmentEpochs: number[] }[] {

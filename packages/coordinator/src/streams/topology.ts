@@ -165,8 +165,8 @@ function unfit(statusCode: number, statusDetail: string): ConfiguredTopology {
 }
 
 /**
- * A repartition topic has the number of partitions that the application sets, or that of the largest source of the
- * subtopology that writes to it. That source may be a repartition topic too; undefined when some number remains
+ * A repartition topic has the partition count that the application sets, or else the count of the largest source of the
+ * subtopology that writes to it. That source may itself be a repartition topic. Returns undefined if any count remains
  * unknown.
  */
 function repartitionCounts(
@@ -181,7 +181,8 @@ function repartitionCounts(
     open.flatMap((subtopology) => subtopology.repartitionSourceTopics.map(({ name }) => ({ name, subtopology }))),
     ({ name }) => name
   )
-  // A long chain takes many rounds, so a subtopology is examined again only when one of its sources has got a number.
+  // A long chain needs many passes, so a subtopology is re-examined only when the count of one of its sources becomes
+  // known.
   const due = new Set(open)
   const decide = (topic: string, count: number): void => {
     counts.set(topic, count)
@@ -213,8 +214,8 @@ function fixedCounts(subtopologies: readonly Subtopology[]): Map<string, number>
 }
 
 /**
- * Joined topics need equal numbers of partitions, and repartition topics follow the others. Returns the reason when
- * that is impossible.
+ * Joined topics need equal partition counts, and repartition topics adopt the count of the other topics. Returns the
+ * reason if that is impossible.
  */
 function copartition(
   names: readonly string[],

@@ -1,6 +1,5 @@
-// State of streams groups that is only in memory. It is lost with the coordinator and determined again: the check of
-// the topology against the newest metadata, the member that requested a shutdown, and the endpoints for interactive
-// queries.
+// The soft state of streams groups, which is lost with the coordinator and then recomputed: the topology resolved
+// against the latest metadata, the member that requested a shutdown, and the endpoints for interactive queries.
 import type { MetadataImage } from '@odradek/metadata'
 import type { messages, StreamsGroupTopologyValue } from '@odradek/protocol'
 import type { StreamsMember } from './member.ts'
@@ -13,7 +12,7 @@ export type ServedPartitions = messages.StreamsGroupHeartbeatResponseEndpointToP
 export class StreamsWork {
   /** Increases when the tasks of a member with an endpoint change. */
   endpointEpoch = 0
-  /** The member that asked the whole application to stop. */
+  /** The member that requested the shutdown of the whole application. */
   shutdownRequester: string | undefined
   #configured:
     | { readonly of: StreamsGroupTopologyValue; readonly image: MetadataImage; readonly topology: ConfiguredTopology }
@@ -28,7 +27,7 @@ export class StreamsWork {
     return topology
   }
 
-  /** Members are immutable and are replaced by changed copies. */
+  /** Caches by member object, which is safe because members are immutable and are replaced on every change. */
   servedBy(member: StreamsMember, snapshot: () => ServedPartitions): ServedPartitions {
     const known = this.#served.get(member) ?? snapshot()
     this.#served.set(member, known)

@@ -30,8 +30,8 @@ const ID_STEPS_MAX = 3 * SLICE_STEPS
 const USUAL_ID_LENGTH_MAX = 1_024
 
 /**
- * The entries whose whole id matches; undefined when the expression is too expensive for one of them. An overlong id is
- * left out instead, so that its owner cannot make the listings of others fail.
+ * Returns the entries whose whole id matches, or undefined if the expression is too expensive for one of the ids. An
+ * unusually long id is omitted instead, so that its owner cannot make other clients' listings fail.
  */
 export async function matchIds<Entry extends { readonly transactionalId: string }>(
   entries: readonly Entry[],

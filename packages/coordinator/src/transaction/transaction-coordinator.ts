@@ -146,8 +146,7 @@ export class TransactionCoordinator {
     return this.#write<Input<InitProducerIdResponse>>(context, transactionalId, refuse, (shard, newProducerId) => {
       const current = shard.transactions.get(transactionalId)
 
-      // A new id needs memory. If that is short, idle ids expire first, and CONCURRENT_TRANSACTIONS repeats the
-      // request.
+      // A new id needs memory. If memory is short, idle ids expire first, and CONCURRENT_TRANSACTIONS triggers a retry.
       shard.memory.sender = context.identity?.owner ?? ''
       const owner = current === undefined ? this.#memory.ownerToShrink(shard.memory, transactionalId) : undefined
       const tombstones = owner === undefined ? [] : shard.expireEarly(owner)
@@ -163,7 +162,7 @@ export class TransactionCoordinator {
       const next = initialize(current, { timeoutMs, expected, newProducerId, transactionVersion, producerIdMin, now })
       if (next === NEEDS_PRODUCER_ID) return unchanged(next)
       if (typeof next === 'number') return unchanged(failed(next, refuse))
-      // The open transaction of an earlier producer is aborted first; then the request is repeated.
+      // An earlier producer's open transaction is aborted first, and then the request is retried.
       if (isDecided(next))
         return shard.advance(transactionalId, next, failed(ErrorCode.CONCURRENT_TRANSACTIONS, refuse))
 
@@ -204,7 +203,10 @@ export class TransactionCoordinator {
     })
   }
 
-  /** Checks whether partitions belong to the producer's transaction. The result gives the error code of each. */
+  /**
+   * Checks whether partitions belong to the producer's transaction. The returned function gives each partition's error
+   * code.
+   */
   async verifyPartitions(
     context: Pick<TransactionRequestContext, 'isAbandoned'>,
     write: TransactionWrite
@@ -251,7 +253,7 @@ export class TransactionCoordinator {
       if (next === NEEDS_PRODUCER_ID) return unchanged(next)
       if (typeof next !== 'number') return shard.advance(transactionalId, next, ended(next))
 
-      // NONE means that the request is a repetition, and its transaction has ended as it asks.
+      // NONE means that the request is a retry, and that its transaction has already ended with the requested outcome.
       const isRepetition = next === ErrorCode.NONE && current !== undefined
       return unchanged(isRepetition ? ended(current) : failed(next, refuse))
     })
@@ -303,8 +305,8 @@ export class TransactionCoordinator {
   }
 
   /**
-   * Runs the operation as a write to the id's shard. Repeats it with a new producer id if it needs one, and after the
-   * end of a transaction that blocked it.
+   * Runs the operation as a write to the id's shard. Retries it with a new producer id if it needs one, and after a
+   * transaction that blocked it has completed.
    */
   async #write<Response>(
     context: Pick<TransactionRequestContext, 'isAbandoned'>,

@@ -4,7 +4,7 @@
 //   Empty → Ongoing → PrepareCommit or PrepareAbort → CompleteCommit or CompleteAbort → Ongoing …
 import { ErrorCode } from '@odradek/protocol'
 
-/** Listed by their numbers in the log. This version never writes the last two. */
+/** Indexed by the state's number in the log. This implementation never writes the last two states. */
 export const TRANSACTION_STATES = [
   'Empty',
   'Ongoing',
@@ -37,7 +37,7 @@ export interface TransactionMetadata {
    */
   readonly nextProducerId: number
   readonly producerEpoch: number
-  /** The epoch in the request that led to the current one, which the producer may repeat. -1 after a load. */
+  /** The epoch in the request that caused the last epoch bump, which the producer may retry. -1 after a load. */
   readonly lastProducerEpoch: number
   readonly timeoutMs: number
   readonly partitions: TransactionPartitions
@@ -62,8 +62,8 @@ export interface ProducerIdentity {
 
 interface Generation {
   /**
-   * Lower producer ids are from before a recovery of the quorum. Lost replicas of this log may have given out their
-   * next epochs, so they count as exhausted.
+   * Lower producer ids predate a recovery of the quorum. Lost replicas of this log may already have issued their next
+   * epochs, so these ids count as exhausted.
    */
   readonly producerIdMin?: number
 }
@@ -104,7 +104,7 @@ export function initialize(
   const expectsOther =
     expected !== undefined && (expected.producerEpoch !== producerEpoch || expected.producerId !== producerId)
   if (expectsOther) {
-    // Only a repetition of the last request, whose response was lost, may have another epoch than the current one.
+    // Only a retry of the last request, whose response was lost, may have an epoch other than the current epoch.
     if (expected.producerEpoch !== lastProducerEpoch) return ErrorCode.PRODUCER_FENCED
     return {
       ...current,
@@ -164,19 +164,22 @@ function isExhausted(producer: ProducerIdentity, generation: Generation): boolea
   return producer.producerEpoch >= EPOCH_MAX - 1 || isRetired(producer, generation)
 }
 
-/** The epoch of the markers that end a transaction. That of a retired id fences every epoch that it may have had. */
+/**
+ * The epoch of the markers that end a transaction. For an exhausted id it is the maximum, which fences every epoch that
+ * the id may have had.
+ */
 function fencingEpoch(producer: ProducerIdentity, generation: Generation): number {
   return isExhausted(producer, generation) ? EPOCH_MAX : producer.producerEpoch + 1
 }
 
-/** The outcome is in the log, and the markers are being written. */
+/** True when the commit or abort decision is in the log, and the markers are being written. */
 export function isDecided({ state }: TransactionMetadata): boolean {
   return state === 'PrepareCommit' || state === 'PrepareAbort'
 }
 
 /**
- * Returns the error for a producer that may not add to its transaction. While the markers of the previous one are being
- * written, every producer has to retry, because its new id may become valid only afterwards.
+ * Returns the error for a producer that may not add to its transaction. While the markers of the previous transaction
+ * are being written, every producer has to retry, because its new producer id may become valid only afterwards.
  */
 export function checkProducer(current: TransactionMetadata | undefined, producer: ProducerIdentity): number {
   if (current === undefined) return ErrorCode.INVALID_PRODUCER_ID_MAPPING
@@ -233,7 +236,7 @@ export function end(current: TransactionMetadata | undefined, request: EndReques
   return request.clientVersion >= EPOCH_BUMP_VERSION ? endEpoch(current, request) : endWithinEpoch(current, request)
 }
 
-/** EndTxn of a producer that keeps its epoch. A repeated request then looks like the first one. */
+/** EndTxn for a producer that keeps its epoch. A retry is then indistinguishable from the first request. */
 function endWithinEpoch(current: TransactionMetadata, request: EndRequest): Step | typeof NEEDS_PRODUCER_ID {
   if (current.producerId !== request.producerId) return ErrorCode.INVALID_PRODUCER_ID_MAPPING
   if (current.producerEpoch !== request.producerEpoch) return ErrorCode.PRODUCER_FENCED
@@ -247,9 +250,9 @@ function endWithinEpoch(current: TransactionMetadata, request: EndRequest): Step
 }
 
 /**
- * EndTxn from transaction.version 2 on, where each end of a transaction increases the epoch. A request with the
- * previous epoch is a repetition, and one with an older epoch is late and changes nothing. An abort is accepted without
- * a transaction, because it provides a new epoch.
+ * EndTxn from transaction.version 2 on, where each commit or abort bumps the epoch. A request with the previous epoch
+ * is a retry, and a request with an older epoch is stale and changes nothing. An abort is accepted without an ongoing
+ * transaction, because it provides a new epoch.
  */
 function endEpoch(current: TransactionMetadata, request: EndRequest): Step | typeof NEEDS_PRODUCER_ID {
   if (isDecided(current)) return ErrorCode.CONCURRENT_TRANSACTIONS
@@ -275,7 +278,7 @@ function endEpoch(current: TransactionMetadata, request: EndRequest): Step | typ
   }
 }
 
-/** True when the request has the epoch before the last end of a transaction. */
+/** True if the request has the epoch from before the last commit or abort. */
 function isRepeatedEnd(current: TransactionMetadata, request: EndRequest): boolean {
   const { producerId, producerEpoch } = request
   if (producerId === current.producerId) return producerEpoch + 1 === current.producerEpoch
@@ -329,7 +332,7 @@ export function fence(
   }
 }
 
-/** All markers are written. */
+/** The transition after all markers have been written. */
 export function complete(decided: TransactionMetadata, now: number): TransactionMetadata {
   const hasNewId = decided.nextProducerId !== NO_PRODUCER_ID
   return {

@@ -22,9 +22,9 @@ export interface TransactionMarker {
   readonly producerId: number
   readonly producerEpoch: number
   readonly isCommit: boolean
-  /** The leader epoch of the coordinator's partition: a partition takes no marker of an older coordinator. */
+  /** The leader epoch of the coordinator's partition. A partition rejects markers from an older coordinator. */
   readonly coordinatorEpoch: number
-  /** With version 2 the epoch of the marker must be newer than that of the records of its transaction. */
+  /** With version 2, the marker's epoch must be newer than the epoch of the transaction's records. */
   readonly transactionVersion: number
 }
 
@@ -52,9 +52,9 @@ const RETRY_MS = 500
 /** How long a request waits for the end of the previous transaction. */
 const FINISH_WAIT_MS = 1_000
 
-/** An id that expires early was idle for longer than a producer repeats the end of its transaction. */
+/** The minimum idle time before an id may expire early. It is longer than a producer retries an EndTxn request. */
 const EARLY_IDLE_MS = 5 * 60_000
-/** The part of an owner's idle ids that expires with one write. */
+/** The fraction of an owner's idle ids that expires in one write. */
 const EARLY_SHARE = 1 / 32
 const EARLY_COUNT_MAX = 500
 const WARNING_INTERVAL_MS = 3_600_000
@@ -74,7 +74,7 @@ export class TransactionShard implements CoordinatorShard<TransactionRecord> {
   readonly #finishing = new Map<string, TransactionMetadata>()
   /** Requests that wait for the end of a transaction, by transactional id. */
   readonly #waiting = new Map<string, (() => void)[]>()
-  /** The owners that had no idle id a moment ago. It spares a search through all ids for each refused request. */
+  /** The owners that recently had no idle id. This cache avoids a scan of all ids for each rejected request. */
   #withoutIdleIds = { sinceMs: 0, owners: new Set<string>() }
   #warnedAtMs = Number.NEGATIVE_INFINITY
   #isLoaded = false
@@ -193,7 +193,7 @@ export class TransactionShard implements CoordinatorShard<TransactionRecord> {
     })
   }
 
-  /** Writes the markers of a decided transaction, unless that is under way. */
+  /** Writes the markers of a decided transaction, unless that is already in progress. */
   #finish(transactionalId: string): void {
     const decided = this.transactions.get(transactionalId)
     if (decided === undefined || !isDecided(decided) || this.#finishing.get(transactionalId) === decided) return
@@ -215,7 +215,7 @@ export class TransactionShard implements CoordinatorShard<TransactionRecord> {
     )
   }
 
-  /** Writes the completion when all markers are written; otherwise tries them again. */
+  /** Writes the completion record if all markers were written, and otherwise retries the markers. */
   #complete(
     transactionalId: string,
     decided: TransactionMetadata,
@@ -286,7 +286,10 @@ export class TransactionShard implements CoordinatorShard<TransactionRecord> {
     }
   }
 
-  /** Aborts for a producer whose epochs have run out. If no new id is available, the next check tries again. */
+  /**
+   * Aborts the transaction of a producer whose epochs are exhausted. If no new producer id is available, the next check
+   * retries.
+   */
   #abortWithNewId(transactionalId: string, open: TransactionMetadata): void {
     this.environment.tasks.start(
       transactionalId,
@@ -317,7 +320,7 @@ export class TransactionShard implements CoordinatorShard<TransactionRecord> {
     })
   }
 
-  /** Removes ids that were not used for long. */
+  /** Removes the ids that have been idle for transactional.id.expiration.ms. */
   #expire(): TransactionResult<void> {
     const before = this.environment.now() - this.#config.idExpirationMs
     const records: TransactionRecord[] = []
@@ -328,9 +331,9 @@ export class TransactionShard implements CoordinatorShard<TransactionRecord> {
   }
 
   /**
-   * Returns tombstones for some of the owner's idle ids, before their time, because memory is short.
-   * Fencing holds as after any expiration: a producer id is never given out again, so the producer of a removed id can
-   * neither add partitions nor end a transaction.
+   * Returns tombstones for some of the owner's idle ids before their normal expiration, because memory is short.
+   * Fencing holds as after any expiration: a producer id is never reused, so the producer of a removed id can neither
+   * add partitions nor end a transaction.
    */
   expireEarly(owner: string): TransactionRecord[] {
     const now = this.environment.now()
@@ -345,8 +348,8 @@ export class TransactionShard implements CoordinatorShard<TransactionRecord> {
     }
     if (idle.length === 0) this.#withoutIdleIds.owners.add(owner)
 
-    // Ids that were used once go first: a job that takes an id for each checkpoint never returns to them, whereas a
-    // rarely used producer would fail.
+    // Ids that were used only once expire first. A job that creates an id for each checkpoint never reuses them,
+    // whereas a rarely used producer would fail.
     idle.sort((a, b) => Number(a.wasReused) - Number(b.wasReused) || a.updatedMs - b.updatedMs)
     const expired = idle.slice(0, Math.min(EARLY_COUNT_MAX, Math.ceil(idle.length * EARLY_SHARE)))
 

@@ -6,7 +6,7 @@ import type { Partitions } from '../member.ts'
 export interface AssignedMember {
   readonly memberId: string
   readonly instanceId: string | null
-  /** Ids of the topics that exist, each once. */
+  /** The ids of the subscribed topics that exist, without duplicates. */
   readonly topicIds: readonly Uuid[]
   /** The member's part of the last target assignment. */
   readonly current: Partitions
@@ -15,7 +15,7 @@ export interface AssignedMember {
 export interface GroupToAssign {
   readonly members: readonly AssignedMember[]
   partitionCount(topicId: Uuid): number
-  /** Share groups assign only the partitions that have a state. Default: all. */
+  /** Share groups assign only the partitions whose share state is initialized. Default: all. */
   isAssignable?(topicId: Uuid, partition: number): boolean
 }
 
@@ -27,7 +27,7 @@ export interface Assignor {
   assign(group: GroupToAssign): Assignment
 }
 
-/** All members subscribe to the same topics. */
+/** True if all members subscribe to the same topics. */
 export function isHomogeneous(members: readonly AssignedMember[]): boolean {
   const [first, ...others] = members
   if (others.every(({ topicIds }) => topicIds === first.topicIds)) return true

@@ -1,7 +1,7 @@
-// `range`: the partitions of each topic are split into one range for each subscriber, in the order of the members; the
-// first ranges are larger by one if necessary. Topics with the same number of partitions and the same subscribers are
-// split equally, for joins. Static members come first, by instance id, so that their ranges do not change when others
-// join or leave.
+// The `range` assignor: the partitions of each topic are split into one range per subscriber, in member order, and the
+// first ranges get one extra partition if necessary. Topics with the same partition count and subscribers are split
+// identically, which joins rely on. Static members come first, sorted by instance id, so that their ranges do not
+// change when other members join or leave.
 import type { Uuid } from '@odradek/base'
 import type { AssignedMember, Assignor } from './assignor.ts'
 

@@ -1,6 +1,6 @@
 // The `uniform` assignor for members with different subscriptions. Topics with the most partitions per subscriber are
-// assigned first, each partition to its least loaded subscriber. Then partitions move from the most to the least loaded
-// subscribers of each topic, until a whole round moves none.
+// assigned first, each partition to its least loaded subscriber. Partitions then move from the most loaded to the least
+// loaded subscribers of each topic, until a full pass moves no partition.
 import { type Uuid, writeUuid } from '@odradek/base'
 import type { Assignment, GroupToAssign } from './assignor.ts'
 
@@ -11,7 +11,7 @@ interface Topic {
   readonly id: Uuid
   /** Members by their index, ascending. */
   readonly subscribers: number[]
-  /** The member that has the partition, or FREE. */
+  /** For each partition, the index of its owner, or FREE. */
   readonly owners: Int32Array
 }
 
@@ -88,7 +88,7 @@ function balance(topics: readonly Topic[], loads: Int32Array): void {
   }
 }
 
-/** False when no partition of the topic moved. */
+/** Balances one topic among its subscribers. Returns false if no partition moved. */
 function even({ subscribers, owners }: Topic, loads: Int32Array): boolean {
   const owned = new Map<number, number[]>()
   owners.forEach((owner, partition) => {
@@ -116,8 +116,8 @@ function even({ subscribers, owners }: Topic, loads: Int32Array): boolean {
 }
 
 /**
- * Yields members in turn, always the least loaded (direction 1) or the most loaded one (-1) that can take a turn; every
- * turn changes its member's load by one in that direction. Ends when no member can.
+ * Repeatedly yields the least loaded (direction 1) or most loaded (direction -1) eligible member. Each yield is assumed
+ * to change that member's load by one in that direction. Stops when no member is eligible.
  */
 function* byLoad(
   members: readonly number[],

@@ -1,7 +1,7 @@
-// The `uniform` assignor: all members get the same number of partitions, within one, and keep their current ones where
-// possible. With different subscriptions, partitions go to the least loaded subscriber and then move from loaded to
-// idle members until no move improves the balance. Topics are visited in the order of Java's hash maps, so that a group
-// keeps its assignment when it moves between coordinators of Apache Kafka and this one.
+// The `uniform` assignor: the members' partition counts differ by at most one, and members keep their current
+// partitions where possible. With different subscriptions, partitions go to the least loaded subscriber, and then move
+// between members until no move improves the balance. Topics are visited in the order of Java's hash maps, so that a
+// group keeps its assignment when it moves between Apache Kafka and Odradek coordinators.
 import { type Uuid, uuidHash } from '@odradek/base'
 import { inHashOrder } from '@odradek/java'
 import type { AssignedMember, Assignment, Assignor, GroupToAssign } from './assignor.ts'
@@ -45,8 +45,8 @@ function assignEvenly({ members, partitionCount }: GroupToAssign): Assignment {
 }
 
 /**
- * The members whose quota is larger by one: those with the most partitions, because they then have to give up the
- * fewest.
+ * The members whose quota is one larger. They are the members with the most partitions, so that the fewest partitions
+ * move.
  */
 function largerMembers(
   members: readonly AssignedMember[],
@@ -90,7 +90,7 @@ function keep(
   return assigned
 }
 
-/** First unassigned partitions, then those of members above their quota. */
+/** Yields the unassigned partitions first, then the partitions revoked from members above their quota. */
 function* freePartitions(
   topics: ReadonlyMap<Uuid, number>,
   kept: ReadonlyMap<Uuid, ReadonlySet<number>>,
