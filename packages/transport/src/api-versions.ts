@@ -67,8 +67,8 @@ export class BrokerApiVersions {
 }
 
 /**
- * The version of the first request, which any broker since 0.10 answers, if only with an error. Version 5 adds only the
- * id of the expected broker, and costs a round trip with brokers before Kafka 4.4.
+ * The version of the first request. Any broker since 0.10 responds to it, if only with an error. Version 5 adds only
+ * the expected broker's id, and costs an extra round trip with brokers before Kafka 4.4.
  */
 export const newestApiVersionsVersion = 4
 export const checkingApiVersionsVersion = 5

@@ -1,12 +1,14 @@
-// One TCP connection of a client to a broker, with pipelined requests and responses in the order of the requests.
+// A client's TCP connection to a broker. Requests are pipelined, and responses arrive in request order.
 //
-// A response belongs to the oldest request in flight, and its correlation id must match. A wrong id, an oversized frame
-// or undecodable bytes end the connection, and that request fails with PROTOCOL_VIOLATION. Any other end (closed by the
-// peer, closed here, idle, a request timed out) fails the requests in flight with a retriable error. At most
-// `inFlightMax` requests are in flight and at most WAITING_MAX wait behind them. Nothing is sent while the kernel's
-// buffer is full or the broker throttles the client (KIP-219). Requests of one turn of the event loop are sent as one
-// vectored write. Each connection has one timer. Buffers of a request body are written without a copy: the connection
-// owns them until the promise of the request settles.
+// A response belongs to the oldest request in flight, and its correlation id must match. A mismatched id, an oversized
+// frame or undecodable bytes close the connection, and that request fails with PROTOCOL_VIOLATION. If the connection
+// closes for any other reason (either side closed it, it was idle, or a request timed out), the requests in flight fail
+// with a retriable error.
+//
+// At most `inFlightMax` requests are in flight, and at most WAITING_MAX are queued. Nothing is sent while the kernel's
+// buffer is full or the broker throttles the client (KIP-219). Requests from one event loop turn are sent in one
+// vectored write. Each connection has one timer. The buffers of a request body are written without a copy, so the
+// connection owns them until the request's promise settles.
 import { assert, type BufferPool, errorText, OdradekError, VERSION } from '@odradek/base'
 import {
   ApiKey,
@@ -54,7 +56,7 @@ export interface ClientConnectionOptions {
   readonly buffers?: BufferPool
   /** The name and version of this client in ApiVersions (KIP-511). */
   readonly software?: { readonly name: string; readonly version: string }
-  /** Another broker refuses the connection, from Kafka 4.4 on (KIP-1242). */
+  /** From Kafka 4.4 on, a broker other than the expected one rejects the connection (KIP-1242). */
   readonly expectedBroker?: { readonly clusterId: string; readonly nodeId: number } | undefined
   readonly observer?: ConnectionObserver
   /** Called with `responseDueAtMs` whenever that may have become earlier. */
@@ -81,7 +83,7 @@ export interface ConnectionObserver {
 }
 
 export interface SendOptions {
-  /** Default: the highest that both sides know within min and max. */
+  /** Default: the highest version that both sides support, between `minVersion` and `maxVersion`. */
   readonly version?: number
   readonly minVersion?: number
   readonly maxVersion?: number
@@ -96,7 +98,7 @@ export interface SendOptions {
    * response is in use.
    */
   readonly onBorrowed?: (giveBack: () => void) => void
-  /** Becomes the pool of the connection. */
+  /** Replaces the connection's buffer pool. */
   readonly buffers?: BufferPool
 }
 
@@ -358,8 +360,8 @@ export class ClientConnection {
   }
 
   /**
-   * Other requests wait meanwhile. The requests in flight are answered first, because a broker handles one request at a
-   * time.
+   * Other requests are queued during authentication. The requests in flight complete first, because a broker handles
+   * one request at a time.
    */
   async #authenticate(mechanism: ClientMechanism): Promise<void> {
     const isAgain = this.#reauthenticateAtMs !== Infinity

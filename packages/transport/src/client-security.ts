@@ -1,4 +1,4 @@
-// How a client connection becomes secure: TLS while it is made, SASL before the first request of its owner.
+// How a client connection is secured: TLS when it connects, and SASL before the caller's first request.
 import type { SaslMechanism } from '@odradek/security'
 import type { TlsOptions } from '@odradek/world'
 
@@ -16,7 +16,7 @@ export interface SaslConversation {
   send(message: Buffer): Promise<Buffer>
 }
 
-/** A mechanism that leads the exchange itself: GSSAPI, or one of the application. */
+/** A mechanism that drives the exchange itself: GSSAPI, or a mechanism that the application provides. */
 export interface CustomSaslMechanism {
   readonly name: string
   authenticate(conversation: SaslConversation): Promise<void>

@@ -1,5 +1,5 @@
-// The account of one connection in the node's memory for requests and for responses. A release wakes holders at once,
-// this connection too, which may change its bytes.
+// Tracks one connection's usage of the node's request and response memory budgets. A release synchronously wakes
+// waiting connections, including this one, which may change its usage.
 import { assert, CONNECTION } from '@odradek/base'
 import type { Identity } from '@odradek/security'
 import type { BudgetHolder, MemoryBudget, MemoryShare } from './memory-budget.ts'
@@ -44,7 +44,7 @@ export class ConnectionMemory {
    */
   mayRead(inFlight: number): boolean {
     if (!this.#requests.isFull) return true
-    // A connection whose request waits without memory is read, so that its end is noticed.
+    // Keep reading a connection whose parked request holds no memory, so that a disconnect is noticed.
     if (inFlight > 0) return this.#requestBytes === 0 && !this.isProducer
     const isSmall = this.#requestBytes <= this.#budgets.requestMemory.limitBytes * CONNECTION.smallRequestShare
     return (isSmall && !this.isProducer) || this.#requests.mayGrow(this.#holder)
@@ -66,7 +66,7 @@ export class ConnectionMemory {
     this.#requests.release(bytes)
   }
 
-  /** Gives up the exemption from a full budget for requests, and the wait for it. */
+  /** Gives up the exemption from a full request budget, and leaves the queue for it. */
   leave(): void {
     this.#requests.leave(this.#holder)
   }

@@ -7,10 +7,7 @@ export interface ListenerLimits {
   readonly connectionsMax: number
   /** New connections per second. */
   readonly creationRate: number
-  /**
-   * True when the limits of the whole node do not apply, so that clients of other listeners cannot stop the
-   * replication.
-   */
+  /** True if the node-wide limits do not apply, so that clients of other listeners cannot block replication. */
   readonly isProtected?: boolean
 }
 
@@ -30,7 +27,10 @@ export interface ConnectionLimits {
 }
 
 const BURST_SECONDS = 10
-/** An address with a quota is refused beyond this delay, because its waiting connections would fill max.connections. */
+/**
+ * A connection that would exceed this delay under its address's quota is rejected, because waiting connections would
+ * use up `max.connections`.
+ */
 const IP_DELAY_MAX_MS = 1_000
 
 /** The number of tokens may become negative; the caller then waits. */

@@ -1,4 +1,4 @@
-// The times of one connection: how long it has been idle, has sent on one frame, is throttled, and may linger.
+// The timers of one connection: idle time, time spent receiving one frame, throttling, and lingering before close.
 import type { TimerHandle, World } from '@odradek/world'
 
 /** How long a peer may take to read the last responses of a closing connection. */
@@ -44,7 +44,7 @@ export class ConnectionTimes {
     return nowMs - (this.#frameBeganMs ?? nowMs)
   }
 
-  /** A longer pause that has begun stays. */
+  /** Does not shorten a mute that is already running. */
   mute(ms: number, onEnd: () => void): void {
     const endMs = this.#world.clock.monotonicMs() + ms
     if (this.#mute !== undefined && endMs <= this.#mute.endMs) return

@@ -43,8 +43,8 @@ export class FetchSession {
   }
 
   /**
-   * A caller that knows which keys may have changed since the last request gives them as `renewed`, and always uses
-   * topic ids.
+   * Builds the next request. A caller that knows which keys may have changed since the last request passes them as
+   * `renewed`, and must always use topic ids.
    */
   next(wanted: ReadonlyMap<string, SessionPartition>, renewed?: ReadonlySet<string>): SessionRequest {
     if (renewed === undefined && wanted.size > 0) this.#chooseNaming(wanted)

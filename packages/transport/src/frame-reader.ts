@@ -6,9 +6,9 @@ import { type BufferPool, DecodeError } from '@odradek/base'
 const SIZE_BYTES = 4
 /** Frames of at least this size have a buffer of the pool for themselves, and can be returned to it. */
 const POOLED_BYTES_MIN = 8 * 1024
-/** The buffer of a frame has at most this many times the size of its received bytes. */
+/** A frame's buffer is at most this many times as large as the bytes received so far. */
 const ROOM_FACTOR = 32
-/** The smallest rest of a frame that is read directly into its buffer. */
+/** The minimum remaining size for which a frame is read directly into its buffer. */
 const TARGET_BYTES_MIN = 16 * 1024
 
 export class FrameReader {
@@ -29,7 +29,7 @@ export class FrameReader {
   #filled = 0
   #error: DecodeError | undefined
 
-  /** `advice` ends the error for a frame that is too large. */
+  /** `advice` is appended to the error message for an oversized frame. */
   constructor(frameBytesMax: () => number, pool?: BufferPool, advice = '') {
     this.#advice = advice
     this.#frameBytesMax = frameBytesMax
@@ -47,10 +47,10 @@ export class FrameReader {
   }
 
   /**
-   * The buffer that receives the next bytes without a copy; undefined while no large frame is being read. A buffer for
-   * a single read reaches beyond the frame, so that the read also brings enough of a similar frame to allocate all its
-   * room. TLS must not get such a buffer: it fills one buffer in several reads, and would write into it after its
-   * reuse.
+   * Returns the buffer that receives the next bytes without a copy, or undefined unless a large frame is being read.
+   * With `isForOneRead`, the buffer extends past the frame, so that the same read brings in enough of a similar next
+   * frame to allocate that frame's full size. TLS must not use such a buffer, because it fills one buffer over several
+   * reads, and would write into the buffer after it was reused.
    */
   target(isForOneRead = false): Buffer | undefined {
     const frame = this.#frame
@@ -148,7 +148,8 @@ export class FrameReader {
 
   #allocate(bytesHere: number): Buffer {
     if (this.#frameBytes < POOLED_BYTES_MIN) return Buffer.allocUnsafe(this.#frameBytes)
-    // A buffer for a part of the frame is copied later, so it holds only the bytes that allow the next size.
+    // A buffer for part of a frame is copied later, so it holds only as many bytes as are needed to justify the next
+    // size.
     let room = this.#frameBytes
     while (room > bytesHere * ROOM_FACTOR) room = Math.ceil(room / ROOM_FACTOR)
     return this.pool?.take(room) ?? Buffer.allocUnsafeSlow(room)

@@ -1,11 +1,10 @@
-// A memory limit that all connections of a node share (queued.max.request.bytes). When the budget is full, nothing is
-// dropped: connections stop reading and continue in the order of their requests. One holder may exceed a full budget,
-// so that partly received frames can never block each other forever; the real bound is therefore the limit plus one
-// frame.
+// A memory limit that all of a node's connections share (`queued.max.request.bytes`). When the budget is full, nothing
+// is dropped. Connections stop reading, and resume in the order in which they asked for memory. One holder may exceed a
+// full budget, so that partially received frames cannot deadlock. The real bound is therefore the limit plus one frame.
 //
-// Each principal has a share as large as the budget, of which at most `countedShare` counts for the others: a principal
-// that uses all of it leaves them the rest. The total can therefore exceed the limit by that rest, and by one frame
-// more.
+// Each principal has a share as large as the budget, but at most `countedShare` of the budget counts against other
+// principals, so a principal that fills its share leaves the rest to the others. The total can therefore exceed the
+// limit by that rest, plus one more frame.
 import { COUNTED_SHARE, RESPONSES } from '@odradek/base'
 
 export interface BudgetHolder {
@@ -51,7 +50,7 @@ export class MemoryBudget {
     return this.#usedBytes >= this.countedBytesMax
   }
 
-  /** True when patient holders wait. */
+  /** True if callers of `requestRoom` must wait. */
   get isNearlyFull(): boolean {
     return this.#usedBytes >= this.limitBytes * RESPONSES.patientShare
   }
@@ -119,14 +118,14 @@ export class MemoryBudget {
     return false
   }
 
-  /** The holder has no bytes any more and needs none. */
+  /** Call this when the holder holds no bytes and needs none. */
   leave(holder: BudgetHolder): void {
     this.#waiting.delete(holder)
     this.#patient.delete(holder)
     this.endExemption(holder)
   }
 
-  /** The holder has no bytes any more; if it waits for room, it keeps waiting. */
+  /** Call this when the holder holds no bytes. If it is queued for memory, it stays queued. */
   endExemption(holder: BudgetHolder): void {
     if (this.#exempt !== holder) return
     this.#exempt = undefined
@@ -193,7 +192,7 @@ export class MemoryShare {
     this.#all.endExemption(holder)
   }
 
-  /** A connection leaves the share with so many bytes. */
+  /** Removes a connection from the share, and releases its `bytes`. */
   part(holder: BudgetHolder, bytes: number): void {
     this.release(bytes)
     this.leave(holder)

@@ -1,5 +1,5 @@
-// The request for a token of OAuth 2 (RFC 6749), for SASL, the HTTP sink and Iceberg's catalogs.
-// Each of them has its own settings, and its own way to send and repeat a request.
+// Encodes and parses OAuth 2 token requests (RFC 6749), for SASL, the HTTP sink and Iceberg catalogs. Each caller has
+// its own settings, and sends and retries requests itself.
 import { parseJsonFields } from '@odradek/base'
 import type { HttpResponse } from '@odradek/world'
 
@@ -8,7 +8,7 @@ export interface TokenRequest {
   readonly form: Readonly<Record<string, string>>
   /** `id:secret` for the Basic scheme, where the form does not have them. */
   readonly basicCredentials?: string | undefined
-  /** By their names in lower case. */
+  /** Additional headers, with lowercase names. */
   readonly headers?: Readonly<Record<string, string>>
 }
 

@@ -1,9 +1,9 @@
-// A node's connection to another node of the cluster: one at a time, opened by the first request and again after each
-// failure, with a back-off that grows. Requests are pipelined and answered in their order. A request fails with the
-// error of its connection attempt and is not sent twice, because only its caller knows whether it may be repeated.
+// A node's connection to another node in the cluster. The first request opens the connection, and it is reopened after
+// each failure, with exponential backoff. Requests are pipelined, and responses arrive in order. A request fails with
+// the error of its connection attempt, and is never resent, because only its caller knows whether a retry is safe.
 //
-// One owner: the part of the node that talks to the peer (a fetcher, a quorum member, the broker's lifecycle). Parts
-// that must not wait for each other have separate ones.
+// Each instance has one owner, such as a fetcher, a quorum member or the broker lifecycle. Components that must not
+// block each other use separate instances.
 import { type BufferPool, OdradekError } from '@odradek/base'
 import type { Input, MessageCodec } from '@odradek/protocol'
 import { type Backoff, backoffMs, sleep, unlessAborted, type World } from '@odradek/world'
@@ -52,12 +52,12 @@ export class PeerConnection {
     return this.#connection !== undefined
   }
 
-  /** This machine's address on the way to the peer. Connects, and rejects like `request`. */
+  /** The local address of the connection to the peer. Connects if necessary, and rejects like `request`. */
   async localAddress(): Promise<string> {
     return (this.#connection ?? (await this.#connected(undefined))).localAddress
   }
 
-  /** Rejects with a retriable OdradekError when the peer is unreachable or the time is over. */
+  /** Rejects with a retriable OdradekError if the peer is unreachable or the request times out. */
   async request<Q, R>(
     request: MessageCodec<Q>,
     response: MessageCodec<R>,

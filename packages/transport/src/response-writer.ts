@@ -1,5 +1,5 @@
-// Takes the responses of one connection to its socket, several in one vectored write. It counts their memory and their
-// times, and gives their buffers back when the kernel has them.
+// Writes one connection's responses to its socket, several per vectored write. It tracks their memory and their queue
+// and send times, and releases their buffers once the kernel has accepted them.
 import { assert } from '@odradek/base'
 import type { Clock, FileRegion, Socket } from '@odradek/world'
 import type { ConnectionMemory } from './connection-memory.ts'
@@ -65,7 +65,8 @@ export class ResponseWriter {
     this.sentBytes += bytes
     this.queuedBytes = 0
     this.#recordQueueTimes()
-    // The list itself is old, and would keep the responses alive until a full collection if it were handed over.
+    // Pass a copy. The list itself is in V8's old generation, and would keep the responses alive until a full garbage
+    // collection.
     if (this.#socket.write(this.#queued.splice(0))) this.#recordSendTimes()
     else if (this.state === 'open') this.state = 'draining'
     this.settle(bytes)
@@ -77,7 +78,7 @@ export class ResponseWriter {
     this.settle()
   }
 
-  /** Updates the account of memory. */
+  /** Updates the connection's response memory usage. */
   settle(writtenBytes = 0): void {
     if (this.state === 'closed') return
     const bufferedBytes = this.state === 'draining' ? this.#socket.bufferedBytes : 0

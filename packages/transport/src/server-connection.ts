@@ -1,13 +1,13 @@
-// One connection from a client: it decides when each request starts, and keeps the responses in their order.
+// A connection from a client. It decides when each request starts, and keeps the responses in order.
 //
-// A frame is handled only after the previous one was answered (Kafka mutes the connection). Frames that `mayOverlap`
-// (Produce) are handled as soon as the handler has released the previous frame. The buffer of a frame is reused after
-// its release, never before. Nothing is dropped and memory is bounded: while the peer does not read, no request is
-// handled, and while none is handled, the socket is soon paused. An error while decoding or handling closes only this
-// connection; an AssertionError stops the node.
+// A frame is handled only after the previous frame has its response (Kafka mutes the connection). Frames that
+// `mayOverlap` (Produce) are handled as soon as the handler has released the previous frame. A frame's buffer is reused
+// only after its release. Nothing is dropped, and memory is bounded: while the peer is not reading, no request is
+// handled, and while no request is handled, the socket is soon paused. A decoding or handling error closes only this
+// connection, but an AssertionError stops the node.
 //
-// Sockets stay on the event loop: threads for them cost more CPU than a second broker, and limiting the bytes read in
-// one turn costs a quarter of the throughput.
+// Sockets stay on the event loop, because socket threads cost more CPU than a second broker. Limiting the bytes that
+// are read per event loop turn would cost a quarter of the throughput.
 import { AssertionError, assert, type BufferPool, CONNECTION, DecodeError } from '@odradek/base'
 import type { Identity } from '@odradek/security'
 import type { Socket, World } from '@odradek/world'
@@ -31,10 +31,10 @@ import {
 export type FrameResult = readonly Chunk[] | ReleasableResponse | 'none' | 'close' | 'later'
 
 /**
- * Tells that nothing refers to the bytes of a frame any more. They count as memory for requests until the response,
- * because a copy may wait for the disk. `stored` ends that earlier, for a request that waits for requests of other
- * connections, which need memory to be read. `lent` lets the next frame start although the bytes are still in use; a
- * call without a state follows.
+ * Signals that nothing refers to a frame's bytes any more. They still count towards the request memory budget until the
+ * response, because a copy may be waiting for the disk. `stored` stops counting them earlier, for a request that waits
+ * for other connections' requests, which need memory to be read. `lent` lets the next frame start while the bytes are
+ * still in use, and is followed by a call without a state.
  */
 export type ReleaseFrame = (state?: 'stored' | 'lent') => void
 
@@ -45,13 +45,16 @@ export interface FrameHandler {
    * garbage collector.
    */
   onFrame(frame: Buffer, connection: ServerConnection, release: ReleaseFrame): FrameResult | Promise<FrameResult>
-  /** True when this frame may be handled before the frames in front of it, all of this kind too, are answered. */
+  /**
+   * True if this frame may be handled while earlier frames, which must all be overlapping too, still await their
+   * responses.
+   */
   mayOverlap(frame: Buffer): boolean
-  /** Tells whether the current request waits for something that may take long, and whose response can be dropped. */
+  /** True if the current request is in a potentially long wait, and its response can be dropped. */
   isParked?(connection: ServerConnection): boolean
   /**
-   * The connection only awaits the responses to its current requests, so these should not wait for anything that may
-   * take long.
+   * Called when the connection waits only for its current responses before it closes. Those requests should finish
+   * without any long wait.
    */
   onClosing?(connection: ServerConnection): void
   /**
@@ -84,8 +87,8 @@ export interface ConnectionOptions extends MemoryBudgets {
 const SIZE_ADVICE = '; the limit is socket.request.max.bytes, and sasl.server.max.receive.size before a login'
 
 /**
- * The states in the only order in which they can follow each other. `peerDone`: the peer sends no more data, and its
- * earlier requests are still handled and answered. `closing`: only the requests in progress are answered.
+ * The connection states, in their only possible order. In `peerDone`, the peer sends no more data, but the requests
+ * that it has already sent are still served. In `closing`, only the requests in progress are completed.
  */
 const STATES = ['open', 'peerDone', 'closing', 'closed'] as const
 type ConnectionState = (typeof STATES)[number]
@@ -120,8 +123,8 @@ export class ServerConnection implements BudgetHolder {
   readonly #times: ConnectionTimes
   #slots: Slot[] = []
   /**
-   * The slots while a request is answered `later`. They are reused, because new ones would live long enough to need a
-   * full collection.
+   * The slots for a request that responds `later`. They are reused, because new objects would live long enough to need
+   * a full garbage collection.
    */
   #laterSlots: [Slot] | undefined
   #next: Buffer | undefined
@@ -207,8 +210,8 @@ export class ServerConnection implements BudgetHolder {
   }
 
   /**
-   * An old client has shown a valid Kerberos ticket without a request around it. It may send an empty token, and its
-   * first request follows its last token without waiting.
+   * True once an old client has sent a valid Kerberos ticket as a raw token. It may send an empty token next, and sends
+   * its first request right after its last token.
    */
   get hasTicket(): boolean {
     return this.#reader.allowsEmpty
@@ -218,7 +221,7 @@ export class ServerConnection implements BudgetHolder {
     this.#reader.allowsEmpty = hasTicket
   }
 
-  /** Answers the request for which the handler has returned `later`. */
+  /** Sends the response to the request for which the handler returned `later`. */
   respond(result: Promise<FrameResult>): void {
     if (this.isClosed) {
       result.catch((error) => this.#fail(error))
@@ -250,7 +253,7 @@ export class ServerConnection implements BudgetHolder {
     this.#onClosed()
   }
 
-  /** Accepts no more requests, answers the current ones, then closes the connection. */
+  /** Accepts no more requests, completes the current ones, and then closes the connection. */
   closeAfterResponses(): void {
     if (!this.#takesRequests) return
     this.#enter('closing')
@@ -292,9 +295,9 @@ export class ServerConnection implements BudgetHolder {
   }
 
   /**
-   * After sending its requests, a client may disconnect (acks=0), or only read its responses. Neither can be
-   * distinguished from a client that has crashed: waiting requests are dropped, and everything ends a few seconds after
-   * the last request.
+   * After sending its requests, a client may disconnect (acks=0), or half-close and keep reading. Neither can be
+   * distinguished from a crash, so parked requests are dropped, and the connection closes a few seconds after the last
+   * request.
    */
   #onEnd(): void {
     if (this.isClosed) return
@@ -518,7 +521,8 @@ export class ServerConnection implements BudgetHolder {
     if ('isLast' in result && result.isLast === true) this.closeAfterResponses()
     if (this.isClosed) return
 
-    // No other response can share the write, and the end of a busy turn is milliseconds away.
+    // Flush now if no other response can share the write, because the end of a busy event loop turn is milliseconds
+    // away.
     const isAlone = (this.#slots.at(-1) ?? slot) === slot && !this.#hasUnhandledBytes
     if (isAlone && this.#takesRequests) this.#writer.flush()
     if (isFlushDue || this.#writer.isEmpty) return

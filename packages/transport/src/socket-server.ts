@@ -39,7 +39,7 @@ export interface SocketServerOptions {
 const FRAME_POOL_BYTES = 32 * 1024 * 1024
 const FRAME_DEADLINE_MS = 30_000
 /**
- * The time without any byte sent while the memory for responses is full and others wait for it. It is shorter than a
+ * How long a connection may make no progress on its responses while others wait for response memory. Shorter than a
  * client's timeout.
  */
 const STALL_MS = 5_000
@@ -49,7 +49,7 @@ const UNKNOWN_IDLE_MS = 10_000
 
 export class SocketServer {
   readonly listenerName: string
-  /** The traffic is that of closed connections, because open ones count their own. */
+  /** The traffic counters cover closed connections only. Open connections keep their own counters. */
   readonly counts = { accepted: 0, refusedTls: 0, requests: 0, responses: 0, receivedBytes: 0, sentBytes: 0 }
   readonly #options: SocketServerOptions
   readonly #log: RateLimitedLog

@@ -1,6 +1,6 @@
-// The permissions that requests need, as their handlers declare them. The declaration is checked before the handler
-// runs: resources that the client may not use are removed from the request and answered by `failure`, as if the handler
-// had failed only for them. The handler sees the rest.
+// Combinators with which a handler declares the permissions that its request needs. The declaration is checked before
+// the handler runs. Denied resources are removed from the request, and the handler's `failure` function builds their
+// error responses. The handler sees only the authorized resources.
 
 import { ZERO_UUID } from '@odradek/base'
 import { AclOperation, ConfigResourceType, ErrorCode, ResourceType } from '@odradek/protocol'
@@ -35,7 +35,7 @@ export const anyone = (): undefined => undefined
 /** The handler checks permissions itself, for resources that it only finds while it runs. */
 export const byHandler = anyone
 
-/** Refuses the whole request with the code; NONE accepts it. */
+/** Rejects the entire request with the returned error code. NONE accepts the request. */
 export function whole<B, Q, R>(errorCodeFor: (request: Q, asked: Asked<B>) => number): Access<B, Q, R> {
   return (request, asked) => {
     const errorCode = errorCodeFor(request, asked)
@@ -65,8 +65,8 @@ type ListKey<Q> = { [K in keyof Q]-?: NonNullable<Q[K]> extends readonly unknown
 type ItemOf<L> = NonNullable<L> extends readonly (infer Item)[] ? Item : never
 
 /**
- * Checks each item of a list of the request separately. `response` creates the response to a refused item if `failure`
- * can only answer the whole request.
+ * Authorizes each item of a list in the request separately. `respond` builds the response for the denied items if
+ * `failure` can only fail the entire request.
  */
 export function forEachItem<B, Q, R, K extends ListKey<Q>>(
   key: K,
@@ -114,7 +114,7 @@ export function onlyShown<B, Q, R, K extends ListKey<R>>(
   })
 }
 
-/** Applies the checks in order; each gets the remaining request of the previous one. */
+/** Applies the checks in order. Each check receives the part of the request that the previous check authorized. */
 export function inOrder<B, Q, R>(...accesses: readonly Access<B, Q, R>[]): Access<B, Q, R> {
   return (request, asked) => {
     let verdict: Verdict<Q, R> | undefined
@@ -162,8 +162,8 @@ export function handleAdmitted<B extends Authorizing & Auditing>(
 }
 
 /**
- * Adds the refusal to a response. A response without a field for it closes the connection, so that the client notices
- * it.
+ * Merges the errors for denied resources into a response. If no response can carry the errors, the connection is closed
+ * so that the client notices the denial.
  */
 export function withRefused(response: unknown, refusal: unknown): unknown {
   if (refusal === undefined || response === NO_RESPONSE || response === CLOSE_CONNECTION) return CLOSE_CONNECTION
@@ -178,7 +178,10 @@ export function withRefused(response: unknown, refusal: unknown): unknown {
 
 // ---- helpers of several handlers
 
-/** The topic's name, also for a topic given by id; undefined for an unknown id, which the handler answers. */
+/**
+ * The topic's name, even if the request identifies the topic by id. Undefined for an unknown id, which the handler
+ * reports.
+ */
 export function resolveTopicName(
   { image }: Pick<ClusterView, 'image'>,
   { name, topicId }: { readonly name: string; readonly topicId: string }
@@ -194,7 +197,9 @@ export function describesTopics<B, Q, R>(namesOf: (request: Q) => readonly strin
   })
 }
 
-/** Settings of topics and groups need a permission for the resource, all others one for the cluster. */
+/**
+ * Topic and group configs need a permission on that topic or group. All other configs need a permission on the cluster.
+ */
 export function configsCode(operation: number) {
   return (
     { resourceType, resourceName }: { resourceType: number; resourceName: string },
@@ -215,7 +220,7 @@ interface Assignment {
   readonly topicPartitions?: readonly { readonly topicName?: string }[]
 }
 
-/** Topics of the current and future partitions of members. */
+/** The topics in the members' current and target assignments. */
 function assignedTopics({ members = [] }: DescribedGroup): (string | undefined)[] {
   const assignments = members.flatMap(({ assignment, targetAssignment }) => [assignment, targetAssignment])
   return assignments.flatMap((assignment) => (assignment?.topicPartitions ?? []).map(({ topicName }) => topicName))
@@ -241,7 +246,7 @@ export function onlyShownGroups<B, Q, R extends { groups?: readonly { readonly g
   })
 }
 
-/** Checks the topics of the partitions that members have or will get. */
+/** Authorizes the topics in the members' current and target assignments. */
 export function onlyShownTopics<B, Q, R extends { groups?: readonly DescribedGroup[] }>(): Access<B, Q, R> {
   return onlyShownGroups<B, Q, R>(assignedTopics)
 }

@@ -1,6 +1,6 @@
-// The actions of administrators for the audit log: every resource that a request changes and its outcome, taken from
-// the request and its response. Settings are logged by name without their values, delegation tokens by id without their
-// secret.
+// Writes admin actions to the audit log: every resource that a request changes, and the outcome, both taken from the
+// request and its response. Config values and delegation token secrets are never logged, only config names and token
+// ids.
 
 import {
   AclOperation,
@@ -242,7 +242,8 @@ async function handleAction<B extends Auditing>(
       const outcome = errorCode === ErrorCode.NONE ? 'DONE' : errorByCode(errorCode).name
       const who = { principal: identity.name, client: identity.host, listener: listenerName }
       const event = { ...who, request: handler.api.name, operation, resource, outcome, ...(detail ? { detail } : {}) }
-      // a consumer without a group commits offsets like an administrator, but continuously
+      // A consumer without a group commits offsets like an administrator, but continuously, so its events are
+      // deduplicated.
       if (handler.api.key === OffsetCommitRequest.apiKey) node.audit?.logOnce(event)
       else node.audit?.log(event)
     }

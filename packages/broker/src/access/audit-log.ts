@@ -1,12 +1,14 @@
-// The file of odradek.audit.log: one line of JSON for each refusal and each admin action, in order.
+// The `odradek.audit.log` file: one JSON line for each denial and each admin action, in order.
 //
-// The file is opened for each write, so that it can be moved or emptied while the node runs. Lines that the disk has
-// not taken yet are kept up to a limit; further ones are dropped, and a line reports their number. Unauthenticated
-// clients can cause any number of refusals: an identical one is written once a minute, different ones of a principal up
-// to a limit, and a line at the end of the minute reports how many were left out. Names come from clients: they are
-// shortened and written in ASCII without control characters, so that a reader never finds more lines than were written.
+// The file is reopened for each write, so it can be rotated or truncated while the node runs. Unwritten lines are
+// buffered up to a limit. Further lines are dropped, and a line reports how many.
 //
-// Each line has the SHA-256 of the line before it, so that a copy of the newest line vouches for all earlier ones.
+// Unauthenticated clients can cause any number of denials, so denials are rate limited. Identical denials are written
+// once a minute, each principal has a limit on distinct denials, and a line at the end of the minute reports how many
+// were omitted. Names come from clients, so they are truncated and written as ASCII without control characters, which
+// prevents log injection.
+//
+// Each line contains the SHA-256 of the previous line, so a copy of the newest line verifies all earlier lines.
 import { createHash } from 'node:crypto'
 import { OdradekError } from '@odradek/base'
 import type { TimerHandle, World } from '@odradek/world'
@@ -14,7 +16,7 @@ import type { TimerHandle, World } from '@odradek/world'
 const LOGGER = 'kafka.authorizer.logger'
 const WINDOW_MS = 60_000
 const RETRY_MS = 5_000
-/** The number of different events that are written individually in a window, for a principal and in total. */
+/** The maximum number of distinct events that are written individually in one window, per principal and in total. */
 const SHARE_MAX = 100
 const WINDOW_EVENTS_MAX = 2_000
 const WAITING_BYTES_MAX = 8 * 1024 * 1024
@@ -59,7 +61,7 @@ export class AuditLog {
   #window: TimerHandle | undefined
   readonly #logged = new Map<string, LoggedEvent>()
   readonly #shares = new Map<string, Share>()
-  /** Events of further principals after the limit of this minute. */
+  /** The number of omitted events from principals that first appeared after this window's limit was reached. */
   #untoldOfOthers = 0
   /** The hash of the last line, which may be in a file that was moved away. */
   #previous: string | undefined
@@ -110,7 +112,7 @@ export class AuditLog {
     this.#append(event)
   }
 
-  /** Counts an event that gets no line of its own. */
+  /** Counts an event that is not written individually. */
   countOmitted(principal: string): void {
     if (this.#isClosed) return
     this.#window ??= this.#world.timers.schedule(WINDOW_MS, () => this.#endWindow())
@@ -119,7 +121,7 @@ export class AuditLog {
     else share.dropped++
   }
 
-  /** Resolves when all lines are written that the disk accepts. */
+  /** Resolves once all lines that the disk accepts have been written. */
   async close(): Promise<void> {
     this.#endWindow()
     this.#isClosed = true
@@ -184,7 +186,7 @@ export class AuditLog {
     this.#start()
   }
 
-  /** Reports the dropped lines, after all waiting ones. */
+  /** Queues a line that reports the number of dropped lines, after all buffered lines. */
   #logLostLines(): void {
     if (this.#lostLines === 0) return
     const line = formatAuditLine(this.#world.clock.now(), { lost: this.#lostLines })
@@ -204,7 +206,7 @@ export class AuditLog {
       const tail = Buffer.alloc(Math.min(size, this.#previous === undefined ? LINE_BYTES_MAX : 1))
       if (size > 0) await file.read(size - tail.length, tail, 0, tail.length)
       const end = tail.toString('latin1')
-      // a line that a crash has cut is not continued
+      // If a crash left a partial line, start a new line instead of continuing it.
       let text = size === 0 || end.endsWith('\n') ? '' : '\n'
       let previous = this.#previous ?? (size === 0 ? '' : hashLine(`${(end + text).split('\n').at(-2)}\n`))
       for (const line of lines) {

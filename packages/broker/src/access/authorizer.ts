@@ -10,9 +10,9 @@ import type { RequestContext } from '../request/request-context.ts'
 import type { AuditEvent, AuditLog } from './audit-log.ts'
 
 const AUDIT_LOGGER = 'kafka.authorizer.logger'
-/** Further refusals of a request are only counted, because one request can name thousands of resources. */
+/** Further denials in the same request are only counted, because one request can list thousands of resources. */
 const REPORTED_PER_REQUEST_MAX = 100
-/** The refusals of one principal that are logged in a window. */
+/** The maximum number of denials that are logged per principal and window. */
 const LOGGED_MAX = 1_000
 const WINDOW_MS = 10_000
 
@@ -20,13 +20,13 @@ export interface Need {
   readonly operation: number
   readonly type: number
   readonly name: string
-  /** True when the client named the resource: only then a refusal is logged. */
+  /** True if the client explicitly requested the resource. Only such denials are logged. */
   readonly isWanted: boolean
 }
 
 /**
- * Undefined where authorizer.class.name is not set: everything is allowed then. Throws for super users that are not
- * valid principals.
+ * Returns undefined if `authorizer.class.name` is not set, in which case everything is allowed. Throws if a super user
+ * is not a valid principal.
  */
 export function authorizerFrom(config: BrokerConfig, logger: Logger, audit?: AuditLog): Authorizer | undefined {
   if (config.get('authorizer.class.name') === '') return undefined
@@ -48,7 +48,7 @@ export class Authorizer {
     this.#audit = audit
   }
 
-  /** All entries are read again unless `delta` leads from the previous image to this one. */
+  /** Reloads all ACLs, unless `delta` is based on the previous image. */
   onImage(image: MetadataImage, delta?: MetadataDelta): void {
     const ids = delta?.base === this.#image ? delta.changedAcls : [...this.#image.acls.keys(), ...image.acls.keys()]
     for (const id of ids) this.#rules.setAcl(id, image.acls.get(id))

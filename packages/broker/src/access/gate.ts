@@ -1,4 +1,4 @@
-// Answers whether the client of one request may perform an operation on a resource. A node without an authorizer has no
+// Decides whether the client of one request may perform an operation on a resource. A node without an authorizer has no
 // gate and allows everything.
 import { REMOTE_LOG_METADATA_TOPIC } from '@odradek/base'
 import { AclOperation, ErrorCode, ResourceType } from '@odradek/protocol'
@@ -48,7 +48,9 @@ export class Gate {
     this.#context = context
   }
 
-  /** NONE, or the error for a refused client; the refusal is logged. A missing resource name is never refused. */
+  /**
+   * Returns NONE, or the error code for a denial, which is logged. A null or undefined resource name is never denied.
+   */
   codeFor(operation: number, type: number, name: string | null | undefined): number {
     if (name === null || name === undefined) return ErrorCode.NONE
     if (name === REMOTE_LOG_METADATA_TOPIC && this.#isBrokersAccess(operation, type)) return ErrorCode.NONE
@@ -57,14 +59,17 @@ export class Gate {
       : codes[type]
   }
 
-  /** Brokers read and write the metadata of remote segments with the permission that they have for replication. */
+  /**
+   * The ClusterAction permission, which brokers have for replication, also lets them read and write remote log
+   * metadata.
+   */
   #isBrokersAccess(operation: number, type: number): boolean {
     if (type !== ResourceType.TOPIC || (operation !== READ && operation !== WRITE && operation !== DESCRIBE))
       return false
     return this.shows(CLUSTER_ACTION, ResourceType.CLUSTER, CLUSTER_NAME)
   }
 
-  /** Checks resources that the client did not name: refused ones are only omitted. */
+  /** Checks a resource that the client did not explicitly request. The caller silently omits a denied resource. */
   shows(operation: number, type: number, name: string | null | undefined): boolean {
     return (
       typeof name === 'string' && this.#authorizer.allows(this.#context, { operation, type, name, isWanted: false })
@@ -81,7 +86,7 @@ export function createGate({ authorizer }: Authorizing, context: RequestContext)
   return authorizer === undefined ? undefined : new Gate(authorizer, context)
 }
 
-/** For requests that anyone may send, also before a login: true when the sender may act as a node of the cluster. */
+/** True if the sender may act as a cluster node. Used for requests that anyone may send, even before authentication. */
 export function isClusterMember(node: Authorizing, context: RequestContext): boolean {
   return (
     !context.isLoggingIn &&

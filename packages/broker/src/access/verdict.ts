@@ -1,4 +1,4 @@
-// The type of the permissions that a handler declares; access.ts has the words to declare them with.
+// The types for the permissions that a handler declares. access.ts has the combinators that build such declarations.
 import type { RequestContext } from '../request/request-context.ts'
 import type { Gate } from './gate.ts'
 
@@ -17,7 +17,7 @@ interface Refused<Q, R> {
 }
 
 export interface Verdict<Q, R> {
-  /** The request for the handler; undefined when it contains nothing more. */
+  /** The authorized part of the request, for the handler. Undefined if nothing is left. */
   readonly rest: Q | undefined
   readonly refused: readonly Refused<Q, R>[]
   /** Removes resources from the response that the client may not see. */

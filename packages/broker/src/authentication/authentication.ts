@@ -31,12 +31,12 @@ import { OAUTHBEARER, unsecuredOptions } from './token-keys.ts'
 export interface AuthenticationOptions {
   readonly world: World
   readonly config: BrokerConfig
-  /** The metadata that contains the users of SCRAM. */
+  /** Returns the metadata image that contains the SCRAM users. */
   readonly image: () => MetadataImage
   readonly audit?: AuditLog
 }
 
-/** A client that was refused before it authenticated. */
+/** A client that was rejected before it authenticated. */
 export interface Stranger {
   readonly host: string
   readonly connectionId: string
@@ -48,11 +48,11 @@ const scramTypes = {
   'SCRAM-SHA-256': ScramMechanism.SCRAM_SHA_256,
   'SCRAM-SHA-512': ScramMechanism.SCRAM_SHA_512
 } as const
-/** The longest delay. Each further failure of an address doubles its delay up to this. */
+/** The maximum delay of a failure response. The delay doubles with each consecutive failure from the same address. */
 const BACKOFF_MAX_MS = 5_000
 const FAILING_MAX = 10_000
 const FORGOTTEN_MS = 60_000
-/** In ten seconds. */
+/** The maximum number of failures that are logged per ten seconds. */
 const LOGGED_FAILURES_MAX = 100
 const LOGGER = 'org.apache.kafka.common.network.Selector'
 
@@ -108,8 +108,8 @@ export class Authentication {
         `No rule of ssl.principal.mapping.rules matches the certificate of ${subject}, from ${host}`
       )
     } catch (error) {
-      // Rules that were stored through a controller are unchecked, and OpenSSL accepts some certificates that are not
-      // DER.
+      // Principal mapping rules that were stored through a controller are not validated, and OpenSSL accepts some
+      // certificates that are not valid DER.
       this.#log.log('WARN', 'principal', `The certificate from ${host} has no principal: ${(error as Error).message}`)
     }
     this.auditRefusal(host, listenerName, 'TLS')
@@ -137,7 +137,7 @@ export class Authentication {
     return session
   }
 
-  /** Records a refused client. Returns the delay of the response, which limits the guessing of passwords. */
+  /** Records a failed authentication. Returns how long to delay the response, which slows down password guessing. */
   onFailure({ host, connectionId, listenerName }: Stranger, reason: string): number {
     const { config, world } = this.#options
     const nowMs = world.clock.monotonicMs()
@@ -164,13 +164,13 @@ export class Authentication {
     this.#options.audit?.logOnce({ principal, client, listener, ...what })
   }
 
-  /** Records a failed login that no request of the mechanism reports. */
+  /** Records a failed authentication that the SASL exchange itself does not report. */
   onAbortedLogin({ id: connectionId, listenerName, socket, identity }: ServerConnection, reason: string): void {
     this.loginCounts(listenerName)[identity === undefined ? 'failed' : 'failedRenewals']++
     this.onFailure({ host: socket.remoteAddress, connectionId, listenerName }, reason)
   }
 
-  /** A client whose token was refused may hang up instead of asking for the error. */
+  /** A client whose token was rejected may disconnect without reading the error. That still counts as a failure. */
   onClosed(connection: ServerConnection): void {
     const refusal = this.#sessions.get(connection)?.pendingRefusal
     if (refusal !== undefined) this.onAbortedLogin(connection, refusal)

@@ -1,5 +1,5 @@
-// The rules for stores that an administrator replaces while a broker runs: its clients and the other brokers must still
-// accept it.
+// Validates a key store or trust store that an administrator replaces while the broker runs. Clients and other brokers
+// must still accept this broker after the change.
 import { X509Certificate } from 'node:crypto'
 import type { BrokerConfig } from '@odradek/config'
 import { distinguishedName, storeInvalid } from '@odradek/security'

@@ -62,7 +62,7 @@ export class GssapiServer implements SaslServer<Promise<Buffer>> {
       return await this.#step(requireKerberos(this.#world), token)
     } catch (error) {
       this.#release()
-      // The cause names keytabs and principals, so only the operator gets it.
+      // The cause contains keytab paths and principals, so it is logged but not sent to the client.
       const cause = `GSSAPI: ${printable(errorText(error))}`
       const retriable = error instanceof OdradekError && error.retriable
       throw new OdradekError('SASL_AUTHENTICATION_FAILED', REFUSAL, { cause, retriable })

@@ -19,7 +19,8 @@ export class ListenerSecurity {
   readonly #certificates = new Map<string, ListenerTls>()
   readonly #tokenKeys = new Map<string, TokenKeys>()
   /**
-   * The users with the dynamic settings that they were read from, because parsing a long list for each login is slow.
+   * Caches the PLAIN users together with the dynamic settings that they were parsed from, because parsing a long list
+   * for each login is slow.
    */
   readonly #plainUsers = new Map<string, { dynamic: BrokerConfig['dynamic']; users: PlainUsers }>()
   readonly #kerberos = new Map<string, KerberosListener & { dynamic: BrokerConfig['dynamic'] }>()
@@ -100,7 +101,7 @@ export class ListenerSecurity {
     }
   }
 
-  /** Reads the stores and keys of the listeners that these settings concern, or of all. */
+  /** Reloads the stores and keys of the listeners that the settings in `names` affect, or of all listeners. */
   async reload(names?: readonly string[]): Promise<void> {
     const parts = [...this.#certificates, ...this.#tokenKeys].filter(
       ([listenerName]) => names === undefined || concern(names, listenerName)
@@ -110,7 +111,7 @@ export class ListenerSecurity {
     await reloads
   }
 
-  /** Resolves when the dynamic settings that are known so far apply. */
+  /** Resolves once all dynamic settings received so far have been applied. */
   async whenCurrent(): Promise<void> {
     await this.#reloads
   }
@@ -160,7 +161,7 @@ function readPlainUsers(config: BrokerConfig, listenerName: string): PlainUsers 
       'CONFIG_INVALID',
       `${key} must name the PlainLoginModule, unless the section KafkaServer of a JAAS file does`
     )
-  // The first module that names a user decides about its password.
+  // If several modules list a user, the password in the first module wins.
   return new Map(entries.reverse().flatMap(({ options }) => [...plainUsers(options)]))
 }
 

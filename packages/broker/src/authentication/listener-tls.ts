@@ -34,7 +34,8 @@ export function tlsSettings(config: BrokerConfig, listenerName: string): TlsSett
 }
 
 /**
- * Settings without a trust store get that of -Djavax.net.ssl.trustStore, as in Java, instead of the public authorities.
+ * If the settings have no trust store, uses `-Djavax.net.ssl.trustStore`, as Java does, instead of the public
+ * certificate authorities.
  */
 export function withDefaultTrustStore({ javaOptions }: BrokerConfig, settings: TlsSettings): TlsSettings {
   const { trustStore } = javaOptions
@@ -60,7 +61,7 @@ export class ListenerTls {
   readonly #config: BrokerConfig
   readonly #endpoint: Endpoint
   readonly #load: StoreLoader
-  /** Reads follow each other, so that a slow one cannot bring an older store back. */
+  /** Serializes reloads, so that a slow read cannot restore an older store. */
   readonly #reads = new SerialQueue()
   #timer: TimerHandle | undefined
   #current: TlsListenerOptions
@@ -135,9 +136,7 @@ export class ListenerTls {
     this.#timer?.cancel()
   }
 
-  /**
-   * Clients that refuse an expired certificate tell the broker nothing but an alert, so the broker warns once a day.
-   */
+  /** Warns once a day, because a client that rejects an expired certificate sends the broker only a TLS alert. */
   #warnOfExpiry(): void {
     const { clock, logger } = this.#world
     const nowMs = clock.now()
@@ -173,8 +172,7 @@ export async function loadListenerTls(
   const settings = tlsSettings(config, listenerName)
   const hasKey = settings['ssl.keystore.location'] !== null || settings['ssl.keystore.key'] !== null
   if (!hasKey) throw noKey(listenerName)
-  // With SASL a client certificate proves nothing more, so it is requested only when this listener's own setting asks
-  // for it.
+  // With SASL, a client certificate adds nothing, so it is requested only if the listener-specific setting asks for it.
   const own = `listener.name.${listenerName.toLowerCase()}.ssl.client.auth`
   const isAsked = securityProtocol === 'SSL' || config.textOf(own) !== undefined
   const clientAuth = isAsked ? config.getForListener(listenerName, 'ssl.client.auth') : 'none'

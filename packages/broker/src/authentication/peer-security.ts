@@ -49,13 +49,19 @@ export function interBrokerSecurity(world: World, config: BrokerConfig): ClientS
   )
 }
 
-/** Throws CONFIG_INVALID if the broker could not log in to others with `next`, unless it has had no token before. */
+/**
+ * Throws CONFIG_INVALID if the broker could not authenticate to other brokers with `next`. A missing OAuth token is
+ * accepted if it was also missing in `before`.
+ */
 export function checkInterBrokerChange(world: World, { before, next }: Record<'before' | 'next', BrokerConfig>): void {
   if (!lacksInterBrokerToken(next)) interBrokerSecurity(world, next)
   else if (!lacksInterBrokerToken(before)) throw missingToken(next.interBrokerListenerName)
 }
 
-/** A single broker never connects to another, so it may check tokens without having one, as in Apache Kafka. */
+/**
+ * A single broker never connects to other brokers, so it may verify tokens without having a token itself, as in Apache
+ * Kafka.
+ */
 function lacksInterBrokerToken(config: BrokerConfig): boolean {
   const listenerName = config.interBrokerListenerName
   const hasSasl = config.securityProtocols.get(listenerName)?.startsWith('SASL') === true

@@ -10,7 +10,7 @@ export class LoginCounts {
   failed = 0
   renewed = 0
   failedRenewals = 0
-  /** Connections that were closed because their session had ended. */
+  /** Connections that were closed because their session expired. */
   expired = 0
 }
 
@@ -22,7 +22,7 @@ export interface SaslListener {
   readonly mechanisms: readonly string[]
   /** Undefined for a mechanism that is not enabled. */
   begin(mechanism: string): ServerExchange | undefined
-  /** connections.max.reauth.ms; 0 means that sessions do not end. */
+  /** `connections.max.reauth.ms`. 0 means that sessions never expire. */
   sessionMs(mechanism: string): number
 }
 
@@ -39,18 +39,20 @@ export interface SaslOutcome {
   readonly sessionLifetimeMs: number
   /** The client has authenticated. */
   readonly isComplete: boolean
-  /** The reason of a refusal for the log, where it says more than the client is told. */
+  /** The reason for a rejection, for the log. Set if it has more detail than the message to the client. */
   readonly cause?: string
-  /** The credentials could not be checked. The connection ends without an error, so that the client tries again. */
+  /**
+   * The credentials could not be checked. The connection closes without an error response, so that the client retries.
+   */
   readonly isUndecided?: boolean
 }
 
 const NO_BYTES = Buffer.alloc(0)
-/** The first byte of a client's first token. No API key begins with it. */
+/** The first byte of a client's first GSSAPI token. No API key starts with this byte. */
 const GSSAPI_TAG = 0x60
 /**
- * The shortest time between two re-authentications, because each costs time. The first one may follow the login at
- * once.
+ * The minimum interval between re-authentications, which are expensive. The first re-authentication may follow the
+ * login immediately.
  */
 const REAUTHENTICATION_MIN_MS = 1_000
 
@@ -70,7 +72,7 @@ export class SaslSession {
     this.#clock = clock
   }
 
-  /** True when the client has authenticated and has not begun to do so again. */
+  /** True if the client has authenticated and is not re-authenticating. */
   get isSettled(): boolean {
     return this.#client.identity !== undefined && this.#exchange === undefined
   }
@@ -79,7 +81,7 @@ export class SaslSession {
     return this.#mechanism
   }
 
-  /** The reason of a refusal that the client will get with its next message. */
+  /** The reason for a rejection that will be sent in response to the client's next message. */
   get pendingRefusal(): string | undefined {
     return this.#exchange?.refusal?.message
   }
@@ -90,7 +92,7 @@ export class SaslSession {
     return apiKey === ApiKey.API_VERSIONS || apiKey === ApiKey.SASL_HANDSHAKE || apiKey === ApiKey.SASL_AUTHENTICATE
   }
 
-  /** Kerberos may begin without a handshake, as before Kafka 4.0: sarama up to 1.45 knows no other way. */
+  /** Kerberos may start without a handshake, as before Kafka 4.0, because sarama up to 1.45 supports nothing else. */
   takesAsToken(frame: Buffer): boolean {
     if (frame[0] === GSSAPI_TAG && this.#mechanism === '' && this.#listener.mechanisms.includes('GSSAPI'))
       this.handshake('GSSAPI', 0)
@@ -171,7 +173,7 @@ export class SaslSession {
     if (counts !== undefined) counts[this.#client.identity === undefined ? first : again]++
   }
 
-  /** Undefined for a session without an end. */
+  /** Undefined if the session never expires. */
   #lifetimeMs(expiresAtMs: number | undefined): number | undefined {
     const sessionMs = this.#listener.sessionMs(this.#mechanism)
     const limits = [

@@ -35,8 +35,8 @@ export function readKeySource(config: BrokerConfig, listenerName: string): KeySo
 }
 
 /**
- * The options of the login module, if the listener accepts unsigned tokens. They are Apache Kafka's default; here an
- * option must name them, and no setting may ask for signatures.
+ * Returns the login module's options if the listener accepts unsigned tokens. Apache Kafka accepts them by default.
+ * Here, a JAAS option must enable them explicitly, and no setting may require signatures.
  */
 export function unsecuredOptions(config: BrokerConfig, listenerName: string): JaasEntry['options'] | undefined {
   const ofSignatures = ['sasl.oauthbearer.jwks.endpoint.url', 'sasl.server.callback.handler.class'] as const
@@ -74,14 +74,14 @@ export class TokenKeys {
   #url: string | undefined
   #isUnsecured = false
   #keys: readonly VerificationKey[] = []
-  /** Reads overlap, and the late response to an earlier one may still have a revoked key. */
+  /** Sequence numbers for overlapping reads. A late response to an earlier read may still contain a revoked key. */
   readonly #reads = { begun: 0, applied: 0 }
   #readAtMs: number
   #timer: TimerHandle | undefined
 
   /**
-   * Rejects with CONFIG_INVALID when the source has no keys. A server is asked repeatedly, because it may be starting
-   * too.
+   * Rejects with CONFIG_INVALID if the source has no keys. Requests to a key server are retried, because that server
+   * may also be starting.
    */
   static async open(world: World, config: BrokerConfig, listenerName: string): Promise<TokenKeys> {
     const keys = new TokenKeys(world, config, listenerName)

@@ -1,4 +1,5 @@
-// The tagged field BACKLOG of a ListOffsets request. It shows records, so it needs the right to read the topic.
+// Serves the BACKLOG tagged field of a ListOffsets request. The report contains records, so it needs Read permission on
+// the topic.
 import {
   BACKLOG_LIMIT_MAX,
   BacklogQuery,
@@ -18,11 +19,11 @@ import type { Sharing } from '../share/sharing.ts'
 interface BacklogRequest {
   readonly field: Buffer
   readonly context: RequestContext
-  /** The number of partitions in the request, which share the room in its response. */
+  /** The number of partitions in the request. They share the response's size limit equally. */
   readonly partitionCount: number
 }
 
-/** The listed records of each kind in one response. A partition may exceed its part by one record. */
+/** The size limit for each list of records in one response. A partition may exceed its share by one record. */
 const LIST_BYTES_MAX = 16 * 1024 * 1024
 
 export async function reportBacklog(

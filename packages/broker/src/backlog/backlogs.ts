@@ -1,5 +1,5 @@
-// Reports what waits in a partition that this broker leads: delayed records, and those that a share group has not
-// finished. Both are taken at one moment, so a record that becomes due meanwhile is counted once.
+// Reports the backlog of a partition that this broker leads: delayed records, and records that a share group has not
+// finished. Both come from the same snapshot, so a record that becomes due during the report is counted once.
 
 import type { ShareStateStore } from '@odradek/coordinator'
 import { type BacklogReport, ErrorCode, FAILED_JOBS_SUFFIX } from '@odradek/protocol'
@@ -31,7 +31,10 @@ export interface BacklogOptions extends ListLimits, Pick<LogView, 'pause'> {
 }
 
 interface CountedBlocks {
-  /** The counts are valid while both of these stay: a follower may truncate, and a setting may allow compaction. */
+  /**
+   * The counts are valid while the leader epoch and config are unchanged. A follower may truncate its log, and a new
+   * config may enable compaction.
+   */
   readonly leaderEpoch: number
   readonly config: Partition['log']['config']
   readonly committed: BlockCounts
@@ -39,7 +42,10 @@ interface CountedBlocks {
 }
 
 interface Progress {
-  /** False until the group has a start offset. Then it has finished nothing, whatever it would skip. */
+  /**
+   * False until the group has a start offset. Until then, no record counts as finished, even one that the group would
+   * skip.
+   */
   readonly hasBegun: boolean
   readonly listUnfinished: () => UnfinishedRange[] | undefined
 }
@@ -58,7 +64,10 @@ export class Backlogs {
     this.#sources = sources
   }
 
-  /** Undefined when the client should ask again: a state is still loading, or records were deleted during the count. */
+  /**
+   * Returns undefined if the client should retry: some state is still loading, or records were deleted during the
+   * count.
+   */
   async describe(partition: Partition, options: BacklogOptions): Promise<BacklogReport | undefined> {
     const { leaderEpoch, logStartOffset } = partition
     const isUnchanged = () =>
@@ -78,7 +87,7 @@ export class Backlogs {
     const { log } = partition
     const progress = groupId === '' ? NO_GROUP : await this.#openProgress(partition, options)
 
-    // The moment of the report.
+    // Take the snapshot that the report describes.
     const ranges = progress?.listUnfinished()
     const delivery = findDelivery(partition)
     const groups = delivery === undefined || isLagOnly ? [] : delivery.listWaiting()
@@ -122,7 +131,10 @@ export class Backlogs {
     }
   }
 
-  /** The group's progress: from memory while it has members here. Undefined while its coordinator is not available. */
+  /**
+   * Returns the group's progress, from memory if the group has members on this broker. Undefined while its coordinator
+   * is unavailable.
+   */
   async #openProgress(partition: Partition, { groupId, isQueue }: BacklogOptions): Promise<Progress | undefined> {
     const { cluster, partitions, store } = this.#sources
     const { log, topicId, leaderEpoch } = partition
@@ -134,7 +146,7 @@ export class Backlogs {
     const hasNoState = read === undefined || read.errorCode === ErrorCode.INVALID_REQUEST
     if (!hasNoState && read.errorCode !== ErrorCode.NONE) return undefined
 
-    // The backlog of a group that has not begun is what its first member would get now.
+    // If the group has not started consuming, its backlog is what its first member would receive now.
     const { startOffset = -1, batches = [] } = read?.state ?? {}
     const hasBegun = startOffset >= 0
     const start = { reset: shareSettings(cluster, groupId).autoOffsetReset, now: cluster.world.clock.now() }

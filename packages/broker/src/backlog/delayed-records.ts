@@ -1,4 +1,4 @@
-// Counts and lists the records that wait for their `deliverAt`. Those of open or aborted transactions are left out.
+// Counts and lists the records whose `deliverAt` time is still pending, except those in open or aborted transactions.
 import { type BacklogRecord, decodeRecords, iterateBatches } from '@odradek/protocol'
 import { decompressedBytesMax } from '@odradek/storage'
 import type { HeldGroup } from '../delivery/delivery-records.ts'
@@ -9,12 +9,14 @@ const COUNTED_AT_ONCE = 5_000
 /** Each group may have the size of a whole batch. */
 const LISTED_AT_ONCE = 16
 
-/** What moving a group writes besides its batch: the rest of its HELD record, and its entry in DELIVERED. */
+/**
+ * The bytes that moving a group writes in addition to its batch: the rest of its HELD record, and its DELIVERED entry.
+ */
 const MOVE_OVERHEAD_BYTES = 48
 const ABORTED = { count: 0, bytes: 0 }
 
 export class DelayedRecords {
-  /** The groups that were read before. */
+  /** Caches the sizes of groups that have already been read. */
   readonly #sizes = new WeakMap<HeldGroup, { readonly count: number; readonly bytes: number }>()
 
   /** The bytes that a deletion before `endOffset` has to copy. Call it after `describe`. */

@@ -1,14 +1,14 @@
-// What the parts of one backlog report have in common.
+// Types and helpers that the parts of a backlog report share.
 import type { BacklogRecord } from '@odradek/protocol'
 import { locate, type PartitionLog } from '@odradek/storage'
 
-/** A log at the moment of the report. */
+/** A snapshot of a log, taken for one report. */
 export interface LogView {
   readonly log: PartitionLog
   readonly lastStableOffset: number
   /** True if the producer's batch at this offset belongs to an open transaction. */
   readonly isUndecided: (batch: { readonly producerId: number; readonly offset: number }) => boolean
-  /** Lets other requests run. Rejects when the client has gone. */
+  /** Yields to other requests. Rejects if the client has disconnected. */
   readonly pause: () => Promise<void>
 }
 
@@ -72,7 +72,10 @@ export class RecordList {
   }
 }
 
-/** The largest limit that the list meets: a smaller one than was asked for, if its bytes have ended it early. */
+/**
+ * Returns the record limit that the list satisfies. This is lower than the requested limit if the list reached its byte
+ * limit first.
+ */
 export function limitMet(records: readonly BacklogRecord[], count: number, { limit, bytesMax }: ListLimits): number {
   const isShort = records.length < Math.min(limit, count)
   const isFull = records.reduce((bytes, record) => bytes + listedBytes(record), 0) >= bytesMax

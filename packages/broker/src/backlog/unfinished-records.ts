@@ -1,5 +1,5 @@
-// Counts and lists the records in the offsets that a share group has not finished. Only the log can say which offsets
-// are records: others are markers, delayed or aborted records, or gaps.
+// Counts and lists the records in the offset ranges that a share group has not finished. This requires reading the log,
+// because an offset may also be a transaction marker, a delayed or aborted record, or a gap.
 import {
   type BacklogRecord,
   decodeRecords,
@@ -18,7 +18,7 @@ export interface GroupView extends LogView {
   readonly isCommitted: boolean
 }
 
-/** The number of records in each block of a log that was counted before, by the block's first offset. */
+/** Caches the record count of each block of a log, by the block's first offset. */
 export type BlockCounts = Map<number, number>
 
 const READ_BYTES = 256 * 1024
@@ -53,7 +53,7 @@ export async function countUnfinished(
 
 function splitAtBlocks(range: OffsetRange): OffsetRange[] {
   const parts: OffsetRange[] = []
-  // What lies beyond the blocks that can be remembered stays one part.
+  // Offsets beyond the cacheable number of blocks form a single part.
   for (let { firstOffset } = range; firstOffset <= range.lastOffset; ) {
     const blockEnd = firstOffset - (firstOffset % BLOCK_OFFSETS) + BLOCK_OFFSETS
     const lastOffset = parts.length < BLOCKS_MAX ? Math.min(range.lastOffset, blockEnd - 1) : range.lastOffset
@@ -117,7 +117,10 @@ export async function hasFinishedLater(
   return (await listUnfinished(view, gaps, { limit: 1, bytesMax: Infinity })).length > 0
 }
 
-/** The deliverable batches in and near the sorted `ranges`, each once. They are valid until the next step. */
+/**
+ * Yields the deliverable batches in and near the sorted `ranges`, each once. The batches are valid only until the next
+ * iteration.
+ */
 export async function* readBatches(view: GroupView, ranges: readonly OffsetRange[]): AsyncGenerator<RecordBatch[]> {
   const { log } = view
   let offset = 0

@@ -1,5 +1,5 @@
-// The loggers of the node as a resource with settings: DescribeConfigs returns their levels, IncrementalAlterConfigs
-// changes them until the process ends. The texts are Apache Kafka's.
+// Exposes the node's loggers as a config resource. DescribeConfigs returns their levels, and IncrementalAlterConfigs
+// changes the levels until the process exits. The error messages match Apache Kafka's.
 import { type AlterOp, type ConfigEntry, type ConfigNames, ConfigSource } from '@odradek/config'
 import { ErrorCode } from '@odradek/protocol'
 import type { LogLevel } from '@odradek/world'
@@ -22,7 +22,9 @@ export interface LoggerLevels {
 const ROOT = 'root'
 const LEVELS: readonly string[] = ['DEBUG', 'ERROR', 'FATAL', 'INFO', 'TRACE', 'WARN'] satisfies LogLevel[]
 
-/** The levels of all loggers, also of those without a line so far, and of their packages, such as `kafka.server`. */
+/**
+ * The levels of all loggers, including those that have not logged yet, and of their packages, such as `kafka.server`.
+ */
 function allLevels(loggers: LoggerLevels | undefined): ReadonlyMap<string, LogLevel | 'OFF'> {
   const levels = new Map(loggers?.levels())
   const rootLevel = levels.get(ROOT)

@@ -40,8 +40,8 @@ export interface ConfigOutcome {
 export interface Outcome extends Resource, ConfigOutcome {}
 
 /**
- * Splits resources into those for the controller (`respond` returns undefined) and those with a response (`respond`
- * returns the error code, NONE for success).
+ * Splits resources into those to forward to the controller (`respond` returns undefined) and those handled locally
+ * (`respond` returns the outcome, with NONE for success).
  */
 export async function screenResources<R extends Resource>(
   resources: readonly R[],
@@ -102,7 +102,7 @@ async function refuseRemovedMark(
   const find = () => findRemovedMark(broker.image, { type: CONFIG_RESOURCE_TOPIC, name }, alteration)
   if (find() === undefined) return undefined
 
-  // The restore may have ended a moment ago.
+  // The restore may have just finished, so catch up with the metadata and check again.
   await broker.whenMetadataApplied()
   const problem = find()
   return problem && { errorCode: problem.errorCode, errorMessage: problem.errorMessage ?? '' }
@@ -126,7 +126,9 @@ function refuseNewCordon(
   return { errorCode: ErrorCode.INVALID_CONFIG, errorMessage }
 }
 
-/** A cordon of all directories needs no check by its broker, which may be down. Apache Kafka refuses this. */
+/**
+ * Cordoning all directories needs no validation by the affected broker, which may be down. Apache Kafka rejects this.
+ */
 function isCordonOfOther({ nodeId }: ConfiguredNode, resourceName: string, ops: readonly AlterOp[]): boolean {
   const isOther = /^\d{1,9}$/.test(resourceName) && Number(resourceName) !== nodeId
   if (!isOther || ops.length !== 1) return false

@@ -1,9 +1,9 @@
 import type { ClusterView } from './cluster-view.ts'
 
 /**
- * Returns a function for the number of partitions by which a coordinator finds its keys. As in Apache Kafka, a running
- * broker keeps the number that it has first seen for the topic, because with another one it would look for existing
- * keys in the wrong partitions.
+ * Returns a getter for the partition count that a coordinator uses to map keys to partitions. As in Apache Kafka, a
+ * running broker keeps the first count that it saw for the topic, because a different count would map existing keys to
+ * the wrong partitions.
  */
 export function coordinatorPartitionCount(
   broker: Pick<ClusterView, 'image'>,

@@ -1,5 +1,4 @@
-// KIP-951: a response with the error "not the leader" contains the leader, so that the client need not ask for metadata
-// first.
+// KIP-951: a "not leader" error response includes the current leader, which saves the client a Metadata request.
 
 import { ErrorCode } from '@odradek/protocol'
 import type { RequestContext } from '../request/handler.ts'
@@ -11,7 +10,7 @@ export interface CurrentLeader {
   readonly leaderEpoch: number
 }
 
-/** True for errors that a new leader explains. */
+/** True for errors that a leader change can cause. */
 export function isLeaderError(errorCode: number): boolean {
   return errorCode === ErrorCode.NOT_LEADER_OR_FOLLOWER || errorCode === ErrorCode.FENCED_LEADER_EPOCH
 }

@@ -33,13 +33,14 @@ export function advertisedEndpoint(
   const own = id === broker.nodeId ? broker.ownEndpoint(context) : undefined
   const endpoint = own ?? registration.listeners.get(context.listenerName)
   if (endpoint === undefined) return undefined
-  // A node without an advertised host is where the client has dialled, and so are the brokers of its other cores.
+  // A node without an advertised host is reachable at the address that the client connected to. So are the brokers on
+  // the node's other cores.
   const isBeside = own === undefined && endpoint.host === 'localhost' && machineId(id) === machineId(broker.nodeId)
   const host = (isBeside && broker.ownEndpoint(context)?.host) || endpoint.host
   return { nodeId: id, host, port: endpoint.port, rack }
 }
 
-/** The replicas that serve nothing: their broker has failed or is fenced, or their directory is offline. */
+/** The replicas whose broker is unregistered or fenced, or whose log directory is offline. */
 export function offlineReplicas(broker: Endpoints, partition: PartitionRegistration): number[] {
   return partition.replicas.filter((id) => {
     const registration = broker.image.brokers.get(id)

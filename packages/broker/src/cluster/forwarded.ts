@@ -9,7 +9,7 @@ import { type Mutations, withinQuota } from '../quotas/mutations.ts'
 import { CLOSE_CONNECTION, defineHandler, type Handler, type HandlerOptions } from '../request/handler.ts'
 
 export interface ForwardingNode extends MutatingNode, Authorizing {
-  /** A broker asks the active controller; a controller responds only for itself. */
+  /** A broker calls the active controller. A controller calls only itself. */
   callController<K extends ControllerApi>(
     api: K,
     request: ControllerRequest<K>,
@@ -20,12 +20,16 @@ export interface ForwardingNode extends MutatingNode, Authorizing {
 }
 
 /**
- * Clients can use new partitions as soon as they are answered, up to this number. A larger creation is answered when it
- * is committed and visible, as in Apache Kafka, while its logs are still being created.
+ * The response waits for the logs of up to this many new partitions, so that clients can use them immediately. A larger
+ * request gets its response once it is committed and visible, as in Apache Kafka, while its logs are still being
+ * created.
  */
 export const LOGS_AWAITED_MAX = 100
 
-/** A broker that lags behind the controller by more than this responds anyway, because the change is made. */
+/**
+ * The longest that a broker waits to catch up with the controller. It then responds anyway, because the change is
+ * already committed.
+ */
 export const CATCH_UP_MS = 5_000
 
 export interface ForwardedOptions<Q, R> extends HandlerOptions<ForwardingNode, Q, R> {
@@ -33,9 +37,9 @@ export interface ForwardedOptions<Q, R> extends HandlerOptions<ForwardingNode, Q
   readonly logsAwaitedMax?: number
   /** The partitions that a client creates or deletes, for its quota controller_mutation_rate. */
   readonly mutations?: Mutations<Q>
-  /** True for requests that need an authorizer; without one they get an error that says so. */
+  /** True for requests that need an authorizer. Without an authorizer, they fail with SECURITY_DISABLED. */
   readonly needsAuthorizer?: boolean
-  /** Converts the controller's response to that of an old version. */
+  /** Adapts the controller's response to an older API version. */
   readonly forVersion?: (response: R, apiVersion: number) => R
 }
 

@@ -1,4 +1,4 @@
-/** Loggers whose levels can be set from the start. Any other one exists after its first line. */
+/** Loggers whose levels can be set immediately after startup. Any other logger exists only after its first message. */
 export const LOGGER_NAMES: readonly string[] = [
   'kafka.authorizer.logger',
   'kafka.cluster.Partition',

@@ -1,5 +1,5 @@
-// The client ids of requests between nodes. They appear in logs and quotas, and the faults of tests leave these
-// requests alone.
+// The client ids of requests between nodes. They appear in logs and quotas, and fault injection in tests skips these
+// requests.
 
 export const nodeClientId = (nodeId: number, purpose: string): string => `node-${nodeId}-${purpose}`
 

@@ -1,5 +1,5 @@
-// Requests about the metadata quorum. On a controller's listener its own quorum member responds. A broker forwards
-// requests that only the leader can respond.
+// Handlers for requests about the metadata quorum. On a controller listener, the local quorum member responds. A broker
+// forwards the requests that only the quorum leader can serve.
 import type { MetadataNode } from '@odradek/metadata'
 import type { Input, MessageCodec } from '@odradek/protocol'
 import type { Access } from '../access/access.ts'

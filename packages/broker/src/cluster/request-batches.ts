@@ -1,11 +1,11 @@
-// Collects the entries for one API that many callers send to other brokers. A broker handles the requests of a
-// connection one after the other, so each broker gets one request at a time, with all entries that have arrived
-// meanwhile. An entry that finds the connection idle is sent at once.
+// Batches the entries that many callers send to other brokers through one API. A broker handles a connection's requests
+// sequentially, so each broker has one request in flight, and the next request carries all entries that were queued in
+// the meantime. If the connection is idle, an entry is sent immediately.
 
 const ENTRIES_MAX = 1000
 
 export interface RequestBatchesOptions<Entry, Response> {
-  /** A response tells its entries apart by this key, so a request has each key once. */
+  /** Identifies an entry in the response, so a request contains each key at most once. */
   readonly key: (entry: Entry) => unknown
   readonly send: (nodeId: number, entries: Entry[]) => Promise<Response>
 }
@@ -17,7 +17,7 @@ interface Waiting<Entry, Response> {
 
 export class RequestBatches<Entry, Response> {
   readonly #options: RequestBatchesOptions<Entry, Response>
-  /** A broker has a queue while a request to it runs. */
+  /** The queued entries by broker id. A broker has a queue only while a request to it is in flight. */
   readonly #queues = new Map<number, Waiting<Entry, Response>[]>()
 
   constructor(options: RequestBatchesOptions<Entry, Response>) {
@@ -47,7 +47,8 @@ export class RequestBatches<Entry, Response> {
       const entries = Array.from(batch.values(), ({ entry }) => entry)
       const response = await send(nodeId, entries).catch(() => undefined)
       for (const { resolve } of batch.values()) resolve(response)
-      // The callers of later entries look for the leader again, and do not wait for another timeout.
+      // Fail the queued entries too, so that their callers look up the leader again instead of waiting for another
+      // timeout.
       if (response === undefined) {
         for (const { resolve } of queue.splice(0)) resolve(undefined)
       }

@@ -1,6 +1,6 @@
-// Creates topics on request: auto.create.topics.enable, and internal topics on their first use. Requests for a topic
-// that is being created wait for the same creation, or are repeated by the client. A topic that the node's start has
-// declared gets its declared partitions, replicas and settings, or is not created.
+// Creates topics on demand: for `auto.create.topics.enable`, and internal topics on first use. A request for a topic
+// that is being created either waits for that creation or is retried by the client. A topic that was declared at
+// startup is created with its declared partitions, replicas and configs, or not at all.
 import { REMOTE_LOG_METADATA_TOPIC } from '@odradek/base'
 import { type BrokerConfig, remoteLogMetadataSettings } from '@odradek/config'
 import type { ForwardedClient } from '@odradek/metadata'
@@ -21,11 +21,11 @@ type NewTopic = NonNullable<Input<CreateTopicsRequest>['topics']>[number]
 const LOGGER = 'kafka.server.DefaultAutoTopicCreationManager'
 const CONTROLLER_DEFAULT = -1
 const TIMEOUT_MS = 30_000
-/** The limit of creations that no request waits for. Clients repeat requests for further topics. */
+/** The maximum number of concurrent background creations. Clients retry their requests for any further topics. */
 const BEGUN_MAX = 1_000
 const JOINING_MAX = 1_000
 
-/** What is left out has the default of an automatic creation. */
+/** Omitted fields use the defaults for auto-created topics. */
 export interface DeclaredTopic {
   readonly name: string
   readonly partitions?: number | undefined
@@ -34,7 +34,7 @@ export interface DeclaredTopic {
 }
 
 export interface DeclaredTopics {
-  /** A request for metadata does not create these. */
+  /** Topics that a Metadata request must not auto-create. */
   readonly heldBack: ReadonlySet<string>
   topic(name: string): DeclaredTopic | undefined
 }
@@ -83,7 +83,7 @@ export class TopicCreation {
       names.filter((name) => !this.#inFlight.has(name)),
       { configs }
     )
-    // All waits begin in the same turn, because the outcome of a creation is dropped as soon as it is known.
+    // Await all creations in the same tick, because a creation is removed from `#inFlight` as soon as it completes.
     const outcomes = await Promise.all(names.map((name) => this.#inFlight.get(name) ?? ErrorCode.NONE))
     const errors = new Map<string, number>()
     for (const [index, name] of names.entries()) {
@@ -103,8 +103,9 @@ export class TopicCreation {
   }
 
   /**
-   * The leader of a group assigns the partitions that its Metadata request finds, and kafka-go looks for later ones
-   * only after the topic has appeared. So this request waits for the creations that it has begun.
+   * Returns the creations that a Metadata request must wait for if its connection is joining a group. A group leader
+   * assigns the partitions that its Metadata request finds, and kafka-go watches for new partitions only after the
+   * topic has appeared.
    */
   awaitedBy(connectionId: string, names: readonly string[]): Promise<unknown> | undefined {
     if (names.length === 0 || !this.#joining.has(connectionId)) return undefined
@@ -145,7 +146,7 @@ export class TopicCreation {
     const errorCode = made?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR
     // another request was faster: the topic exists
     if (errorCode === ErrorCode.NONE || errorCode === ErrorCode.TOPIC_ALREADY_EXISTS) return ErrorCode.NONE
-    // With a wrong setting clients would retry forever, so the log names the cause.
+    // With an invalid setting, clients would retry forever, so log the cause.
     const error = errorByCode(errorCode).name
     const reason = made?.errorMessage == null ? '' : `: ${made.errorMessage}`
     this.#log.log('WARN', error, `Auto topic creation failed for ${name} with error '${error}'${reason}`)
@@ -153,7 +154,10 @@ export class TopicCreation {
   }
 }
 
-/** A cluster that has grown from one node still has the factors of one in the settings of its nodes. */
+/**
+ * A cluster that has grown from one node still has replication factors of 1 in its static settings, so the cluster-wide
+ * default factor overrides them.
+ */
 function usualTopic(name: string, config: BrokerConfig): NewTopic {
   const topic = configuredTopic(name, config)
   const replicationFactor = config.get(CommandSetting.DEFAULT_FACTOR)
@@ -212,7 +216,7 @@ function configuredTopic(name: string, config: BrokerConfig): NewTopic {
   }
 }
 
-/** A value that is set on this broker takes precedence over that of the controller. */
+/** A value that is set on this broker takes precedence over the controller's default. */
 function ownOrDefault(config: BrokerConfig, name: 'num.partitions' | 'default.replication.factor'): number {
   return config.isSet(name) ? config.get(name) : CONTROLLER_DEFAULT
 }

@@ -1,5 +1,5 @@
-// Topics as a Metadata response has them. Exporters and clients ask about the same thousands of partitions again and
-// again, so a description is kept with its bytes until its topic or a broker changes.
+// Builds the topic entries of a Metadata response. Exporters and clients repeatedly request the same thousands of
+// partitions, so each entry is cached with its encoded bytes until its topic or a broker changes.
 import type { MetadataImage, PartitionRegistration, TopicImage } from '@odradek/metadata'
 import { ErrorCode, encodedOnce, type Input, type MetadataResponse } from '@odradek/protocol'
 import { OPERATIONS_NOT_ASKED } from '../access/gate.ts'
@@ -13,7 +13,10 @@ type PartitionDescription = Input<MetadataResponse['topics'][number]['partitions
 const NO_LEADER = -1
 const NONE: readonly number[] = []
 
-/** Images are immutable, so a change of a broker or a topic is another key. The text stands for a listener and version. */
+/**
+ * Images are immutable, so a changed broker or topic is a new cache key. The string key identifies a listener and API
+ * version.
+ */
 const descriptions = new WeakMap<MetadataImage['brokers'], Map<string, WeakMap<TopicImage, TopicDescription>>>()
 
 export class TopicDescriptions {
@@ -24,7 +27,7 @@ export class TopicDescriptions {
   readonly #hasOfflineList: boolean
   readonly #known: WeakMap<TopicImage, TopicDescription>
 
-  /** For one response. */
+  /** Create one instance per response. */
   constructor(broker: Endpoints, context: RequestContext) {
     this.#broker = broker
     this.#leaderCodes = findLeaderCodes(broker, context)
@@ -61,7 +64,7 @@ export class TopicDescriptions {
     const hasLeader = leaderCode === ErrorCode.NONE
     const offline = offlineReplicas(this.#broker, partition)
 
-    // Without their own list, offline replicas are omitted, and the error code says so.
+    // Version 0 has no list of offline replicas, so they are omitted, and the error code indicates that.
     const omitsOffline = !this.#hasOfflineList && !replicas.every(isAlive)
     return {
       errorCode: hasLeader && omitsOffline ? ErrorCode.REPLICA_NOT_AVAILABLE : leaderCode,

@@ -1,4 +1,4 @@
-// The header that names the time of delivery, as clients write it.
+// Parses the `deliverAt` header, with which clients set a record's delivery time.
 import { DELIVER_AT_HEADER, type DeliverAt, parseDeliverAt, type RecordReader } from '@odradek/protocol'
 
 /** Batches without these bytes have no such header. */

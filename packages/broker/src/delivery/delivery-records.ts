@@ -1,9 +1,9 @@
-// The control records of topics that deliver at a time (docs/internals/delivery-at-a-time.md). All clients skip control
-// batches, so the log itself can store the waiting records.
+// The control records for delayed delivery (docs/internals/delivery-at-a-time.md). All clients skip control batches, so
+// the log itself can store the pending records.
 //
-// HELD contains the records for one time. DELIVERED lists delivered ones, OPEN all that still wait. HELD and DELIVERED
-// belong to the batch after them, and count only if that batch exists: a crash may have left the first of the two
-// alone.
+// HELD contains the records for one delivery time, DELIVERED lists delivered groups, and OPEN lists all pending groups.
+// HELD and DELIVERED take effect only if the batch that follows them exists, because a crash may have persisted only
+// the first of the two batches.
 import { DecodeError } from '@odradek/base'
 import { ExtensionValue, encodeBatch, openRecords, type RecordBatch } from '@odradek/protocol'
 
@@ -63,8 +63,8 @@ export function encodeDelivered(position: ControlPosition, nextCrc: number, offs
 }
 
 /**
- * A control record without an effect, to follow a batch whose last offset has no record. kafkajs moves only past
- * offsets at which it finds one, and would fetch such a batch again and again.
+ * A no-op control record that follows a batch whose last offset has no record. kafkajs advances only past offsets that
+ * have a record, and would otherwise fetch that batch forever.
  */
 export function encodeFiller(position: ControlPosition): Buffer {
   return encodeDelivered(position, WITHOUT_NEXT, [])
@@ -144,7 +144,7 @@ function decodeValue(type: number, value: Buffer, offset: number, batch: RecordB
   return { type: 'open', groups }
 }
 
-/** The version of a value, and whole numbers of 64 bits after it. */
+/** Encodes a record value: a version, followed by 64-bit integers. */
 class Fields {
   readonly bytes: Buffer
   #position = VERSION_BYTES

@@ -1,5 +1,5 @@
-// Takes early records out of a client's batch and puts them into control records before it. The batch stays, even
-// without records, so that its producer's sequence has no gap and the producer gets an offset.
+// Moves the records that are not yet due out of a client's batch, into control records that precede the batch. The
+// batch is kept even if it becomes empty, so that the producer's sequence has no gap and the producer gets an offset.
 
 import type { RecordBatch, RecordError, ValidatedRecords } from '@odradek/protocol'
 import {

@@ -11,8 +11,8 @@ const READ_BYTES = 1024 * 1024
 export type OpenGroups = Map<number, HeldGroup>
 
 /**
- * The waiting groups at `endOffset`. Each segment begins with a list of them (see PartitionDelivery), so that the last
- * segment, or the last two, are enough.
+ * Returns the pending groups at `endOffset`. Each segment starts with a list of the pending groups (see
+ * PartitionDelivery), so reading the last one or two segments is enough.
  */
 export async function readOpenGroups(log: PartitionLog, endOffset: number, pause: Pause): Promise<OpenGroups> {
   const open: OpenGroups = new Map()

@@ -1,8 +1,8 @@
-// Delivers the records of one partition at their time, while this broker leads it
-// (docs/internals/delivery-at-a-time.md). The whole state is in the log, where a new leader finds the waiting records.
+// Delivers a partition's delayed records when they are due, while this broker is the leader
+// (docs/internals/delivery-at-a-time.md). All state is in the log, where a new leader finds the pending records.
 //
-// Waiting records move to the end of the log long before retention would delete them, and before DeleteRecords
-// does. Each segment begins with a list of them, so that a new leader need not read older segments.
+// Pending records are moved to the end of the log long before retention would delete them, and before DeleteRecords
+// does. Each segment starts with a list of the pending records, so a new leader does not have to read older segments.
 import { Heap } from '@odradek/base'
 import { BatchLayout, ErrorCode, iterateBatches, openRecords, RecordBatchBuilder, recordPart } from '@odradek/protocol'
 import { type AppendOptions, type AppendResult, decompressedBytesMax, localRetention } from '@odradek/storage'
@@ -45,20 +45,23 @@ export class PartitionDelivery {
   readonly #ignoreProgress: () => void
   #open: OpenGroups = new Map()
   readonly #queue = new Heap<HeldGroup>((a, b) => a.dueMs - b.dueMs || a.offset - b.offset)
-  /** The start of the segment whose list of open groups was written. */
+  /** The base offset of the last segment for which the list of open groups was written. */
   #listedSegment = -1
   /** Until a move or a delivery is committed, the next leader may need the original records. */
   readonly #uncommittedMarks: { firstOffset: number; endOffset: number }[] = []
-  /** The first offset of the originals whose copies a power loss could still take. */
+  /** The first offset of the original records whose copies are not yet synced, and could be lost in a power failure. */
   #unsyncedFrom = Number.POSITIVE_INFINITY
-  /** DeleteRecords wants the waiting records before this offset to move. */
+  /** DeleteRecords is waiting for the pending records below this offset to be moved. */
   #vacateBelow = 0
-  /** Retention causes no moves before this time. Records that exceed it by themselves would otherwise move forever. */
+  /**
+   * Retention triggers no moves before this time. Otherwise, pending records that alone exceed the retention limit
+   * would be moved forever.
+   */
   #nextMoveMs = 0
   #state: 'loading' | 'loaded' | 'closed' = 'loading'
   /** A loop that is woken while it runs starts again at once. */
   #loop: 'idle' | 'running' | 'woken' = 'idle'
-  /** The next groups are due but not committed yet: the high watermark wakes them. */
+  /** True if the next groups are due but not yet committed. The loop wakes when the high watermark advances. */
   #waitsForProgress = false
   #timer: TimerHandle | undefined
   #timerAtMs = Number.POSITIVE_INFINITY
@@ -150,7 +153,7 @@ export class PartitionDelivery {
     if (this.#state === 'loaded') this.#wakeIn(Math.min(this.#reviewMs(), group.dueMs - this.#world.clock.now()))
   }
 
-  /** The log has lost records, so the state is read again. */
+  /** Discards the state after the log has lost records, and schedules a reload. */
   #forget(): void {
     if (this.#state === 'closed') return
     this.#state = 'loading'
@@ -242,11 +245,11 @@ export class PartitionDelivery {
     }
     this.#state = 'loaded'
 
-    // Keeps the whole log until its end is committed: the last moves of the previous leader may not be.
+    // Retain the entire log until its end is committed, because the previous leader's last moves may be uncommitted.
     this.#uncommittedMarks.length = 0
     this.#uncommittedMarks.push({ firstOffset: 0, endOffset })
 
-    // A crash or an earlier release has left the log without it.
+    // A crash or an earlier release can leave the log without the filler record.
     if (lacksFiller) this.#append(encodeFiller(this.#controlPosition()))
   }
 
@@ -419,7 +422,7 @@ export class PartitionDelivery {
       if (isOld || (retentionBytes >= 0 && bytesAfter > retentionBytes / 2)) return state.segmentEnd(i)
       bytesAfter += size
     }
-    // Records in tiered storage would hold up its expiry.
+    // Pending records in tiered storage would keep remote segments from expiring.
     return state.localLogStartOffset
   }
 

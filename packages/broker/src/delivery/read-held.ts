@@ -10,8 +10,8 @@ const DENSE_GROUPS = 8
 const DENSE_OFFSETS = 256
 
 /**
- * Returns what `keep` makes of the batch of each group, by the group's offset. Groups of aborted transactions and those
- * before the start of the log are missing. The batch is only lent to `keep`.
+ * Returns the result of `keep` for each group's batch, keyed by the group's offset. Omits groups in aborted
+ * transactions and groups below the log start offset. The batch buffer is valid only during the call to `keep`.
  */
 export async function readHeld<Kept>(
   log: PartitionLog,
@@ -47,6 +47,6 @@ export async function readHeld<Kept>(
     if (aborted.some((txn) => txn.producerId === producerId)) kept.delete(offset)
   }
 
-  // Reads again if a segment was deleted meanwhile: it took the entries of its aborted transactions with it.
+  // Read again if a segment was deleted in the meantime, because its aborted transaction entries were deleted with it.
   return generation === log.state.generation ? kept : await readHeld(log, groups, keep)
 }

@@ -16,7 +16,7 @@ export interface FetchSource {
 /** The waiting fetches of one broker. */
 export interface WaitingFetches {
   readonly deadlines: Deadlines<DelayedFetch>
-  /** The numbers of waits that their timeout has ended. */
+  /** The number of waits that timed out, by kind of reader. */
   readonly expired: { consumer: number; follower: number; share: number }
 }
 
@@ -31,8 +31,8 @@ export interface FetchWait {
 }
 
 /**
- * The fetch is itself the entry in the queue of deadlines, and has no timer: each object that lasts through a wait
- * makes V8's full garbage collections more frequent (see parking.ts).
+ * The fetch is its own entry in the deadline queue, and has no timer. Every object that survives a wait makes V8's full
+ * garbage collections more frequent (see parking.ts).
  */
 export class DelayedFetch implements Deadline {
   readonly isShared: boolean

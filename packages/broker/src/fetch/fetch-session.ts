@@ -47,7 +47,7 @@ const EVICTION_MS = 120_000
  */
 const PARTITIONS_MAX = 250_000
 const PARTITION_BYTES = 400
-/** Each fetch of a session answers all its missing partitions. */
+/** A limit on nonexistent partitions, because every response in the session must report all of them. */
 const MISSING_PARTITIONS_MAX = 2_000
 /** No topic has a longer name. */
 const TOPIC_LENGTH_MAX = 249
@@ -72,7 +72,7 @@ export class FetchSessionCache {
   readonly #sessions = new Map<number, FetchSession>()
   #partitionCount = 0
 
-  /** `randomId` gives whole numbers in [1, 2^31). */
+  /** `randomId` returns an integer in [1, 2^31). */
   constructor(
     slots: () => number,
     randomId: () => number,
@@ -92,7 +92,7 @@ export class FetchSessionCache {
     return this.#partitionCount
   }
 
-  /** Finds or ends the session of the request and applies its changes. */
+  /** Looks up or closes the request's session, and applies the request's changes to the session. */
   begin(request: FetchSessionRequest, now: number): FetchScope {
     const { sessionId, sessionEpoch, partitions } = request
     if (isFull(sessionEpoch)) {
@@ -125,7 +125,7 @@ export class FetchSessionCache {
     return { errorCode: ErrorCode.NONE, session, wantsSession: false, partitions: [] }
   }
 
-  /** The scope of a request that `begin` has accepted before, when its wait is over. */
+  /** Returns the scope of a resumed request, which `begin` accepted before the wait. */
   resume({ sessionId, sessionEpoch, partitions }: FetchSessionRequest): FetchScope {
     if (isFull(sessionEpoch)) return full(sessionEpoch, partitions)
     const session = this.#sessions.get(sessionId)
@@ -134,7 +134,7 @@ export class FetchSessionCache {
     return { errorCode: ErrorCode.NONE, session, wantsSession: false, partitions: [] }
   }
 
-  /** Creates a session for an answered full request; 0 when there is no room. */
+  /** Creates a session from a completed full fetch, and returns its id. Returns 0 if the cache is full. */
   create(
     partitions: readonly FetchPartition[],
     usesTopicIds: boolean,
@@ -167,7 +167,7 @@ export class FetchSessionCache {
     return id
   }
 
-  /** False for a session of mostly invented partitions, or with names that no topic can have. */
+  /** False if the session has too many nonexistent partitions, or a topic name that is too long to be valid. */
   #isPlausible(size: number, added: readonly FetchPartition[]): boolean {
     if (added.some(({ topic }) => topic.length > TOPIC_LENGTH_MAX)) return false
     return size <= MISSING_PARTITIONS_MAX || size <= MISSING_PARTITIONS_MAX + this.#existingPartitions()
@@ -195,8 +195,8 @@ export class FetchSessionCache {
   }
 
   /**
-   * Followers come first, because without a session each of their fetches names all partitions and delays every
-   * acks=all.
+   * Followers have priority. Without a session, each follower fetch lists all partitions, which delays every acks=all
+   * write.
    */
   #evictConsumersFor(owner: string, size: number): void {
     for (const { id, isFollower } of this.#sessions.values()) {

@@ -1,7 +1,8 @@
-// Reads the partitions of one fetch in order, within one size limit but at least one batch in all.
+// Reads the partitions of one fetch in order, up to a total size limit, but always at least one batch.
 //
-// The result is a plain value while the tail caches have the data, and a promise from the first read that needs a file.
-// The only limit is the request's own: a smaller one would starve the later partitions of a client without a session.
+// The result is a plain value if the tail caches have all the data, and a promise once a read needs a file. The
+// request's size limit is the only limit, because a smaller one would starve the later partitions of a client without a
+// session.
 
 import { BatchLayout, ErrorCode, readBatchHeader } from '@odradek/protocol'
 import { mayHaveDelayedRecords, type ReadResult, type RemoteLoad } from '@odradek/storage'
@@ -40,7 +41,7 @@ export interface PartitionRead extends FetchOutcome {
   readonly preferredReadReplica: number
   /** Releases the buffers of the records after they were sent. */
   readonly release: (() => void) | undefined
-  /** The records are on their way from tiered storage. */
+  /** Set while the records are being loaded from tiered storage. */
   readonly remoteLoad: RemoteLoad | undefined
 }
 
@@ -71,11 +72,11 @@ export interface ReadLimits {
   readonly reader?: Omit<Reader, 'fetchOffset'>
   /** The records go to a socket that sends files without a copy. */
   readonly takesRegions?: boolean
-  /** The client whose share of the reads from tiered storage is used. */
+  /** The client that reads from tiered storage are charged to. */
   readonly owner?: string
 }
 
-/** As many as Node has threads for files. */
+/** Matches the size of Node's file system thread pool. */
 const READS_AT_ONCE = 4
 const NO_RECORDS = Buffer.alloc(0)
 /** The end offset of an epoch that the log does not know. */
@@ -128,8 +129,9 @@ function continueReads(broker: ReadSources, progress: Progress): PartitionRead[]
 }
 
 /**
- * Starts the reads of the next partitions beside `first`, as long as the response has room for the maximum of each.
- * The results then equal those of reads in turn. The first batch of a response has no maximum, so it is read alone.
+ * Starts reading the next partitions concurrently with `first`, while the response has room for each partition's
+ * maximum. The results are then the same as for sequential reads. The first batch of a response has no size limit, so
+ * it is read alone.
  */
 function withNeighbours(
   broker: ReadSources,
@@ -268,7 +270,10 @@ function closerReplica(
     : closestReplica(partition, image, { ...reader, fetchOffset })
 }
 
-/** Records the follower's position. Call it only if the logs have not diverged, or foreign records would count. */
+/**
+ * Records the follower's position. Call this only if the logs have not diverged, or divergent records would count as
+ * replicated.
+ */
 function noteFollower(
   partition: Partition,
   { fetchOffset, logStartOffset }: FetchPartition,
@@ -277,7 +282,9 @@ function noteFollower(
   if (follower !== undefined) partition.onFollowerFetch({ ...follower, fetchOffset, logStartOffset })
 }
 
-/** Fails a read during which this replica lost the lead: it may have read records of the new leader. */
+/**
+ * Fails a read if this replica lost the leadership during the read, because it may have read the new leader's records.
+ */
 function unlessDeposed(read: PartitionRead, partition: Partition, leaderEpoch: number): PartitionRead {
   const errorCode = partition.checkLeader(leaderEpoch)
   if (errorCode === ErrorCode.NONE) return read
@@ -295,8 +302,8 @@ interface LogRead {
 }
 
 /**
- * Like `readLog`, but adds the next batches to one that has lost all records to their `deliverAt`. Where such a batch
- * ends a segment it would be the whole response, and kafkajs would never get past it.
+ * Like `readLog`, but also reads the following batches if a batch is empty because all its records were delayed. At the
+ * end of a segment, such a batch would be the entire response, and kafkajs would never advance past it.
  */
 function readPastEmptyBatch(
   partition: Partition,
@@ -348,7 +355,7 @@ function readLog(
       return readLog(partition, entry, { ...options, endOffset: Math.min(options.endOffset, log.lastStableOffset) })
     },
     (error: unknown) => {
-      // A failure that starts no inspection is logged, once in a row.
+      // Log a failure that does not trigger a corruption check, unless it repeats the previous failure.
       const isUnexplained = !log.isClosed && !log.damage.suspectSegmentOf(error)
       if (isUnexplained && partition.readFailure !== String(error)) {
         partition.readFailure = String(error)

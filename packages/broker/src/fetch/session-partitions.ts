@@ -1,13 +1,13 @@
-// The partitions of one fetch session. A partition whose reader has seen everything rests: fetches skip it until the
-// replica or the client changes it. A fetch therefore costs as much as its changes, however many partitions its session
-// has. No clock and no I/O.
+// The partitions of one fetch session. Once the client has seen everything in a partition, the partition is idle
+// ("resting"), and fetches skip it until the replica or the client changes it. The cost of a fetch therefore depends on
+// the number of changes, not on the size of the session. This file uses no clock or I/O.
 import { ZERO_UUID } from '@odradek/base'
 import type { MetadataImage } from '@odradek/metadata'
 import type { DelayedFetch, FetchSource, ReadableEnd } from './delayed-fetch.ts'
 
 /** One partition of a fetch: the client's request and the last response. */
 export interface FetchPartition {
-  /** The name of a partition's topic that was given by id; empty while the id is unknown. */
+  /** The topic's name. If the request identifies the topic by id, this is empty while the id is unknown. */
   topic: string
   /** ZERO_UUID when the request names topics by name. */
   readonly topicId: string
@@ -42,7 +42,7 @@ export interface SessionFetch {
   readonly nowMs: number
 }
 
-/** The longest time until a reader learns of a log start that retention has moved. */
+/** The maximum delay until a reader learns that retention has advanced the log start offset. */
 const REVIEW_MS = 3000
 
 export class SessionPartitions {

@@ -1,4 +1,5 @@
-// Offsets are kept for partitions that exist; the others are answered before the group coordinator is asked.
+// Offsets are stored only for partitions that exist. Other partitions get an error without reaching the group
+// coordinator.
 import type { TopicImage } from '@odradek/metadata'
 
 export function splitKnown<P extends { readonly partitionIndex: number }>(
@@ -12,7 +13,7 @@ export function splitKnown<P extends { readonly partitionIndex: number }>(
   return { known, unknown }
 }
 
-/** Merges the entries of each topic: partitions refused here come before those that the coordinator answered. */
+/** Merges the entries of each topic. Partitions that the broker rejected come before the coordinator's results. */
 export function mergeTopics<P, T extends { readonly partitions: readonly P[] }>(
   refused: readonly T[],
   answered: readonly T[],

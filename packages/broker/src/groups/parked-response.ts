@@ -3,9 +3,8 @@ import type { ExactMessage, JoinGroupRequest, SyncGroupRequest } from '@odradek/
 import type { RequestContext } from '../request/handler.ts'
 
 /**
- * Call it when the coordinator has seen the request and copied the parts that it keeps, within its own limits. The
- * request gives up its bytes and stops counting as memory for requests, which the requests of the other members need to
- * be read.
+ * Call this after the coordinator has copied the fields that it keeps, within its own limits. The request releases its
+ * buffers and stops counting towards the request memory budget, which is needed to read the other members' requests.
  */
 export function park<T>(
   context: RequestContext,
@@ -34,9 +33,9 @@ function dropBytes(request: (JoinGroupRequest | SyncGroupRequest) & Pick<ExactMe
 }
 
 /**
- * As in Kafka, a coordinator keeps a waiting JoinGroup or SyncGroup when its connection closes: the member counts until
- * its session ends. The closed connection must not be kept, because no limit counts it any more. Abandoning the
- * response therefore releases everything that refers to it.
+ * As in Kafka, a coordinator keeps a waiting JoinGroup or SyncGroup after its connection closes, and the member stays
+ * in the group until its session expires. The closed connection must not stay in memory, because it no longer counts
+ * towards any limit. Abandoning the response therefore drops every reference to the connection.
  */
 function whileWanted<T>(context: RequestContext, response: Promise<T>): Promise<T> {
   const waiting: { resolve?: (value: T) => void; reject?: (error: unknown) => void } = {}

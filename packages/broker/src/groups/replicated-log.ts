@@ -1,4 +1,4 @@
-// The partitions of one record topic for a coordinator, backed by this broker's replicas.
+// Implements a coordinator's log on top of this broker's replicas of the coordinator's internal topic.
 import type {
   CoordinatorAppendResult,
   CoordinatorLog,
@@ -44,7 +44,7 @@ export class ReplicatedLog implements CoordinatorLog {
     const replica = this.#replicas.get(this.#topic, partition)
     if (replica?.isLeader !== true) return { errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER, buffers: NOTHING }
     const { log } = replica
-    // A read ends at the written records, and the loader would take that for the end of the log.
+    // A read stops at the last written record, which the loader would mistake for the end of the log.
     if (log.state.writtenOffset < log.logEndOffset)
       return log.writer.whenWritten(log.logEndOffset).then(() => this.read(partition, offset, maxBytes))
     return log.read(offset, { maxBytes, minOneBatch: true, checksCrcs: true })

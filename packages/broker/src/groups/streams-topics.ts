@@ -1,6 +1,6 @@
-// Creates the internal topics of streams applications. The group coordinator names the missing ones, and the broker
-// creates them while the members continue to send heartbeats. A failure is reported to the members for some time; then
-// the creation is tried again.
+// Creates the internal topics of Streams applications. The group coordinator reports the missing topics, and the broker
+// creates them while the members keep sending heartbeats. A failure is reported to the members for a while, and then
+// the creation is retried.
 import { errorText, FairShare, shorten } from '@odradek/base'
 import type { NewTopic } from '@odradek/coordinator'
 import type { ForwardedClient } from '@odradek/metadata'
@@ -14,7 +14,10 @@ import {
 import type { World } from '@odradek/world'
 
 const TIMEOUT_MS = 30_000
-/** Topics that are being created or have failed. A member's next heartbeat names further ones again. */
+/**
+ * The limit on topics that are being created or have failed. A member's next heartbeat requests any further topics
+ * again.
+ */
 const TOPICS_MAX = 10_000
 const ERRORS_TOLD = 3
 const ERROR_LENGTH_MAX = 500

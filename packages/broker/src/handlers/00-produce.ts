@@ -64,7 +64,7 @@ const WITHOUT_LOG_START: ReadonlySet<number> = new Set([
   ErrorCode.RECORD_LIST_TOO_LARGE,
   ErrorCode.KAFKA_STORAGE_ERROR
 ])
-/** The least time that a request gets. Apache Kafka starts the request's timeout only after the local write. */
+/** The minimum timeout of a request. Apache Kafka starts the timeout only after the local write. */
 const LOCAL_WRITE_MS = 1_000
 /** Only Kafka's own admin client may write to internal topics. */
 const ADMIN_CLIENT_ID = '__admin_client'
@@ -92,7 +92,7 @@ const named: Named<ProduceRequestTopicProduceData, ProduceRequestPartitionProduc
 }
 
 function handleProduce(broker: BrokerContext, given: ProduceRequest, context: RequestContext): Outcome {
-  // Of a partition that the request names twice, the last entry counts.
+  // If the request lists a partition twice, the last entry wins.
   const topicData = lastOfEach(given.topicData, named)
   const request = topicData === given.topicData ? given : { ...given, topicData: [...topicData] }
 
@@ -251,8 +251,8 @@ function acknowledge(broker: BrokerContext, appends: Appends): Outcome {
 }
 
 /**
- * Ends a request with acks=0. It waits for the disk all the same, so that a fast producer cannot fill the memory.
- * An error closes the connection, which is how the client learns of it.
+ * Completes an acks=0 request. The request still waits for the disk, so that a fast producer cannot exhaust the memory.
+ * An error closes the connection, which is the only way to notify the client.
  */
 function withoutResponse(acks: ProduceAcks, responses: readonly TopicResponse[]): Outcome {
   const outcome = () => (hasErrors(responses) ? CLOSE_CONNECTION : NO_RESPONSE)
@@ -383,7 +383,9 @@ function restorePartition(
   return response
 }
 
-/** Tells a restore its own principal, which it needs to foresee the effect of the ACLs that it adds. */
+/**
+ * Returns the client's principal to `odradek restore`, which needs it to predict the effect of the ACLs that it adds.
+ */
 function describeUser({ authorizer }: BrokerContext, { identity }: RequestContext): string | null {
   if (authorizer === undefined || authorizer.isSuperUser(identity)) return null
   return JSON.stringify({ principal: identity.name, host: identity.host } satisfies RestoringUser)
@@ -413,7 +415,7 @@ function refuse(
   const unverified = verified?.findRefusal(partition, data)
   if (unverified !== undefined) return unverified
 
-  // Producers retry NOT_ENOUGH_REPLICAS, and so go on after the restore.
+  // Producers retry NOT_ENOUGH_REPLICAS, so they resume after the restore.
   if (isBeingRestored(partition)) {
     return { errorCode: ErrorCode.NOT_ENOUGH_REPLICAS, message: 'The topic is being restored' }
   }

@@ -111,7 +111,7 @@ function findRefusedTopics(
   return gate.codeFor(CLUSTER_ACTION, CLUSTER, CLUSTER_NAME) === ErrorCode.NONE ? undefined : () => true
 }
 
-/** True when another broker fetches to repair its log. It needs the rights of a follower. */
+/** True if another broker is fetching to repair its log. Such a fetch needs the same permissions as a follower. */
 function isRepair({ config }: BrokerContext, { replicaState }: FetchRequest, context: RequestContext): boolean {
   return (
     replicaState.replicaId === ReplicaId.DEBUGGING &&
@@ -138,7 +138,7 @@ function beginSession(broker: BrokerContext, request: FetchRequest, context: Req
   const usesTopicIds = context.apiVersion >= TOPIC_IDS_VERSION
   const partitions: FetchPartition[] = []
   for (const { topic, topicId, partitions: entries } of lastOfEachInOrder(request.topics, FETCH_PARTITIONS)) {
-    // A topic that was deleted during the wait gets another error than an id that was never known.
+    // A topic that was deleted during the wait gets a different error from an id that never existed.
     const name = usesTopicIds ? (context.parking?.imageBefore?.topicById(topicId)?.name ?? '') : topic
     for (const entry of entries) {
       partitions.push({
@@ -252,7 +252,7 @@ class Fetch {
   /** Responds, reads again, or parks. `wakesBefore` is the session's count of woken partitions before the read. */
   #respondOrWait(reads: readonly PartitionRead[], wakesBefore: number | undefined): Outcome | Promise<Outcome> {
     const sessionPartitions = this.#scope.session?.partitions
-    // A session skips partitions without news ("resting"). One of them may have got records during the read.
+    // A session skips idle ("resting") partitions. One of them may have received records during the read.
     const wasWoken = sessionPartitions?.wakes !== wakesBefore
     if (reads.some(isLoadingRemote)) this.#allowRemoteWait()
 
@@ -270,7 +270,7 @@ class Fetch {
       wasWoken ||
       reads.some(({ remoteLoad }) => remoteLoad?.isDone) ||
       reads.some((read) => read.partition !== undefined && read.partition.endFor(end) !== read.readableEnd)
-    // Once is enough: a busy log grows during every read from a file.
+    // Reread at most once, because a busy log grows during every file read.
     if (hasGrown && bytes > 0 && this.#hasReadAgain) return this.#respond(reads)
 
     releaseBuffers(reads)
@@ -279,7 +279,7 @@ class Fetch {
     return this.#readAndDecide()
   }
 
-  /** As in Apache Kafka, records from tiered storage are awaited whatever wait the request names. */
+  /** As in Apache Kafka, the fetch waits for records from tiered storage regardless of the request's maximum wait. */
   #allowRemoteWait(): void {
     if (this.#isWaitingForRemote) return
     this.#isWaitingForRemote = true
@@ -333,7 +333,9 @@ class Fetch {
     return reads instanceof Promise ? reads.then((value) => this.#respond(value)) : this.#respond(reads)
   }
 
-  /** Responds, without the records if they exceed a quota: a consumer could escape a pause by connecting again. */
+  /**
+   * Responds, but omits the records if they exceed a quota, because a consumer could avoid throttling by reconnecting.
+   */
   #respond(reads: readonly PartitionRead[]): Response {
     const { quotas, world } = this.#broker
     if (!quotas.isActive || this.#limits.replicaId !== undefined) return this.#respondWith(reads)
@@ -347,7 +349,7 @@ class Fetch {
   }
 
   #respondWith(reads: readonly PartitionRead[]): Response {
-    // The buffers of the records belong to the logs, and go back when the socket has sent them.
+    // The record buffers belong to the logs, and are released once the socket has sent them.
     const lent = reads.filter(({ release }) => release !== undefined)
     if (lent.length > 0) this.#context.whenSent(() => releaseBuffers(lent))
     this.#countBytes(reads)

@@ -159,7 +159,7 @@ interface Search {
   readonly isUncertain: boolean
 }
 
-/** Answers what needs the disk, tiered storage or a coordinator. */
+/** Performs a lookup that needs the disk, tiered storage or a coordinator. */
 async function searchOffset(
   broker: BrokerContext,
   { request, context, partitionCount }: Asking,
@@ -256,7 +256,7 @@ async function lookUp(partition: Partition, timestamp: number, end: number): Pro
   return found
 }
 
-/** With the leader epoch in which the record at `offset` was written; -1 when the log does not know. */
+/** Returns `offset` with the leader epoch in which its record was written, or -1 if the epoch is unknown. */
 function atOffset({ log }: Partition, offset: number): Found {
   return { timestamp: -1, offset, leaderEpoch: log.state.epochs.epochForOffset(offset) }
 }

@@ -1,5 +1,5 @@
-// OffsetCommit: topics by name or, from version 10 on, by id; topics and partitions that do not exist are answered
-// here, the group coordinator handles the others.
+// OffsetCommit: topics are identified by name, or by id since version 10. This handler rejects unknown topics and
+// partitions, and passes the rest to the group coordinator.
 
 import { ErrorCode, OffsetCommitRequest, OffsetCommitResponse } from '@odradek/protocol'
 import { forEachItem, GROUP, inOrder, needs, READ, resolveTopicName, TOPIC } from '../access/access.ts'

@@ -1,5 +1,5 @@
-// OffsetFetch: one group up to version 7, several from version 8 on, topics by id from version 10 on. Unknown topic ids
-// are answered here, everything else by the group coordinator.
+// OffsetFetch: one group up to version 7, several groups since version 8, and topic ids since version 10. This handler
+// rejects unknown topic ids, and passes everything else to the group coordinator.
 
 import { ZERO_UUID } from '@odradek/base'
 import type { OffsetFetchRequestGroup, OffsetFetchResponseGroup } from '@odradek/coordinator'

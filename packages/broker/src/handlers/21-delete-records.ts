@@ -1,7 +1,8 @@
-// DeleteRecords: moves the log start offset forward. Records below it are unreadable at once; their segments are
-// deleted later. The response follows when the new start is on disk (Apache Kafka writes it once a minute, and a kill
-// -9 restores the records) and all live replicas have applied it. Records that wait for their `deliverAt` move to the
-// end of the log first, because nobody could read them yet, unless the request asks to delete them too.
+// DeleteRecords: advances the log start offset. Records below it become unreadable immediately, and their segments are
+// deleted later. The response is sent once the new offset is on disk and all live replicas have applied it. (Apache
+// Kafka checkpoints the offset once a minute, so a `kill -9` brings the records back.) Pending delayed records are
+// first moved to the end of the log, because no consumer could have read them yet, unless the request asks to delete
+// them too.
 
 import { holdsBrokerState } from '@odradek/base'
 import {
@@ -98,7 +99,7 @@ async function finish(broker: BrokerContext, { deletions, moves, timeoutMs }: Wo
     ...deletions.map((deletion) => awaitFollowers(broker, deletion, leftMs))
   ])
 
-  // A full disk is no failure, because the deletion may be what gives it room.
+  // A full disk does not fail the request, because the deletion may be what frees up space.
   for (const { partition, result } of deletions) {
     if (partition.log.directory.isOffline)
       Object.assign(result, failed(partition.partition, ErrorCode.KAFKA_STORAGE_ERROR))

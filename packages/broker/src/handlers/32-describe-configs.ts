@@ -39,7 +39,10 @@ type Resource = DescribeConfigsRequest['resources'][number]
 type Result = Input<DescribeConfigsResponse['results'][number]>
 type Found = readonly ConfigEntry[] | { readonly errorCode: number; readonly errorMessage?: string }
 
-/** Any name is a group or a subscription with settings, so that only topics are limited by the cluster. */
+/**
+ * Any name is a valid group or client metrics subscription, so only the number of topics is bounded by the cluster
+ * itself.
+ */
 const OTHER_RESOURCES_MAX = 1_000
 const TOO_MANY = {
   errorCode: ErrorCode.INVALID_REQUEST,
@@ -50,7 +53,7 @@ const access = forEachItem<NodeContext, DescribeConfigsRequest, Input<DescribeCo
   'resources',
   configsCode(DESCRIBE_CONFIGS)
 )
-/** Nodes often have no other right than ClusterAction, with which they read the whole metadata log anyway. */
+/** Nodes often have only the ClusterAction permission, which already lets them read the entire metadata log. */
 const accessForNodes = unlessCluster(CLUSTER_ACTION, access)
 
 const isFromJoinedNode = (request: DescribeConfigsRequest): boolean =>

@@ -26,7 +26,7 @@ export const offsetDeleteHandler = defineHandler<BrokerContext, OffsetDeleteRequ
   }
 )
 
-/** Topics and partitions that do not exist are answered here; the coordinator knows groups only. */
+/** Rejects unknown topics and partitions here, because the coordinator knows only about groups. */
 async function handleOffsetDelete(
   broker: BrokerContext,
   request: OffsetDeleteRequest,

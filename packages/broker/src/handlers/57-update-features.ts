@@ -1,5 +1,5 @@
-// UpdateFeatures. The controller decides. The response follows Apache Kafka: a refused update lists no features, a
-// successful one lists each, and the switch for downgrades of version 0 does nothing.
+// UpdateFeatures, which the controller decides. As in Apache Kafka, a rejected update lists no features, a successful
+// update lists every feature, and the `allowDowngrade` flag of version 0 is ignored.
 
 import { ErrorCode, errorByCode, type Input, UpdateFeaturesRequest, UpdateFeaturesResponse } from '@odradek/protocol'
 import { ALTER, needsCluster } from '../access/access.ts'

@@ -1,6 +1,6 @@
-// Client telemetry (KIP-714). A broker with /metrics or a collector gets the metrics that kafka-client-metrics
-// subscribes to. Any other one, like an Apache Kafka without a receiver, does not advertise the API and requests no
-// metrics.
+// Client telemetry (KIP-714). A broker with /metrics or a collector receives the metrics that kafka-client-metrics
+// subscribes to. Otherwise the broker does not advertise the API and requests no metrics, like Apache Kafka without a
+// receiver plugin.
 
 import { randomUuid, ZERO_UUID } from '@odradek/base'
 import { ErrorCode, GetTelemetrySubscriptionsRequest, GetTelemetrySubscriptionsResponse } from '@odradek/protocol'

@@ -21,7 +21,7 @@ type Topic = Input<DescribeTopicPartitionsResponse['topics'][number]>
 type Response = Input<DescribeTopicPartitionsResponse>
 
 const NO_LEADER = -1
-/** Missing topics take no room on a page, and their operations cost eight decisions each. */
+/** Missing topics do not count towards the page size, and each costs eight authorization checks for its operations. */
 const MISSING_WITH_OPERATIONS_MAX = 1_000
 
 export const describeTopicPartitionsHandler = defineHandler<
@@ -82,7 +82,7 @@ function isCursorWrong(
   return cursor.partitionIndex < 0 || (topics.length > 0 && !topics.some(({ name }) => name === cursor.topicName))
 }
 
-/** Sorted; without names all topics, and with a cursor only from its topic on. */
+/** Returns the sorted topic names, starting at the cursor's topic. A request without names selects all topics. */
 function wantedNames(broker: BrokerContext, request: DescribeTopicPartitionsRequest): string[] {
   const { topics, cursor } = request
   const names =

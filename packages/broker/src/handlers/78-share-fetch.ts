@@ -129,7 +129,7 @@ function dropPartitions(request: ShareFetchRequest): void {
   request.forgottenTopicsData.length = 0
 }
 
-/** Each request can add invented partitions to a session. A client whose topics were deleted begins a new session. */
+/** Each request can add nonexistent partitions to a session. A client whose topics were deleted opens a new session. */
 function hasTooManyMissing({ image }: BrokerContext, { partitions }: ShareSession): boolean {
   if (partitions.size <= MISSING_PARTITIONS_MAX) return false
   let count = 0

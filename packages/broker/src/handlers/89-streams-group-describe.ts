@@ -26,7 +26,7 @@ export const streamsGroupDescribeHandler = defineHandler<
   }
 )
 
-/** The status of a topology description that was asked for. Only a plugin of Java stores one. */
+/** The status of a requested topology description. Storing a description requires a Java plugin. */
 const NOT_STORED = 1
 
 function describeGroups(broker: BrokerContext, { groupIds, includeTopologyDescription }: StreamsGroupDescribeRequest) {

@@ -1,5 +1,5 @@
-// StreamsGroupTopologyDescriptionUpdate (KIP-1331). Descriptions are stored by a plugin of Java. As Apache Kafka
-// without one, this broker never asks for a description and refuses those that arrive.
+// StreamsGroupTopologyDescriptionUpdate (KIP-1331). Apache Kafka stores descriptions through a Java plugin. Like Apache
+// Kafka without that plugin, this broker never requests a description, and rejects any that it receives.
 import {
   ErrorCode,
   StreamsGroupTopologyDescriptionUpdateRequest as Request,

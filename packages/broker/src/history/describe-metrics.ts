@@ -38,7 +38,7 @@ const METRICS_MAX = 4
 /** The value of a setting has at most 32 KiB. */
 const DAMAGED_MAX = 80
 const BUSIEST_MAX = 50
-/** Elections and the start of a broker hold up tiered storage for a shorter time. */
+/** Shorter stalls of tiered storage are not reported, because elections and broker startup cause them. */
 const HELD_UP_MS_MIN = 5000
 const DEFAULT_CONFIG = 5
 const STRING = 2
@@ -70,8 +70,8 @@ export function describeClusterMetrics(
 }
 
 /**
- * The tiered partitions of a topic that this broker leads; without a topic, all its replicas that are held up or have
- * lost records.
+ * Returns the tiered partitions of `topic` that this broker leads. Without a topic, returns all local replicas that are
+ * stalled or have lost records.
  */
 function tieredPartitions({ world, remote }: HistorySources, topic: string | undefined, gate: Gate | undefined) {
   const latestSinceMs = world.clock.now() - HELD_UP_MS_MIN

@@ -18,7 +18,10 @@ export const HISTORY_KINDS = [
 ] as const
 export type HistoryKind = (typeof HISTORY_KINDS)[number]
 
-/** A timer may fire a little before the end of its minute, and a rate over a shorter time is mostly chance. */
+/**
+ * The shortest interval for a rate. A timer may fire just before its minute ends, and a rate over a shorter interval is
+ * mostly noise.
+ */
 const SECOND_MS = 1000
 const QUANTILE = 0.99
 
@@ -31,7 +34,7 @@ export class History {
     bytesIn: new DaySeries(),
     bytesOut: new DaySeries()
   }
-  /** The counts of records when the running minute began. */
+  /** The record counts at the start of the current minute. */
   readonly #counted = new WeakMap<Traffic, number>()
   readonly #countedBytes = { bytesIn: 0, bytesOut: 0 }
   #countedAtMs = 0
@@ -66,7 +69,8 @@ export class History {
   }
 
   /**
-   * The records a second of each topic with traffic: in the last whole minute, or in the running one if that has more.
+   * Records per second for each topic with traffic, in the last complete minute or in the current minute, whichever is
+   * higher.
    */
   rates(): Map<string, number> {
     const rates = this.#series.records.newest()

@@ -1,5 +1,5 @@
-// The lag of the groups whose offsets this broker stores, by the high watermarks of its own replicas. A lag with a part
-// that this broker cannot know is NaN, because a lower lag would look like progress.
+// Computes the lag of the groups whose offsets this broker stores, from the high watermarks of its local replicas. A
+// lag is NaN if any part of it is unknown to this broker, because a partial sum would look like progress.
 
 import type { MinuteMetrics } from '@odradek/base'
 import type { GroupCoordinator } from '@odradek/coordinator'
@@ -15,7 +15,7 @@ export interface LagSources {
   readonly sharing: Sharing
 }
 
-/** Limits the pause of the broker; the groups after this many offsets have no lag. */
+/** Limits how long a measurement blocks the event loop. Groups beyond this many offsets report no lag. */
 const OFFSETS_MAX = 200_000
 
 export function measureLags(sources: LagSources): MinuteMetrics {
@@ -34,7 +34,7 @@ export function measureLags(sources: LagSources): MinuteMetrics {
     for (const { groupId, topic, partition, offset } of committed)
       add(groupId, lagAt(sources, topic, { partition, offset }))
   }
-  // The state of one share group is spread over all partitions of its coordinators, so it counts whole or not at all.
+  // A share group's state is spread over all coordinator partitions, so it is counted completely or not at all.
   const shared = sharing.coordinator.states(OFFSETS_MAX - offsets)
   if (shared === undefined) return partial
   for (const { key, startOffset, deliveryCompleteCount } of shared) {

@@ -5,7 +5,7 @@ import { DESCRIBE, TOPIC } from '../access/access.ts'
 import type { Gate } from '../access/gate.ts'
 
 const PAGE_SIZE = 50
-/** The number of the page, whether Kafka's own topics count, and a part of the name: `2:false:ord`. */
+/** The page number, whether to include internal topics, and a substring of the name: `2:false:ord`. */
 const PAGE_QUERY = /^([1-9]\d*):(true|false):(.*)$/s
 
 export function clusterOverview(image: MetadataImage, gate: Gate | undefined): object {

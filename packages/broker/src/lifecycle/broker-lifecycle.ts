@@ -58,7 +58,7 @@ export class BrokerLifecycle {
   #epoch = -1
   #state: 'STARTING' | 'RECOVERY' | 'UNFENCING' | 'RUNNING' | 'PENDING_CONTROLLED_SHUTDOWN' | 'NOT_RUNNING' = 'STARTING'
   #isFenced = true
-  /** The metadata on this node has the unfencing, and with it the leaderships that this broker got. */
+  /** True once the local metadata shows this broker as unfenced, and therefore also contains its new leaderships. */
   #isUnfencedInImage = false
   /** The newest periodic heartbeat. */
   #lastBeat: Promise<BrokerHeartbeatResponse> | undefined
@@ -67,11 +67,11 @@ export class BrokerLifecycle {
   /** The registration was recorded under a metadata.version without directories, which has been raised since. */
   #lacksDirectories = false
   #timer: TimerHandle | undefined
-  /** Between two periodic heartbeats. */
+  /** True between two periodic heartbeats. */
   #isIdle = false
   /** The cordon has changed since the newest periodic heartbeat was built. */
   #hasNewCordon = false
-  /** Ends the wait between two attempts. */
+  /** Interrupts the backoff between two attempts. */
   #wake: (() => void) | undefined
 
   constructor(options: BrokerLifecycleOptions) {
@@ -87,8 +87,8 @@ export class BrokerLifecycle {
   }
 
   /**
-   * When another process has registered with this id, clients and followers go there. This broker must stop, because it
-   * would continue to accept records as a leader.
+   * If another process has registered with this broker id, clients and followers connect to that process. This broker
+   * must then stop, or it would keep accepting records as a leader.
    */
   onImage(image: MetadataImage): void {
     const registered = image.brokers.get(this.#nodeId)
@@ -151,13 +151,15 @@ export class BrokerLifecycle {
     this.#schedule(config.get('broker.heartbeat.interval.ms'))
   }
 
-  /** Resolves when the controller lets this broker lead, and the metadata on this node says so. Heartbeats continue. */
+  /**
+   * Resolves once the controller has unfenced this broker and the local metadata reflects that. Heartbeats continue.
+   */
   async unfence(): Promise<void> {
     for (let failures = 0; !this.#isStopping; failures++) {
       this.#state = 'UNFENCING'
       this.#timer?.cancel()
-      // A heartbeat of the recovery asks for fencing, and would take the leaderships away again if it arrived after
-      // this one.
+      // A heartbeat sent during log recovery requests fencing. If it arrived after this heartbeat, it would revoke the
+      // leaderships again.
       await this.#lastBeat
       const { errorCode } = await this.#beat({ wantFence: false, wantShutDown: false })
       if (errorCode === ErrorCode.NONE && !this.#isFenced) break
@@ -174,9 +176,9 @@ export class BrokerLifecycle {
   }
 
   /**
-   * Moves the leadership of this broker's partitions away. Resolves when the controller agrees, or when it takes too
-   * long. Without `patienceMs` the broker waits as long as the controller responds. After a silence of a whole session
-   * the broker is fenced anyway, if there is a controller at all.
+   * Moves the leadership of this broker's partitions to other brokers. Resolves when the controller confirms the
+   * shutdown, or on timeout. Without `patienceMs`, the broker waits as long as the controller responds. After a full
+   * session timeout without a response, the broker is fenced anyway, if a controller exists.
    */
   async controlledShutdown(patienceMs?: number): Promise<void> {
     this.#timer?.cancel()
@@ -273,7 +275,10 @@ export class BrokerLifecycle {
     }
   }
 
-  /** Sends the next heartbeat early: until it arrives, the controller places replicas by the old cordon. */
+  /**
+   * Sends the next heartbeat early, because the controller places replicas by the old cordon until that heartbeat
+   * arrives.
+   */
   #reportCordon(): void {
     this.#hasNewCordon = true
     if (this.#state !== 'RUNNING' || !this.#isIdle) return
@@ -302,7 +307,7 @@ export class BrokerLifecycle {
         this.#log('WARN', `Broker ${this.#nodeId} is no longer registered; it registers again.`)
         await this.register()
         await this.unfence().finally(() => {
-          // After a further registration that failed, the next heartbeat begins again.
+          // If re-registration failed, the next heartbeat retries it.
           if (this.#state === 'UNFENCING') this.#state = 'RUNNING'
         })
         return

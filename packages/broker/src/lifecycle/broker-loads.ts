@@ -1,5 +1,6 @@
-// A broker's part in healing and balancing: it measures its replicas and disks for the controller, and balances its own
-// disks, one log at a time. Heartbeats drive it, and it does nothing while both are off.
+// The broker's part of self-healing and load balancing. It measures its replicas and disks for the controller, and
+// balances its own disks, one log at a time. Heartbeats drive this class, and it does nothing while both features are
+// disabled.
 import type { BrokerConfig } from '@odradek/config'
 import {
   DISK_DECISIONS_MAX,
@@ -30,7 +31,7 @@ interface Sample {
   readonly writtenBytes: number
   readonly readBytes: number
   readonly isLeader: boolean
-  /** The number of intervals in this role that the rates average. */
+  /** The number of intervals that the rates are averaged over, since the replica's last role change. */
   readonly count: number
   readonly writeRate: number
   readonly readRate: number
@@ -39,7 +40,7 @@ interface Sample {
 type LocalDisk = Disk & { readonly path: string; readonly isClosed: boolean }
 
 const LOGGER = 'kafka.log.LogManager'
-/** Rates follow the last five minutes. */
+/** Rates are averaged over the last five minutes. */
 const AVERAGED_MAX = 30
 
 export class BrokerLoads {

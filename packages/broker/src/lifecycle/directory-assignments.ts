@@ -1,6 +1,6 @@
-// Reports the log directory of each replica to the controller when its metadata differs (KIP-858). Assignments of one
-// turn share a request; refused ones are sent again later. Under a metadata.version without directories they wait for
-// an upgrade.
+// Reports a replica's log directory to the controller if the metadata has a different directory (KIP-858). Assignments
+// from the same event loop turn share a request, and rejected assignments are retried. If `metadata.version` does not
+// support directories, the assignments wait for an upgrade.
 import type { Uuid } from '@odradek/base'
 import { DIRECTORY_LOST, type MetadataNode } from '@odradek/metadata'
 import { AssignReplicasToDirsRequest, ErrorCode, errorByCode } from '@odradek/protocol'

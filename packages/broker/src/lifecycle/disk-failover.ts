@@ -1,10 +1,11 @@
-// Tells the cluster about log directories that are full or hang, and about damaged logs. Such a replica is withdrawn:
-// assigned to the reserved directory LOST (KIP-858), so that the controller takes it out of the ISR and elects another
-// leader. Unlike the report of an offline directory this can be taken back, and it is made for each partition, so that
-// a replica without a substitute stays readable. Apache Kafka's controller does the same with these requests.
+// Reports full or stalled log directories, and corrupt logs, to the controller. An affected replica is "withdrawn": it
+// is assigned to the reserved directory LOST (KIP-858), so the controller removes it from the ISR and elects another
+// leader. Unlike reporting an offline directory, a withdrawal is reversible. It also applies per partition, so a
+// replica that no other replica can replace stays readable. Apache Kafka's controller handles these requests in the
+// same way.
 //
-// Each review compares the metadata with the state of the directories, so a lost request or a crash needs no further
-// care. Reviews run only while something differs.
+// Each review reconciles the metadata with the state of the directories, so a lost request or a crash needs no special
+// handling. Reviews run only while the two differ.
 import type { Uuid } from '@odradek/base'
 import type { BrokerConfig } from '@odradek/config'
 import {
@@ -69,11 +70,11 @@ interface ReplicaState {
   readonly hasSubstitute: boolean
   readonly hasLeader: boolean
   readonly isWithdrawn: boolean
-  /** The metadata has the directory of its log. */
+  /** The metadata has the correct directory for the replica's log. */
   readonly isInPlace: boolean
   readonly isUnwritable: boolean
   readonly isDamaged: boolean
-  /** It holds back the next records. */
+  /** The replica has records that it could not write or append. */
   readonly isBehind: boolean
 }
 
@@ -104,12 +105,12 @@ function hasUnwritten({ ackOffset, logEndOffset, status }: Partition['log']): bo
 
 const REVIEW_MS = 500
 /**
- * Followers withdraw first. If all replicas were full and withdrew at once, they would return and withdraw again
- * without end.
+ * Followers withdraw first. If all replicas were full and withdrew at the same time, they would rejoin and withdraw
+ * again forever.
  */
 const LEADER_DELAY_MS = 2 * REVIEW_MS
 
-/** Damaged replicas take turns, so that each sees whether the ISR can still spare it. */
+/** Corrupt replicas withdraw one at a time, so that each can check whether the ISR can still spare it. */
 function withdrawalDelayMs({ registration: { leader, isr }, partition }: LocalReplica, nodeId: number): number {
   const followers = isr.filter((id) => id !== leader)
   const turn = leader === nodeId ? followers.length : followers.indexOf(nodeId)
@@ -147,8 +148,8 @@ export class DiskFailover {
     const cordoned = logs.directories().filter(({ path }) => isCordoned(config, path))
     const unwritable = logs.liveDirectories.filter(({ isWritable, path }) => !isWritable && !isCordoned(config, path))
     const ids = [...cordoned, ...(hasOthers ? unwritable : [])].flatMap(({ directoryId }) => directoryId ?? [])
-    // LOST tells Odradek's controller that no operator has asked for this, so that the broker still counts when too few
-    // others are left.
+    // LOST signals to Odradek's controller that this cordon is automatic, not set by an operator, so the broker remains
+    // usable if too few other brokers are left.
     if (hasOthers && unwritable.length > 0) ids.push(DIRECTORY_LOST)
     return { wantFence: hasOthers && this.#needsFence(), cordonedLogDirs: ids }
   }
@@ -168,7 +169,7 @@ export class DiskFailover {
     this.#checkTimer?.cancel()
   }
 
-  /** Heartbeats wait for their timeout when the disk of the controller hangs too. */
+  /** Also runs on its own timer, because heartbeats block until their timeout if the controller's disk hangs too. */
   #checkDisks(): void {
     const { world, config } = this.#options
     this.#watchdog.check()
@@ -178,7 +179,10 @@ export class DiskFailover {
     this.#checkTimer = world.timers.schedule(1.5 * config.get('broker.heartbeat.interval.ms'), () => this.#checkDisks())
   }
 
-  /** The whole broker steps aside when it cannot follow the metadata, or when the metadata has no directories. */
+  /**
+   * The entire broker asks to be fenced if it cannot follow the metadata log, or if the metadata does not support
+   * directories.
+   */
   #needsFence(): boolean {
     const { config, logs, image } = this.#options
     const unwritable = logs.liveDirectories.filter(({ isWritable }) => !isWritable)

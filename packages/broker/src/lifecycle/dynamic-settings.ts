@@ -10,7 +10,7 @@ import {
 } from '@odradek/metadata'
 import type { Logger } from '@odradek/world'
 
-/** Whether a change of the metadata names settings of this node, or of all nodes. */
+/** True if a metadata delta changes this node's configs or the cluster-wide defaults. */
 export function hasChangedConfigs(nodeId: number, { changedConfigs }: MetadataDelta): boolean {
   return changedConfigs
     .values()

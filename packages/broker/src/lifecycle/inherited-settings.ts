@@ -1,7 +1,8 @@
-// Keeps the settings that a joined node has from its cluster current; config/src/cluster/inherit.ts has the rule.
+// Keeps up to date the settings that a joined node inherits from its cluster. config/src/cluster/inherit.ts has the
+// rules.
 //
-// Static settings change only with a restart, and every restart shows in the metadata as a new broker epoch. From that
-// moment until it has read the broker's settings again, this broker removes no records by an inherited value.
+// Static settings change only on restart, and every restart appears in the metadata as a new broker epoch. From then
+// until this broker has reread the restarted broker's settings, it deletes no records based on an inherited value.
 
 import { errorText } from '@odradek/base'
 import {
@@ -37,13 +38,16 @@ const REQUEST_MS = 5000
 const BACKOFF = { initialMs: 250, maxMs: 30_000 }
 
 export class InheritedSettings {
-  /** Why retention and compaction wait. Undefined while they run, and for the time that a restart usually takes. */
+  /**
+   * The reason why retention and compaction are paused. Undefined while they run, and during the usual duration of a
+   * restart.
+   */
   obstacle: string | undefined
   readonly #cluster: ClusterView
   readonly #connections: BrokerPeers
   readonly #onChange: () => void
   #inheritance: Inheritance
-  /** The other brokers, without further cores, sorted by id. */
+  /** The other brokers, sorted by id. Excludes the brokers on a node's additional cores. */
   #peers: readonly { readonly id: number; readonly epoch: number }[] = []
   #brokers: MetadataImage['brokers'] | undefined
   #storedText: string | undefined
@@ -51,8 +55,8 @@ export class InheritedSettings {
   #retryCount = 0
   #pinWarnings: readonly string[] = []
   /**
-   * Without founders, a start needs a review: the others may have taken over a value of this node's last run. So does
-   * a start with pins, because the node's own settings may have changed.
+   * A node without founders must review its settings at startup, because other nodes may have inherited a value from
+   * its previous run. So must a node with pinned settings, because its own settings may have changed.
    */
   #needsFirstReview: boolean
   #isReviewing = false
@@ -118,7 +122,10 @@ export class InheritedSettings {
     })
   }
 
-  /** Asks the other nodes, and takes over what follows. Returns the reason if the settings are still not known. */
+  /**
+   * Queries the other nodes, and applies the resulting inherited settings. Returns the reason if the settings are still
+   * unknown.
+   */
   async #review(): Promise<string | undefined> {
     const { config, world } = this.#cluster
     const peers = await Promise.all(this.#peers.map(async (peer) => ({ ...peer, report: await this.#ask(peer.id) })))
@@ -162,7 +169,7 @@ export class InheritedSettings {
     return toSettingsReport<number>(result.configs, ConfigSource.STATIC_BROKER_CONFIG)
   }
 
-  /** A failure is only logged: the next start sees by the epochs that the file is outdated. */
+  /** A failure is only logged, because the next startup detects an outdated file from its broker epochs. */
   async #store(): Promise<void> {
     const { config, world, nodeId } = this.#cluster
     const text = JSON.stringify(this.#inheritance, undefined, 2)

@@ -1,5 +1,6 @@
-// An idle connection to each voter, whose end tells it that this process may have died: see ProcessWatch. The broker
-// introduces itself in a tagged field of ApiVersions, which a controller of Apache Kafka skips.
+// Keeps an idle connection to each voter. When the connection closes, the voter knows that this process may have died
+// (see ProcessWatch). The broker identifies itself in a tagged field of ApiVersions, which Apache Kafka's controller
+// ignores.
 import { isWildcard } from '@odradek/base'
 import type { BrokerConfig, HostPort } from '@odradek/config'
 import { encodeBrokerProcess, type MetadataNode, type MetadataPublisher } from '@odradek/metadata'

@@ -1,7 +1,7 @@
-// Tells the controller, before this broker is unfenced, that replicas have lost committed records although their
-// directory is there. Such a replica is assigned to a directory that no broker has, and then to its own again. To the
-// controller that is a replaced disk: the replica is not eligible, and leads only after the logs of all others were
-// compared with it.
+// Before this broker is unfenced, reports replicas that have lost committed records although their directory still
+// exists. Such a replica is assigned to a directory id that no broker has, and then back to its real directory. The
+// controller treats this as a replaced disk: the replica is not eligible, and becomes leader only after its log has
+// been compared with the logs of all other replicas.
 import { OdradekError, type Uuid } from '@odradek/base'
 import type { MetadataNode } from '@odradek/metadata'
 import { AssignReplicasToDirsRequest, ErrorCode, errorByCode } from '@odradek/protocol'
@@ -25,7 +25,7 @@ interface Reporter {
   readonly startup: { throwIfCancelled(): void }
 }
 
-/** Rejects when the controller does not accept it. The next start then finds the same losses. */
+/** Rejects if the controller does not accept the report. The next startup then detects the same losses again. */
 export async function reportLostReplicas(reporter: Reporter, lost: readonly LostRecords[]): Promise<void> {
   const { world, metadata } = reporter
   const more = lost.length > NAMED_MAX ? ` and ${lost.length - NAMED_MAX} more` : ''

@@ -1,8 +1,8 @@
-// Applies the metadata to this broker: opens and closes logs, starts leader epochs, changes settings, moves groups.
-// Images are applied one after the other; requests are answered from `image`. Its logs may still be opening: until then
-// their partitions answer NOT_LEADER_OR_FOLLOWER, and clients try again.
+// Applies metadata to this broker: opens and closes logs, starts leader epochs, changes configs and moves coordinators.
+// Images are applied sequentially, and requests are served from `image`. While a log is still opening, its partition
+// returns NOT_LEADER_OR_FOLLOWER, and clients retry.
 //
-// Partitions whose log cannot be opened answer KAFKA_STORAGE_ERROR; the rest of the broker continues.
+// A partition whose log cannot be opened returns KAFKA_STORAGE_ERROR, and the rest of the broker keeps running.
 import { OdradekError, type Uuid } from '@odradek/base'
 import type { BrokerConfig, TopicConfig } from '@odradek/config'
 import type { GroupCoordinator, ShareCoordinator, TransactionCoordinator } from '@odradek/coordinator'
@@ -69,8 +69,8 @@ export class MetadataApplier {
   }
 
   /**
-   * Resolves when all images so far are applied. An image with more new partitions than `logsAwaitedMax` is awaited
-   * only until requests are answered from it.
+   * Resolves once all images so far are applied. If an image has more than `logsAwaitedMax` new partitions, waits only
+   * until that image is visible to requests, not until its logs are open.
    */
   async whenApplied(logsAwaitedMax = Number.POSITIVE_INFINITY): Promise<void> {
     const last = this.#last
@@ -98,7 +98,7 @@ export class MetadataApplier {
     this.#enqueue(() => this.#openAgain(), 'logs could not be opened again')
   }
 
-  /** Gives all logs the present settings of the broker. */
+  /** Applies the broker's current settings to all logs. */
   reconfigureLogs(): void {
     this.#enqueue(() => {
       const topics = new Set(Array.from(this.#options.replicas.partitions(), ({ topic }) => topic))
@@ -141,7 +141,7 @@ export class MetadataApplier {
     }
 
     const previous = this.#image
-    // Waiting requests are answered while their partition changes, and name its new leader.
+    // Switch the image first. Waiting requests complete while their partition changes, and must report its new leader.
     this.#image = image
     const opening: (() => Promise<void>)[] = []
     for (const { id, changedPartitions: indexes } of delta.changedTopics.values())
@@ -242,7 +242,7 @@ export class MetadataApplier {
 
     try {
       const log = await logs.open({ ...change, mayExist: wasHere || !this.#isLoaded })
-      // A partition learns only of later failures.
+      // A partition is notified only of directory failures that happen after its creation.
       if (log.directory.isOffline)
         throw new OdradekError('STORAGE_NO_DIRECTORY', `${log.directory.path} has gone offline`)
 
@@ -268,7 +268,7 @@ export class MetadataApplier {
     }
   }
 
-  /** Each change of a partition tries its log again, and only the first failure is reported. */
+  /** Every change to a partition retries opening its log, but only the first failure is logged. */
   #noteFailure(topic: string, index: number, error: unknown): void {
     const { replicas, world } = this.#options
     if (replicas.missingCode(topic, index) === ErrorCode.KAFKA_STORAGE_ERROR) return

@@ -1,6 +1,6 @@
-// The logs of this broker's replicas: opened or created in the directory that the metadata names, deleted with their
-// topics, and set aside when no topic of the cluster owns them. Nothing is set aside before it is certain that the
-// metadata belongs to these logs.
+// Manages the logs of this broker's replicas. A log is opened or created in its assigned directory, deleted with its
+// topic, and renamed as a stray if no topic in the cluster owns it. No log is marked as a stray until it is certain
+// that the metadata belongs to these logs.
 import { OdradekError, type Uuid } from '@odradek/base'
 import {
   type BrokerConfig,
@@ -45,7 +45,7 @@ export interface PartitionLogsOptions {
   readonly nodeId: number
   readonly logs: LogManager
   readonly metadata: Pick<MetadataNode, 'readDeletedTopics'>
-  /** The controller has to be told the directory of a log. */
+  /** Called if a log's directory must be reported to the controller. */
   readonly onMisplaced: () => void
   /** Undefined on a broker without a remote store. */
   readonly remote?: () =>
@@ -83,7 +83,8 @@ function assignedDirectory(registration: PartitionRegistration, brokerId: number
 }
 
 /**
- * The responses that `LogManager.load` needs: the settings of existing topics, and which log of a partition is in use.
+ * Returns the callbacks that `LogManager.load` needs: the configs of existing topics, and which of a partition's logs
+ * is current.
  */
 export function logOwnersFrom(
   config: BrokerConfig,
@@ -145,7 +146,8 @@ export class PartitionLogs {
    */
   checkDirectory({ image, registration }: Pick<ReplicaChange, 'image' | 'registration'>, log: PartitionLog): void {
     const { nodeId, onMisplaced } = this.#options
-    // A withdrawal and its end can arrive in one delta, after which Apache Kafka's controller has elected nobody.
+    // A withdrawal and its reversal can arrive in one delta, in which case Apache Kafka's controller has elected no
+    // leader.
     const isPassedOver =
       registration.leader === NO_LEADER &&
       [...registration.isr, ...registration.elr].includes(nodeId) &&
@@ -190,15 +192,16 @@ export class PartitionLogs {
         this.#uncreated.delete(key)
         return log
       } catch (error) {
-        // The creation may be the first write to a broken disk. Each further attempt has one directory less.
+        // The creation may be the first write to a broken disk. Retry only if the failure took a directory offline.
         if (logs.liveDirectories.length === live.length) throw error
       }
     }
   }
 
   /**
-   * A power loss before the first flush can leave records without partition.metadata. They may be those of a deleted
-   * topic of this name, with the same leader epochs, so a replica on which no election relies copies the log again.
+   * A power failure before the first flush can leave records without a partition.metadata file. They may belong to a
+   * deleted topic with the same name and leader epochs, so a replica that no election depends on replicates the log
+   * again.
    */
   async #adopt(log: PartitionLog, { topic, registration }: ReplicaChange): Promise<void> {
     const { nodeId, world } = this.#options
@@ -220,8 +223,8 @@ export class PartitionLogs {
 
     const assigned = assignedDirectory(registration, nodeId)
     if (assigned === undefined || logs.liveDirectories.some(({ directoryId }) => directoryId === assigned)) return
-    // Until the new log is assigned to its directory the controller cannot elect it, so it waits for a leader to copy
-    // from.
+    // The controller cannot elect the new log until it is assigned to its directory, so the log waits for a leader to
+    // replicate from.
     if (registration.leader !== NO_LEADER && registration.leader !== nodeId) return
 
     const mayHaveRecords = (id: number): boolean => {
@@ -262,7 +265,7 @@ export class PartitionLogs {
     return log !== undefined && predatesRecovery(image, log.latestEpoch)
   }
 
-  /** For a replica that a reassignment has removed. A tiered one may have the last copy of a lost object. */
+  /** Removes a replica after a reassignment. A tiered replica may hold the last copy of a lost remote segment. */
   remove({ name, id }: TopicImage, partition: number): void {
     const log = this.#options.logs.get({ topic: name, partition })
     const remote = this.#options.remote?.()
@@ -291,8 +294,8 @@ export class PartitionLogs {
   }
 
   /**
-   * Sets logs aside that no topic of the cluster owns. `image` must contain all topics: a broker calls this when it has
-   * caught up with the controller.
+   * Deletes or renames the logs that no topic in the cluster owns. `image` must contain all topics, so a broker calls
+   * this only after it has caught up with the controller.
    */
   async setStraysAside(image: MetadataImage): Promise<void> {
     const { logs, nodeId } = this.#options
@@ -311,7 +314,8 @@ export class PartitionLogs {
   }
 
   /**
-   * Metadata without any topic does not belong to these logs: its directory was lost, or the settings name another one.
+   * Metadata that has never contained a topic cannot belong to these logs. Either the metadata directory was lost, or
+   * the settings point to a different directory.
    */
   async #checkThatMetadataIsTheirs(image: MetadataImage, strays: readonly PartitionLog[]): Promise<void> {
     const { config } = this.#options

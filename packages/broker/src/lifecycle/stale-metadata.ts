@@ -1,6 +1,6 @@
-// A broker whose metadata log hangs is fenced and cannot learn that. It would go on naming itself as leader and
-// coordinator, and clients would go on asking it. It closes their connections at each check of the disks, and when they
-// ask, so that they turn to another broker.
+// A broker whose metadata log hangs gets fenced, but cannot learn that. It would keep advertising itself as leader and
+// coordinator, and clients would keep using it. It therefore closes client connections at each disk check and on each
+// such request, so that the clients switch to another broker.
 import { isActive } from '@odradek/metadata'
 import type { LogManager } from '@odradek/storage'
 import type { ClusterView } from '../cluster/cluster-view.ts'

@@ -1,5 +1,5 @@
-// Reports changes of topics that endanger data. Odradek's controller refuses them, but one of Apache Kafka accepts
-// them.
+// Logs topic changes that put data at risk. Odradek's controller rejects such changes, but Apache Kafka's controller
+// accepts them.
 import { holdsBrokerState } from '@odradek/base'
 import { type BrokerConfig, hasRemoteStorage, unsafeTopicConfigs } from '@odradek/config'
 import { CONFIG_RESOURCE_TOPIC, isTiered, type MetadataDelta, type MetadataImage } from '@odradek/metadata'

@@ -21,8 +21,8 @@ const CONTROLLED_SHUTDOWN = 20
 const ACTIVE = 30
 
 /**
- * The active controller writes a record every `metadata.max.idle.interval.ms`, so only a node that is cut off has an
- * old one.
+ * The age of the image. The active controller writes a record every `metadata.max.idle.interval.ms`, so only an
+ * isolated node has an old image.
  */
 export const imageLagMs = ({ provenance }: MetadataImage, nowMs: number): number =>
   Math.max(0, nowMs - provenance.timestampMs)

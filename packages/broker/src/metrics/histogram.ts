@@ -17,7 +17,7 @@ export class Histogram {
   #windowEndMs = 0
   readonly #whole: Histogram | undefined
 
-  /** `whole` gets each value too. */
+  /** Each value is also recorded in `whole`. */
   constructor(whole?: Histogram) {
     this.#whole = whole
   }

@@ -68,7 +68,7 @@ export interface MetricSources {
   readonly runtime: () => Readonly<Record<string, number>>
 }
 
-/** The responses for which a scrape has to wait. */
+/** The metrics that a scrape must collect asynchronously. */
 interface Asked {
   /** The high watermarks of partitions that other brokers lead. */
   readonly ends: ReadonlyMap<string, number>

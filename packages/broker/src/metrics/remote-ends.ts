@@ -1,5 +1,5 @@
-// The high watermarks that a coordinator needs for the lag of its groups in partitions that other brokers lead. Each
-// scrape asks the leaders once, and does without those that do not respond in time.
+// Fetches the high watermarks that a coordinator needs to compute group lag in partitions that other brokers lead. Each
+// scrape queries the leaders once, and skips those that do not respond in time.
 import type { GroupCoordinator } from '@odradek/coordinator'
 import type { MetadataImage } from '@odradek/metadata'
 import { ErrorCode, ListOffsetsRequest, ListOffsetsResponse } from '@odradek/protocol'

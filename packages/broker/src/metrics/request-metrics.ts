@@ -10,7 +10,7 @@ const REPLICA_STATE_VERSION = 15
 export class ApiMetrics {
   /** The number of requests by version; sparse. */
   readonly requests: number[] = []
-  /** The time before the total time in which the thread handles other requests of the same turn. */
+  /** The time that a request waits behind other requests in the same event loop turn. Not part of the total time. */
   readonly requestQueueTimeMs: Histogram
   /** The time from the start of the handler to the response. */
   readonly totalTimeMs: Histogram
@@ -18,11 +18,13 @@ export class ApiMetrics {
   readonly localTimeMs: Histogram
   /** The rest of the total time, in which a request waits for other brokers, for records or for the disk. */
   readonly remoteTimeMs: Histogram
-  /** The time after the total time in which a response waits for earlier responses and for the write of its turn. */
+  /**
+   * The time that a response waits for earlier responses and for the turn's socket write. Not part of the total time.
+   */
   readonly responseQueueTimeMs: Histogram
   /** The time from that write until the socket has room again, which grows when a client reads slowly. */
   readonly responseSendTimeMs: Histogram
-  /** The pauses that quotas demanded of clients. Requests without a pause are not recorded. */
+  /** The throttle times imposed by quotas. Unthrottled requests are not recorded. */
   readonly throttleTimeMs: Histogram
   /** The sizes of requests with their headers. */
   readonly requestBytes: Histogram
@@ -30,7 +32,10 @@ export class ApiMetrics {
   readonly errors = new Map<number, number>()
   readonly #errorCounters: ErrorCodeCounter[] = []
 
-  /** The metrics of one kind of request add to those of its API, and share the times that are not measured by kind. */
+  /**
+   * Metrics for a kind of request (such as FetchConsumer) also feed `whole`, the metrics of the API, and share its
+   * histograms for the times that are not measured per kind.
+   */
   constructor(whole?: ApiMetrics) {
     this.requestQueueTimeMs = new Histogram(whole?.requestQueueTimeMs)
     this.totalTimeMs = new Histogram(whole?.totalTimeMs)
@@ -81,7 +86,7 @@ export class RequestMetrics {
     return this.apis[apiKey]
   }
 
-  /** Returns the metrics that get the times of the request. */
+  /** Counts the request, and returns the metrics in which to record its times. */
   onRequest(
     context: Pick<RequestContext, 'apiKey' | 'apiVersion' | 'frameBytes'>,
     request: unknown,
@@ -99,7 +104,7 @@ export class RequestMetrics {
     const api = this.of(apiKey)
     if (apiKey !== ApiKey.FETCH) return api
     const { clusterId, replicaId, replicaState } = request as FetchRequest
-    // A node that asks for the end of the metadata log names its cluster, but no replica.
+    // A node's fetch for the end of the metadata log has a cluster id, but no replica id.
     const isNode = clusterId !== null || (version < REPLICA_STATE_VERSION ? replicaId : replicaState.replicaId) >= 0
     const kind = isNode ? 'FetchFollower' : 'FetchConsumer'
     this.#fetches[kind] ??= new ApiMetrics(api)

@@ -1,6 +1,6 @@
-// Share groups: their records in the partitions that this node leads, and the lag of those that it coordinates. The
-// parts of a lag lie on other brokers, so each scrape asks for them, and does without the groups that have no response
-// in time.
+// Share group metrics: records in the partitions that this node leads, and the lag of the groups that it coordinates.
+// Computing a lag needs data from other brokers, so each scrape requests that data, and skips groups whose responses do
+// not arrive in time.
 import type { GroupCoordinator } from '@odradek/coordinator'
 import { ErrorCode, ListGroupsRequest } from '@odradek/protocol'
 import type { World } from '@odradek/world'

@@ -14,7 +14,7 @@ type Key = Exclude<keyof Traffic, 'onAppend'>
 
 const PREFIX = 'kafka_server_brokertopicmetrics'
 
-/** The third entry tells whether a topic is in use for the metric. */
+/** The third element is the counter that indicates whether a topic is in use for this metric. */
 const BY_TOPIC: readonly (readonly [name: string, key: Key, use: Key])[] = [
   ['messagesin', 'messagesIn', 'produceRequests'],
   ['bytesin', 'bytesIn', 'produceRequests'],

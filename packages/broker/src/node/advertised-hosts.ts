@@ -10,7 +10,7 @@ export type DefaultHosts = Readonly<Record<'broker' | 'controller', string>>
 const LOCAL: DefaultHosts = { broker: 'localhost', controller: 'localhost' }
 const LOGGER = 'kafka.server.KafkaRaftServer'
 
-/** Empty for a cluster that meets on the loopback interface. */
+/** Empty if the cluster communicates over the loopback interface. */
 const remoteControllers = (config: BrokerConfig): HostPort[] =>
   [...config.quorumVoters, ...config.quorumBootstrapServers].filter(({ host }) => !isLocalOnly(host))
 
@@ -18,7 +18,7 @@ export async function findDefaultHosts(network: Network, config: BrokerConfig): 
   const controllers = remoteControllers(config)
   const machine = controllers.length === 0 ? undefined : await network.machine?.()
   if (machine === undefined) return LOCAL
-  // Other nodes are known to use this one, while the name of a container changes when it is created again.
+  // Prefer this host, because other nodes are known to use it, while a container's name changes when it is recreated.
   const inQuorum = hostInQuorum(config, machine)
   const otherwise = guessHost(machine, controllers)
   return {
@@ -27,7 +27,7 @@ export async function findDefaultHosts(network: Network, config: BrokerConfig): 
   }
 }
 
-/** The host by which the settings of the quorum name this machine. */
+/** The host that identifies this machine in the quorum settings. */
 function hostInQuorum(config: BrokerConfig, { name, addresses }: Machine): string | undefined {
   const voter = config.quorumVoters.find(({ id }) => id === config.nodeId)
   if (voter !== undefined && !isLocalOnly(voter.host)) return voter.host
@@ -39,7 +39,10 @@ function hostInQuorum(config: BrokerConfig, { name, addresses }: Machine): strin
   return hosts.find((host) => own.includes(host)) ?? (similar.length === 1 ? similar[0] : undefined)
 }
 
-/** For a machine that does not find itself by its name. A network that has names for the controllers may know it. */
+/**
+ * Guesses the host of a machine that cannot resolve its own name. If the controllers have host names, the network may
+ * resolve this machine's name too.
+ */
 function guessHost({ name, addresses }: Machine, controllers: readonly HostPort[]): string {
   const peer = controllers.find(({ host }) => isIpAddress(host))?.host
   if (peer === undefined && !isLoopback(name)) return name

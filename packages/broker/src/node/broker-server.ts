@@ -1,8 +1,9 @@
-// A node with the role of broker, controller or both, and the context of the handlers on its broker listeners.
+// A node with the broker role, the controller role or both. It is also the context for handlers on broker listeners.
 //
-// A start has two stages. `openNode` opens listeners, logs and metadata. The parts of the broker are built on that; it
-// then registers, catches up with the metadata, is unfenced, and finally reads requests. A stop leaves the cluster,
-// responds to the requests in progress, closes groups, metadata and logs, and marks the clean shutdown.
+// Startup has two stages. First, `openNode` opens the listeners, logs and metadata. Then the broker's components are
+// built, and the broker registers, catches up with the metadata, is unfenced, and starts reading requests. Shutdown
+// leaves the cluster, completes the requests in progress, closes the groups, metadata and logs, and records a clean
+// shutdown.
 
 import { formatAddress, OdradekError, RESPONSES } from '@odradek/base'
 import type { BrokerConfig } from '@odradek/config'
@@ -64,17 +65,15 @@ import { SERVER_LOGGER, Startup } from './startup.ts'
 export interface BrokerServerOptions extends NodeOptions {
   /** Starts measuring the process. The returned function provides further metrics by their full names. */
   readonly measureRuntime?: () => () => Readonly<Record<string, number>>
-  /** Can answer the requests of clients before their handlers. */
+  /** Can respond to client requests before their handlers run. */
   readonly interceptor?: RequestInterceptor
   /** Replaces the remote store that the settings name. */
   readonly remoteStorage?: RemoteStorage
   /** Without it, topics with schema validation accept no records. */
   readonly createBatchChecker?: (server: BrokerServer) => BatchChecker
-  /**
-   * Interrupts a start, which then rejects with START_INTERRUPTED. A node that has started is stopped by `shutdown`.
-   */
+  /** Interrupts startup, which then rejects with START_INTERRUPTED. Use `shutdown` to stop a node that has started. */
   readonly interrupted?: Promise<unknown>
-  /** The topics that the node's start has declared. */
+  /** The topics that were declared at startup. */
   readonly declared?: DeclaredTopics & {
     /** The broker is unfenced, and reads no request until this resolves. The signal aborts when the node stops. */
     beforeServing(server: BrokerServer, stopped: AbortSignal): Promise<void>
@@ -121,7 +120,10 @@ export class BrokerServer implements BrokerContext {
   #phase: ReadinessFacts['phase'] = 'starting'
   #shutdown: Promise<void> | undefined
 
-  /** Resolves when the node serves clients. If it cannot, it undoes everything and rejects with what to do. */
+  /**
+   * Resolves once the node serves clients. On failure, undoes all startup steps and rejects with an error that says
+   * what to do.
+   */
   static async start(options: BrokerServerOptions): Promise<BrokerServer> {
     const startup = new Startup(options.world.logger)
     options.interrupted?.then(() =>
@@ -211,7 +213,7 @@ export class BrokerServer implements BrokerContext {
       ? new Membership({ node, cluster, replicas, groups, transactions, sharing, topicCreation })
       : undefined
 
-    // A stop closes the parts in the reverse order of these calls.
+    // Shutdown closes the components in the reverse order of these calls.
     startup.onStop(() => this.telemetry?.close())
     startup.onStop(() => this.schemaValidation.close())
     startup.onStop(() => {
@@ -244,7 +246,7 @@ export class BrokerServer implements BrokerContext {
     return this.#membership?.scrubber
   }
 
-  /** The reason why a joined node holds back retention and compaction, if it does. */
+  /** The reason why a joined node has paused retention and compaction, if it has. */
   get settingsObstacle(): string | undefined {
     return this.#membership?.inheritedSettings?.obstacle
   }

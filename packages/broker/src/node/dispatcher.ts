@@ -183,7 +183,10 @@ export class Dispatcher<B extends NodeContext> implements FrameHandler {
     return this.#timedLater(Promise.resolve(result), this.#metrics.forRequest(context, request), parking)
   }
 
-  /** The response for a client that has not authenticated, or no longer is; undefined when its request is handled. */
+  /**
+   * Returns the response for a client that has not authenticated or whose session has expired. Undefined if the request
+   * may be handled.
+   */
   #screen(frame: Buffer, connection: ServerConnection): FrameResult | Promise<FrameResult> | undefined {
     const { authentication } = this.#broker
     const session = authentication.createSaslSession(connection)
@@ -201,10 +204,7 @@ export class Dispatcher<B extends NodeContext> implements FrameHandler {
     return 'close'
   }
 
-  /**
-   * Old clients send the messages of the SASL mechanism without a request around them. A refused client notices it by
-   * the end of the connection.
-   */
+  /** Old clients send raw SASL tokens without a request header. A rejected client only sees the connection close. */
   async #takeToken(frame: Buffer, connection: ServerConnection, session: SaslSession): Promise<FrameResult> {
     const { errorCode, errorMessage, authBytes, cause, isComplete } = await session.authenticate(frame)
     const isKerberos = session.mechanism === 'GSSAPI' && errorCode === ErrorCode.NONE
@@ -414,7 +414,7 @@ export class Dispatcher<B extends NodeContext> implements FrameHandler {
   }
 }
 
-/** ApiVersions must precede SaslHandshake. The client learns why its connection ends. */
+/** ApiVersions must precede SaslHandshake. The error response tells the client why its connection is closed. */
 function refuseLateApiVersions(frame: Buffer): FrameResult {
   const { correlationId, apiVersion } = decodeRequestHeader(frame)
   const header = {

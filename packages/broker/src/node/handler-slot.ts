@@ -1,5 +1,5 @@
-// Listeners are bound before the parts exist that handle their requests. Until then they read nothing, but a connection
-// can close.
+// A placeholder for a listener's handler. Listeners are bound before the components that handle their requests exist.
+// Until then, a listener reads nothing, but its connections can still close.
 import { assert } from '@odradek/base'
 import type { FrameHandler, FrameResult, ReleaseFrame, ServerConnection, TimeRecorder } from '@odradek/transport'
 

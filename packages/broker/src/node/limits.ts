@@ -42,8 +42,8 @@ function connectionsMaxFrom(config: BrokerConfig, openFilesMax: number): number 
 const toRate = (setting: number): number => (setting === INT_MAX ? Number.POSITIVE_INFINITY : setting)
 
 /**
- * The number of log files that stay open for their next use: their own share of the descriptors, and what the
- * connections leave of theirs. Files in use are not included.
+ * The number of idle log files that stay open: the logs' share of the file descriptors, plus the unused part of the
+ * connections' share. Files in use are not included.
  */
 export function openLogFilesFrom(config: BrokerConfig, openFilesMax: number | undefined): number {
   if (openFilesMax === undefined) return LOG_FILES_WITHOUT_LIMIT
@@ -61,7 +61,7 @@ function listenerLimitsFrom(config: BrokerConfig, listenerName: string): Listene
 }
 
 /**
- * Bytes that requests may take until they are answered: queued.max.request.bytes, or 32 MiB where the memory allows it.
+ * The memory budget for requests in progress: `queued.max.request.bytes`, or 32 MiB if the machine has enough memory.
  */
 export function requestMemoryFrom(config: BrokerConfig, memoryBytes = MEMORY_BYTES): number {
   const bytes = config.get('queued.max.request.bytes')

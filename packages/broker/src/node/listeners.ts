@@ -218,7 +218,7 @@ export class Listeners {
     for (const server of this.#servers.values()) server.open()
   }
 
-  /** Answers the other nodes of the quorum before this one serves clients. */
+  /** Starts serving the other quorum members, before this node serves clients. */
   openControllers(handler: Required<FrameHandler>): void {
     this.#handlers.controller.fill(handler)
     for (const name of this.#config.controllerListenerNames) this.#servers.get(name)?.open()
@@ -232,7 +232,7 @@ export class Listeners {
     await Promise.all(Array.from(this.#servers.values(), (server) => server.close(CLOSE_GRACE_MS)))
   }
 
-  /** Closes all connections of the broker's listeners, which go on accepting new ones. */
+  /** Closes all connections on the broker listeners. The listeners keep accepting new connections. */
   disconnectClients(): void {
     for (const [name, { connections }] of this.#servers) {
       if (!this.#config.controllerListenerNames.includes(name)) {
@@ -250,8 +250,9 @@ export class Listeners {
   }
 
   /**
-   * The address of this node for a client of the listener; undefined when there is no such listener. Without an
-   * advertised host, clients get the address that they have dialled, unless other nodes tell them another.
+   * This node's address for a client of the listener, or undefined if there is no such listener. Without an advertised
+   * host, clients get the address that they connected to, unless other nodes advertise a different address for this
+   * node.
    */
   endpointFor(
     { listenerName, localAddress }: Pick<RequestFacts, 'listenerName' | 'localAddress'>,
@@ -282,7 +283,7 @@ export class Listeners {
     const { host, port } =
       config.advertisedListeners.find(isNamed) ?? config.advertisedControllerListeners.find(isNamed) ?? bound
     if (!isWildcard(host)) return { host, port: port || bound.port }
-    // The voters may name a port that a container's engine forwards.
+    // The voter list may contain a port that a container engine forwards.
     const voter =
       name === config.controllerListenerNames[0] && config.quorumVoters.find(({ id }) => id === config.nodeId)
     return { host: defaultHost, port: voter && !isLocalOnly(voter.host) ? voter.port : port || bound.port }

@@ -1,6 +1,6 @@
-// The first stage of a start, which is the same for both roles: listeners, logs and metadata. Afterwards the node
-// answers on its controller listeners. The listeners are bound first, so that a port in use is reported before anything
-// slow.
+// The first stage of startup, which is the same for both roles: listeners, logs and metadata. After this stage, the
+// node serves its controller listeners. Listeners are bound first, so that a port conflict is reported before any slow
+// step.
 
 import { METADATA_TOPIC_ID } from '@odradek/base'
 import { type BrokerConfig, resolveTopicConfig } from '@odradek/config'
@@ -48,7 +48,7 @@ export interface NodeOptions {
   readonly loggers?: LoggerLevels
 }
 
-/** What the logs ask of the broker role, which starts after them. */
+/** Callbacks from the logs to the broker role, which starts after the logs. */
 interface LogsOwner {
   /** -1 for a node that is not registered. */
   brokerEpoch(): number
@@ -65,7 +65,7 @@ export interface OpenNode {
   readonly metrics: NodeMetrics | undefined
 }
 
-/** A member asks others for the new leader only between its attempts to reach the dead one. */
+/** A short backoff, because a member looks for the new leader only between its attempts to reach the dead leader. */
 const QUORUM_BACKOFF = { initialMs: 20, maxMs: 100 }
 
 export async function openNode(options: NodeOptions, startup: Startup, owner: LogsOwner): Promise<OpenNode> {

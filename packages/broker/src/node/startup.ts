@@ -1,4 +1,4 @@
-// The steps of a node's start. A stop undoes them in reverse order, also after a start that has failed.
+// Tracks the steps of a node's startup. Shutdown undoes them in reverse order, even after a failed startup.
 import { OdradekError } from '@odradek/base'
 import type { Logger } from '@odradek/world'
 
@@ -36,14 +36,12 @@ export class Startup {
     }
   }
 
-  /**
-   * Gives up the start, because the node cannot join the configured cluster or must stop. No effect after the start.
-   */
+  /** Aborts startup, because the node cannot join the configured cluster or must stop. Has no effect after startup. */
   refuse(error: unknown): void {
     this.#refused.reject(error)
   }
 
-  /** `endWait` ends a wait of the start: for other nodes, or for the loading of many logs. */
+  /** Registers a callback that interrupts a wait during startup, such as for other nodes or for many logs to load. */
   onCancel(endWait: () => void): void {
     this.#waits.push(endWait)
   }

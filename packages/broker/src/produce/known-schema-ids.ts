@@ -1,8 +1,8 @@
-// The schema ids that a registry has accepted for one part of a topic's records, and the fast check of a batch against
+// Caches the schema ids that the registry has accepted for a topic's keys or values, and quickly checks a batch against
 // them.
 //
-// An id is kept as its bytes in Confluent's wire format: a magic byte, the id or GUID, and Protobuf's message indexes
-// if the subject depends on them. It stands at the start of the key or value, or in a header, which wins.
+// An id is stored in Confluent's wire format: a magic byte, the id or GUID, and the Protobuf message indexes if the
+// subject depends on them. The id is at the start of the key or value, or in a header, which takes precedence.
 import type { RecordPart } from '@odradek/config'
 import { RecordReader } from '@odradek/protocol'
 
@@ -60,8 +60,8 @@ export class KnownSchemaIds {
   }
 
   /**
-   * The oldest acceptance among the ids of valid, uncompressed records: -Infinity with an unknown id, Infinity without
-   * any.
+   * The oldest acceptance time among the schema ids of valid, uncompressed records. Returns -Infinity if an id is
+   * unknown, and Infinity if the records have no ids.
    */
   oldestAcceptanceMs(records: Buffer): number {
     const reader = new RecordReader(records, 0, records.length)

@@ -6,7 +6,7 @@ export class ProduceAcks {
   readonly #replicas: ReplicaManager
   readonly #timeoutMs: number | undefined
   #watchedCount = 0
-  /** The groups of waits that have no result yet, and one for the appends until they have ended. */
+  /** The number of wait groups without a result, plus one until the last append is done. */
   #missing = 1
   #onDone: (() => void) | undefined
 

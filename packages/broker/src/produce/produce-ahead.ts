@@ -1,7 +1,7 @@
-// Validates the batches of a Produce request before its appends. gzip and zstd go to a codec thread: the event loop
-// serves other clients meanwhile, and the request's connection waits, which keeps the order of its batches. So it does
-// for the schema validation of a topic, and between the slices in which the event loop validates the remaining
-// compressed batches: a few kilobytes of each may stand for 32 MB.
+// Validates the batches of a Produce request before they are appended. gzip and zstd batches go to a codec thread. In
+// the meantime, the event loop serves other clients, and the request's connection waits, which keeps its batches in
+// order. The connection also waits for schema validation, and between the time slices in which the event loop validates
+// the other compressed batches. A few kilobytes of such a batch can expand to 32 MB.
 import {
   BatchLayout,
   ErrorCode,
@@ -62,7 +62,7 @@ export function validateBatchesAhead(
     if (hasRules || isCompressed(records) || context.frameBytes > PLAIN_REQUEST_BYTES_MAX)
       costly.push({ partition, data, records })
 
-    // Hand the batch to a thread, if that is worth the trip.
+    // Offload the batch to a thread if that is worth the overhead.
     if (hasRules || codecThreads === undefined || !isWorthValidatingAhead(records, config)) continue
     const job = codecThreads.run(records.length, async (thread) => {
       // The append will be refused, and a queue of such jobs would delay the stop of the broker.
@@ -114,8 +114,8 @@ function validateCostly(
       if (results.has(costly[next].data)) continue
       const validated = validateNow(broker, costly[next], progress)
       pause = betweenSlices()
-      // An invalid batch is validated again at its append, whose error names the right offsets, unless that would take
-      // long.
+      // An invalid batch is validated again when it is appended, so that the error has the correct offsets, unless that
+      // would be slow.
       if (validated !== undefined && (validated.errorCode === ErrorCode.NONE || first > 0 || pause !== undefined))
         results.set(costly[next].data, { partition: costly[next].partition, validated })
     }

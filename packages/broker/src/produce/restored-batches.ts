@@ -1,5 +1,6 @@
-// Appends the batches of `odradek restore` at the offsets that they have. Only a topic with the mark of a restore takes
-// them, and it takes nothing else, so batches below the log end offset are repetitions. Followers fetch as always.
+// Appends the batches from `odradek restore` at their original offsets. Only a topic with the restore sentinel in
+// `retention.ms` accepts them, and it accepts nothing else, so batches below the log end offset are duplicates.
+// Followers replicate as usual.
 import {
   ErrorCode,
   ExtensionValue,

@@ -55,11 +55,12 @@ export interface CheckedBatch {
 /** An id is looked up again after this time, so that a deleted schema stops being accepted. */
 const TRUST_MS = 30_000
 const KNOWN_IDS_MAX = 100_000
-/** With the quarter that is left to other owners, this is as many as the checker takes. */
+/** Together with the quarter that is reserved for other owners, this equals the checker's capacity. */
 const WAITING_MAX = 8000
 const DEFERRED_MAX = 100_000
 /**
- * Longer than batches are in flight. The refused one may have gone to another leader, and a log forgets idle producers.
+ * Longer than any batch is in flight. Entries must expire, because the rejected batch may have gone to another leader,
+ * and a log forgets idle producers.
  */
 const DEFERRED_MS = 5 * 60_000
 const REASON_LENGTH_MAX = 500

@@ -1,5 +1,5 @@
-// Quotas of users, client ids and pairs of both (KIP-13, KIP-55, KIP-124, KIP-599). The most specific quota applies,
-// and all clients that it names share it. Clients without a quota are not counted.
+// Quotas for users, client ids and user/client-id pairs (KIP-13, KIP-55, KIP-124, KIP-599). The most specific quota
+// applies, and all clients that match it share it. Usage is not recorded for clients without a quota.
 // In Apache Kafka: ClientQuotaManager.
 import { shorten } from '@odradek/base'
 import type { BrokerConfig } from '@odradek/config'
@@ -17,7 +17,7 @@ export interface QuotaUsage {
   readonly clientId: string
   /** Bytes, or percent of a thread. */
   readonly perSecond: number
-  /** The last pause that the quota has demanded, unless it ended before the windows of the rate; otherwise 0. */
+  /** The most recent throttle time, or 0 if that throttling ended before the rate's sample windows. */
   readonly throttleTimeMs: number
   readonly isPaused: boolean
 }
@@ -35,8 +35,8 @@ const RATE_BYTES = 400
 export class ClientQuotas {
   readonly #config: BrokerConfig
   /**
-   * Limits by kind and entity: names are in quotes, `*` is the default, and a missing part does not matter for the
-   * quota.
+   * Limits by kind and entity. In an entity key, names are quoted, `*` is the default, and an empty part is not used by
+   * the quota.
    */
   #limits = new Map<string, Map<string, number>>()
   #addresses = new Map<string, number>()
@@ -76,7 +76,7 @@ export class ClientQuotas {
     return this.#addresses.get(javaAddress(address)) ?? this.#addresses.get('*')
   }
 
-  /** Counts the client's usage. Returns how long it has to pause. */
+  /** Records the client's usage, and returns the throttle time. */
   record(
     kind: Exclude<QuotaKind, 'controller_mutation_rate'>,
     identity: Identity,
@@ -115,8 +115,8 @@ export class ClientQuotas {
   }
 
   /**
-   * The pause before a consumer may get these bytes, which are not counted. An unused quota admits any amount, so that
-   * large batches pass.
+   * Returns the throttle time before a consumer may receive these bytes, without recording them. A completely unused
+   * quota admits any amount, so that large batches get through.
    */
   fetchDelayMs(identity: Identity, clientId: string, { amount, nowMs }: Used): number {
     const quota = this.findQuota('consumer_byte_rate', identity, clientId)
@@ -130,8 +130,8 @@ export class ClientQuotas {
   }
 
   /**
-   * For partitions that a client creates or deletes: the time until the next ones are allowed; undefined without a
-   * quota.
+   * Returns the client's quota for creating and deleting partitions, or undefined if it has none. `delayMs` is the time
+   * until the next mutation is allowed.
    */
   mutations(
     identity: Identity,
@@ -158,7 +158,10 @@ export class ClientQuotas {
     }
   }
 
-  /** The partitions that each client with a quota for them had left after its last request; negative for a debt. */
+  /**
+   * The tokens (partitions) that each client with a mutation quota had left after its last request. Negative if
+   * overdrawn.
+   */
   mutationTokens(): { readonly user: string; readonly clientId: string; readonly tokens: number }[] {
     return Array.from(this.#mutations, ([key, { tokens }]) => ({ ...parseQuotaKey(key), tokens }))
   }

@@ -1,5 +1,5 @@
-// A map with a limit in bytes whose keys clients choose. Above the limit the owner with the most bytes loses its least
-// recently stored entries, so that a client that invents keys displaces only its own.
+// A size-limited map whose keys are chosen by clients. Above the limit, the owner with the most bytes loses its oldest
+// entries, so a client that generates many keys evicts only its own entries.
 
 interface Holding<K> {
   readonly owner: string
@@ -13,7 +13,7 @@ interface Entry<K, V> {
   readonly bytes: number
 }
 
-/** Eviction frees a little more than necessary, because finding the largest owner takes a look at all of them. */
+/** Eviction frees a little more than necessary, because finding the largest owner scans all owners. */
 const FILL_AFTER_EVICTION = 0.99
 
 export class FairCache<K, V> {

@@ -1,4 +1,4 @@
-// The limits for state whose size clients choose, as parts of the heap.
+// Limits for state whose size is controlled by clients, as fractions of the heap.
 import { HEAP_SHARES } from '@odradek/base'
 
 /** V8 includes the young generation in its limit, which holds nothing for long. */

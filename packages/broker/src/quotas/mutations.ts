@@ -1,5 +1,5 @@
-// controller_mutation_rate (KIP-599): the number of partitions that a client may create or delete per second. Clients
-// that know the error are refused when they exceed it; older ones are served and must pause afterwards.
+// `controller_mutation_rate` (KIP-599): the number of partitions that a client may create or delete per second. Over
+// the quota, newer clients get THROTTLING_QUOTA_EXCEEDED. Older clients are served, and throttled afterwards.
 
 import type { BrokerConfig } from '@odradek/config'
 import type { MetadataImage } from '@odradek/metadata'
@@ -78,7 +78,7 @@ export async function withinQuota<Q extends object>(
     taken.delete(topicKey(result))
   }
   const whole = refusedCount === 0 ? response : withRefused(response, refuse(refused))
-  // A client that can be refused pauses only after a refusal.
+  // A client that understands the error is throttled only after a rejection.
   const ownMs = refusedCount > 0 || (!isStrict && [...taken.values()].some((count) => count > 0)) ? quota.delayMs() : 0
   // The controller counts the requests that come through all brokers.
   const throttleTimeMs = Math.max(ownMs, (response as { throttleTimeMs?: number } | undefined)?.throttleTimeMs ?? 0)

@@ -1,5 +1,5 @@
-// Rates as Kafka's quotas measure them: over the last `windows` of `windowMs`, so that a client may use at once the
-// amount that it left unused during that time.
+// Rates as Kafka's quotas measure them: over the last `windows` sample windows of `windowMs` each. A client may
+// therefore use, in one burst, the quota that it left unused during that time.
 
 /** A throttle time is an int32. */
 const DELAY_MAX_MS = 0x7fffffff
@@ -10,14 +10,14 @@ export interface RateWindows {
   readonly windowMs: number
 }
 
-/** A sum in windows of time, without those that are too old. */
+/** A sum over a sliding set of time windows. */
 export class Rate {
   readonly #shape: RateWindows
   readonly #sums: number[]
   #window = 0
   /** The start time of the oldest window that still counts. */
   #beganMs: number
-  /** The last pause that the quota has demanded, and its end. */
+  /** The most recent throttle time, and when it ends. */
   pause: { readonly ms: number; readonly endMs: number } | undefined
 
   constructor(shape: RateWindows, nowMs: number) {
@@ -76,7 +76,10 @@ export class MutationTokens {
     this.lastMs = nowMs
   }
 
-  /** Must precede `take`, or the idle time before a request would pay for it without the limit of the bucket. */
+  /**
+   * Call this before `take`. Otherwise the idle time before a request would pay for the request, bypassing the bucket's
+   * capacity.
+   */
   refill(limit: number, nowMs: number): void {
     this.#tokens = Math.min(this.#most(limit), this.#tokens + (Math.max(0, nowMs - this.lastMs) / 1000) * limit)
     this.lastMs = Math.max(this.lastMs, nowMs)

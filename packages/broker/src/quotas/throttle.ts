@@ -1,6 +1,6 @@
-// Applies quotas to a response. Its bytes and the time of its request are counted. A client that exceeds its quota is
-// told how long to wait, and its connection is not read meanwhile (KIP-219). Produced bytes are counted earlier, when
-// their request begins.
+// Applies quotas to a response, by recording its bytes and its request's processing time. A client that exceeds its
+// quota receives a throttle time, and its connection is muted for that long (KIP-219). Produced bytes are recorded
+// earlier, when the request starts.
 import { type ApiInfo, ApiKey, type FetchResponse, type Input } from '@odradek/protocol'
 import { NO_RESPONSE, type RequestContext } from '../request/handler.ts'
 import type { ClientQuotas } from './client-quotas.ts'
@@ -19,8 +19,8 @@ export interface Served {
 const PERCENT_PER_MS = 0.1
 
 /**
- * Counts a Produce request and pauses its connection at once. Such requests overlap, so a pause that began with the
- * response would let all requests pass that the client has sent ahead.
+ * Records a Produce request, and mutes its connection immediately if it is over the quota. Produce requests overlap, so
+ * muting only at the response would let all pipelined requests through.
  */
 export function countProduced(
   quotas: ClientQuotas,

@@ -1,5 +1,5 @@
-// Tiered storage on one broker (KIP-405). It follows the roles of the partitions and owns the parts that they share.
-// Only a broker with a remote store loads this module.
+// Tiered storage on one broker (KIP-405). Tracks the role of each partition, and owns the components that the
+// partitions share. Only a broker with a remote store loads this module.
 import { errorText, REMOTE_LOG_METADATA_TOPIC } from '@odradek/base'
 import type { BrokerConfig } from '@odradek/config'
 import { isTiered } from '@odradek/metadata'
@@ -71,7 +71,7 @@ export class RemoteLogManager {
     process.getBuiltinModule('node:events').setMaxListeners(0, closing)
     this.#chunks = new SegmentChunks(this.#services)
     this.#storeCheck = new StoreCheck(this.#services, options, () => {
-      // The tasks of the partitions report a store that is away.
+      // Errors are ignored here, because the partitions' own tasks report an unavailable store.
       for (const tiered of this.#tiered.values()) tiered.scrub().catch(() => undefined)
     })
     this.#orphans = new OrphanedSegments(this.#services, options.cluster, this.#storeCheck)
@@ -79,7 +79,7 @@ export class RemoteLogManager {
     new RepeatedTask(this.#services, 'Tiered storage', async () => this.#checkSilence(), closing)
   }
 
-  /** Why the store has not worked since the start, or hangs. */
+  /** The reason why the store hangs or has not worked since startup. */
   get storeFailure(): string | undefined {
     return this.#storage.silence?.reason ?? this.#storeCheck.failure
   }
@@ -89,8 +89,8 @@ export class RemoteLogManager {
   }
 
   /**
-   * Only an empty log waits (resume-leader.ts). The first leader of a partition has no predecessor, and no copy
-   * precedes the metadata topic.
+   * Only an empty log must wait before it leads (resume-leader.ts). A partition's first leader has no predecessor, and
+   * no remote copy can exist before the metadata topic does.
    */
   mayLead(partition: TieredReplica): boolean {
     const { log, leaderEpoch } = partition
@@ -136,7 +136,7 @@ export class RemoteLogManager {
     }
   }
 
-  /** For a follower that its leader has responded with OFFSET_MOVED_TO_TIERED_STORAGE. */
+  /** Restores a follower whose fetch failed with OFFSET_MOVED_TO_TIERED_STORAGE. */
   restore(partition: TieredReplica, leader: TieredLeader): Promise<void> {
     const services = this.#services
     return services.traffic.count(partition.topic, 'restore', () =>
@@ -146,7 +146,10 @@ export class RemoteLogManager {
     )
   }
 
-  /** Calls `onSecured` when the store has returned what the other replicas may have deleted in its favour. */
+  /**
+   * Calls `onSecured` once this log's copied records were read back from the store. The other replicas may have deleted
+   * them locally.
+   */
   secureRemoved(log: PartitionLog, ending: AbortSignal, onSecured: () => void): void {
     const services = this.#services
     const signal = AbortSignal.any([ending, services.closing])

@@ -9,19 +9,25 @@ export interface HeldUp {
   readonly reason: string
 }
 
-/** What a broker tells the doctor and the other brokers about its store. */
+/**
+ * The status that a broker reports about its store to `odradek doctor` and to other brokers. verify/store-mark.ts
+ * explains marks and elders.
+ */
 export interface StoreStatus {
-  /** The broker does not know yet, or denies, that it belongs to the cluster that owns the store. */
+  /** True if the broker does not belong to the cluster that owns the store, or does not know yet. */
   readonly isContested?: boolean
   /** The broker owns its mark, and has learned since its start that the other brokers own theirs. */
   readonly isOriginal?: boolean
-  /** Of a new disk: the brokers, also former ones, that have yet to show that the cluster is no clone. */
+  /**
+   * For a broker with a new disk: the brokers, including former ones, that have yet to prove that the cluster is not a
+   * clone.
+   */
   readonly elderIds?: readonly number[]
   readonly failure?: string | undefined
   /** Null while it is being written. */
   readonly mark?: string | null | undefined
   readonly hasSegments?: boolean
-  /** In a restored or cloned cluster: the objects that say that the store belongs to another. */
+  /** In a restored or cloned cluster: the objects that mark the store as another cluster's. */
   readonly foreignMarks?: string | undefined
 }
 
@@ -37,7 +43,7 @@ export interface TieredStatus {
   readonly copyLagSegments: number
   readonly deleteLagBytes: number
   readonly deleteLagSegments: number
-  /** Of retention.bytes, and of local.retention.bytes; 0 without that limit. */
+  /** The size as a percentage of `retention.bytes`, and of `local.retention.bytes`. 0 if that limit is not set. */
   readonly retentionPercent: number
   readonly localRetentionPercent: number
   readonly heldUp: HeldUp | undefined

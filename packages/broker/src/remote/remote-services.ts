@@ -55,7 +55,7 @@ export class RemoteQuota {
     this.#quota = new ReplicationQuota({ nowMs, bytesPerSecond, windowSeconds, windows: () => 1 })
   }
 
-  /** Waits until the earlier transfers are paid for, and counts this one. */
+  /** Waits until the earlier transfers are within the quota, then records this transfer. */
   async take(bytes: number, signal: AbortSignal): Promise<void> {
     while (this.#quota.isExceeded) {
       await sleep(this.#world, QUOTA_CHECK_MS, signal)

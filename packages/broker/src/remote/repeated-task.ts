@@ -1,18 +1,18 @@
-// Work that is repeated every remote.log.manager.task.interval.ms and never overlaps itself. A failure is retried
-// sooner, with a growing delay, and is logged once it has lasted.
+// A task that runs every `remote.log.manager.task.interval.ms`, and never concurrently with itself. A failure is
+// retried sooner, with exponential backoff, and is logged only if it persists.
 
 import { errorText } from '@odradek/base'
 import { exactBackoffMs, type TimerHandle } from '@odradek/world'
 import type { HeldUp } from './remote-metrics.ts'
 import type { RemoteServices } from './remote-services.ts'
 
-/** Elections and the start of a broker cause shorter failures. */
+/** Shorter failures are not logged, because elections and broker startup cause them. */
 const GRACE_MS = 5_000
 const REMINDER_MS = 600_000
 
 type Services = Pick<RemoteServices, 'world' | 'config' | 'log'>
 
-/** Long work calls `onProgress` after each part, which ends the report of an earlier failure. */
+/** A long task calls `onProgress` after each step, which clears an earlier failure. */
 export type Work = (onProgress: () => void) => Promise<void>
 
 export class RepeatedTask {

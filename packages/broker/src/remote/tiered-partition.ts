@@ -36,7 +36,7 @@ interface Role {
   readonly copier: SegmentCopier
   /** The task that checks copies, replaces lost ones and deletes local segments. */
   upkeep?: RepeatedTask
-  /** The segments below it were closed at the last expiry. */
+  /** Segments below this offset were already sealed at the last expiry run. */
   overdueOffset: number
   /** True when the metadata was read to its end in this role. */
   hasCaughtUp: boolean
@@ -53,10 +53,10 @@ export class TieredPartition implements SegmentSource {
   readonly #partition: TieredReplica
   #role: Role
   #hasCaughtUp = false
-  /** Done once in each role, because batches of old formats have no epochs to find. */
+  /** Runs once per role, because batches in old formats have no epochs to find. */
   #localEpochs: Promise<void> | undefined
   #obsolete: readonly RemoteSegment[] = []
-  /** At the last expiry, and only with retention.bytes. */
+  /** The total size at the last expiry run. Measured only if `retention.bytes` is set. */
   #totalBytes = 0
   #lost: readonly OffsetSpan[] = []
   #mayHaveGap = false
@@ -222,7 +222,7 @@ export class TieredPartition implements SegmentSource {
   async #resume({ leaderEpoch, ending }: Role): Promise<void> {
     const partition = this.#partition
     const { log } = partition
-    // A truncation may leave the log empty, also one that a full disk holds up.
+    // Wait for any truncation, including one that a full disk has stalled, because it may leave the log empty.
     await log.whenIdle()
     if (log.status !== 'open') throw new Error(`its log is ${log.status}`)
     if (!log.damage.permits('lead')) throw new Error('its log is torn')
@@ -255,8 +255,8 @@ export class TieredPartition implements SegmentSource {
   }
 
   /**
-   * The leader epochs begin after the start offset when their file was lost, and the store then has them. Otherwise the
-   * checkpoint of the start offset is older than they are.
+   * If the first leader epoch starts after the log start offset, either the epoch file was lost and the store has the
+   * missing epochs, or the log start offset checkpoint is older than the epochs.
    */
   async #recoverRemoteEpochs(): Promise<void> {
     const { log } = this.#partition

@@ -1,9 +1,9 @@
-// Mends the logs in which the start, the scrubber, the cleaner or a reader has met damage, one at a time, with the
-// records of other copies (replica-copies.ts). docs/internals/repair.md has the model.
+// Repairs the logs in which startup, the scrubber, the cleaner or a reader has found corruption. Logs are repaired one
+// at a time, with records from other copies (replica-copies.ts). docs/internals/repair.md describes the model.
 //
-// While a log awaits its repair, `DiskFailover` withdraws the replica. When no in-sync replica has the records either,
-// it takes part again, so that the rest of the partition stays available. The attempts go on until a copy appears or
-// the owner gives the records up (odradek.lost.records).
+// While a log awaits repair, `DiskFailover` withdraws the replica. If no in-sync replica has the records either, the
+// replica rejoins, so that the rest of the partition stays available. Repair is retried until a copy appears or the
+// user gives up on the records (`odradek.lost.records`).
 
 import { errorText, type OffsetSpan, SerialQueue } from '@odradek/base'
 import { CommandSetting } from '@odradek/protocol'
@@ -29,7 +29,7 @@ export const SCRUB_LOGGER = 'kafka.log.LogScrubber'
 const TORN_RETRY_MS = 500
 const RETRY_MS_MIN = 250
 const RETRY_MS_MAX = 30_000
-/** A message names at most this many ranges. */
+/** A log message lists at most this many ranges. */
 const NAMED_MAX = 10
 
 export interface DamagedRecords extends OffsetSpan {
@@ -50,7 +50,7 @@ export class Repairs {
   readonly #rounds = new SerialQueue()
   /** The logs that need work, with the last error that was logged about each. */
   readonly #logs = new Map<PartitionLog, string>()
-  /** Since when a torn log has waited for replicas that the controller can do without. */
+  /** When each torn log started waiting for replicas that an election does not require. */
   readonly #tornSinceMs = new WeakMap<PartitionLog, number>()
   #timer: TimerHandle | undefined
   #delayMs = RETRY_MS_MIN
@@ -82,7 +82,7 @@ export class Repairs {
     this.#schedule()
   }
 
-  /** Resolves after an attempt at each log. */
+  /** Resolves after one repair attempt for each log. */
   runNow(): Promise<void> {
     return this.#rounds.run(async () => {
       for (const log of [...this.#logs.keys()]) {
@@ -140,7 +140,9 @@ export class Repairs {
     if (hasWork) this.#timer = this.#cluster.world.timers.schedule(this.#delayMs, () => void this.runNow())
   }
 
-  /** One attempt at one log. Logs its failure, and forgets a log that needs no more. */
+  /**
+   * Makes one repair attempt for one log. Logs a failure, and stops tracking the log once it needs no more attempts.
+   */
   async #tryRepair(log: PartitionLog): Promise<void> {
     const found = this.#replicas.get(log.topicPartition.topic, log.topicPartition.partition)
     const partition = found?.log === log ? found : undefined
@@ -160,7 +162,9 @@ export class Repairs {
     this.#onChanged()
   }
 
-  /** Inspects the suspect segments, mends what copies allow, and then drops a torn tail or logs the outcome. */
+  /**
+   * Inspects the suspect segments, repairs what other copies allow, and then truncates a torn tail or logs the outcome.
+   */
   async #repair(partition: Partition): Promise<void> {
     const { log } = partition
     const { damage } = log
@@ -192,7 +196,7 @@ export class Repairs {
     else if (damage.ranges.length > 0) this.#onUnrepaired(partition, copies.silent, { hasRefusedCopy })
   }
 
-  /** Ends a torn log at its torn batch, unless a silent replica may still have that. */
+  /** Truncates a torn log at its torn batch, unless a replica that has not responded may still have that batch. */
   async #truncateUnlessWaiting(partition: Partition, silent: Silent): Promise<void> {
     const { log } = partition
     if (this.#isClosed || this.#waitsFor(partition, silent)) return
@@ -203,7 +207,10 @@ export class Repairs {
     await repairWithoutTornTail(log)
   }
 
-  /** True while a torn log waits for a silent replica. It waits for the same ones as an election, and as long. */
+  /**
+   * True while a torn log must wait for an unresponsive replica. It waits for the same replicas as an election, and for
+   * as long.
+   */
   #waitsFor({ log, topic, partition, leaderId }: Partition, silent: Silent): boolean {
     const { image, nodeId, config, world } = this.#cluster
     if (leaderId >= 0 && leaderId !== nodeId) return silent.has(leaderId)
@@ -221,7 +228,7 @@ export class Repairs {
     return isRequired || (silent.size > 0 && !isOverdue)
   }
 
-  /** The tiered partitions with offsets that the owner has given up. */
+  /** The tiered partitions with offsets that the user has given up on. */
   #withRemoteLosses(): Partition[] {
     if (this.#cluster.config.get(CommandSetting.GIVE_UP).length === 0) return []
     return [...this.#replicas.partitions()].filter(
@@ -250,7 +257,7 @@ export class Repairs {
     this.#cluster.world.logger.log('WARN', SCRUB_LOGGER, `${what}, and is repaired. Check the disk`)
   }
 
-  /** Records the failed search, and logs what is missing, who may have it, and what the owner can do. */
+  /** Records the failed search, and logs what is missing, which replicas may have it, and what the user can do. */
   #onUnrepaired(
     { log, isr, replicas }: Partition,
     silent: Silent,

@@ -1,5 +1,6 @@
-// Reads the other copies of a log for its repair: tiered storage, and any other replica by a consumer's Fetch, so also
-// brokers of Apache Kafka. An instance serves one attempt, and asks no replica again that has given no verdict in it.
+// Reads the other copies of a log to repair it: tiered storage, and the other replicas. Replicas are read with a
+// consumer Fetch, which also works with Apache Kafka brokers. An instance serves one repair attempt, and does not query
+// a replica again after an inconclusive response.
 
 import { ErrorCode, ExtensionValue, errorByCode, FetchRequest, FetchResponse, ReplicaId } from '@odradek/protocol'
 import type { ReadCopy } from '@odradek/storage'
@@ -11,11 +12,11 @@ import type { Partition } from '../replica/partition.ts'
 const FETCH_BYTES = 1024 * 1024
 /** As for replication. */
 const FETCH_VERSION_MIN = 15
-/** Any replica answers it, and Odradek's also for ClusterAction instead of Read. */
+/** Any replica serves this fetch, even a follower. Odradek's replicas also accept ClusterAction instead of Read. */
 const REPLICA_STATE = { replicaId: ReplicaId.DEBUGGING, replicaEpoch: -1 }
 /** With an epoch, Odradek's replicas also return the batches above their high watermark. */
 const TORN_REPLICA_STATE = { ...REPLICA_STATE, replicaEpoch: ExtensionValue.UNCOMMITTED_TOO }
-/** The responses of a replica that has looked into its log. */
+/** The conclusive responses, which show that the replica has checked its log. */
 const VERDICTS: readonly number[] = [
   ErrorCode.NONE,
   ErrorCode.CORRUPT_MESSAGE,
@@ -41,7 +42,7 @@ export function connectPeers(cluster: ClusterView): Peers {
 }
 
 export class ReplicaCopies {
-  /** The replicas that have given no verdict, with the reason. */
+  /** The replicas without a conclusive response, with the reason. */
   readonly silent = new Map<number, string>()
   readonly #partition: Partition
   readonly #nodeId: number
@@ -69,7 +70,7 @@ export class ReplicaCopies {
     const { log } = this.#partition
     const ofReplicas = this.otherReplicas.map((id) => this.#copyOn(id))
 
-    // A torn log does not ask the store, whose metadata may have no leader before the torn logs are decided.
+    // A torn log does not query the store, whose metadata topic may have no leader until the torn logs are resolved.
     if (log.damage.health === 'torn') return ofReplicas
     return [...ofReplicas, async (offset) => log.remote?.readCopy(offset).catch(() => undefined)]
   }
@@ -79,8 +80,8 @@ export class ReplicaCopies {
     return async (offset) => {
       const records = await this.fetch(brokerId, offset)
 
-      // A compacted log ends the attempt when its copy breaks off: the next copy may have dropped the tombstones and
-      // markers for the records that this one has given.
+      // For a compacted log, abort the attempt if a copy fails partway. The next copy may have dropped the tombstones
+      // and markers for the records that this copy has supplied.
       const hasBrokenOff = wasRead && this.silent.has(brokerId)
       if (hasBrokenOff && this.#partition.log.damage.isCompacted) {
         throw new Error(`broker ${brokerId} ${this.silent.get(brokerId)}`)

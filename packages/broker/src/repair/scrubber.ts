@@ -1,8 +1,8 @@
-// Rereads all logs of the broker within odradek.scrub.interval.ms. Without it a flipped bit in an old segment is only
-// noticed by a consumer, when the other replicas may be gone. What it finds goes to `Repairs`.
+// Rereads all of the broker's logs within `odradek.scrub.interval.ms`. Otherwise, a flipped bit in an old segment would
+// be noticed only by a consumer, when the other replicas may be gone. Corrupt segments are passed to `Repairs`.
 //
-// A pass takes the logs in the order of their names and notes its position in a file, so that a broker which restarts
-// every day still reaches the last one.
+// A pass reads the logs in name order and checkpoints its position in a file, so that a broker that restarts every day
+// still reaches the last log.
 
 import { errorText, SerialQueue } from '@odradek/base'
 import { CommandSetting } from '@odradek/protocol'
@@ -15,7 +15,7 @@ import type { ReplicaManager } from '../replica/replica-manager.ts'
 import { Repairs, SCRUB_LOGGER } from './repairs.ts'
 import type { Peers } from './replica-copies.ts'
 
-/** The delay after the start, when a node has more important work. */
+/** The delay after startup, when a node has more important work. */
 const FIRST_MS = 600_000
 const COMPARE_MS_MIN = 500
 const COMPARE_MS_MAX = 600_000
@@ -71,7 +71,7 @@ export class Scrubber {
     }
     this.#compareGaps().catch(() => undefined)
 
-    // A request from before the start is not served, because nobody waits for it.
+    // A request from before startup is not served, because nobody is waiting for it.
     let { request } = this
     if (request !== null) this.served = { request, failures: [...this.#logs.logs()].length, repairs: 0 }
     this.#unsubscribe = config.subscribe(() => {
@@ -117,7 +117,7 @@ export class Scrubber {
     yield { name: 'odradek_offsets_without_copy', type: 'gauge', samples }
   }
 
-  /** Compares the gaps that the start has inherited with the other replicas, until all are verified. */
+  /** Compares the offset gaps found at startup with the other replicas, until all gaps are verified. */
   async #compareGaps(): Promise<void> {
     const unverified = [...this.#logs.logs()].filter(({ damage }) => damage.hasUnverifiedGaps)
     const isLeft = (): boolean => unverified.some(({ damage, isClosed }) => damage.hasUnverifiedGaps && !isClosed)
@@ -247,7 +247,7 @@ export class Scrubber {
     return { startedMs: Number(startedMs), next: name === undefined ? undefined : { name, offset: Number(offset) } }
   }
 
-  /** A disk that refuses the file only makes the next start repeat some work. */
+  /** Write errors are ignored, because they only make the next startup repeat some work. */
   async #saveProgress({ startedMs, next }: Progress): Promise<void> {
     if (this.#closing.signal.aborted) return
     const line = `${Math.floor(startedMs)}${next === undefined ? '' : ` ${next.name} ${next.offset}`}\n`

@@ -51,7 +51,7 @@ export class Deadlines<D extends Deadline> {
     for (const entry of this.#heap.splice(0)) entry.position = NOT_QUEUED
   }
 
-  /** Puts the entry into the free position `start`, or as far above or below it as the order demands. */
+  /** Puts the entry into the free position `start`, and sifts it up or down to restore the heap order. */
   #settle(entry: D, start: number): void {
     const heap = this.#heap
     let at = start
@@ -82,7 +82,7 @@ export class Deadlines<D extends Deadline> {
     this.#timer = this.#world.timers.schedule(delayMs, () => this.#expire())
   }
 
-  /** An entry may end others when it expires, so each is taken from the heap just before its call. */
+  /** An expiring entry may remove other entries, so each entry is taken from the heap just before its callback. */
   #expire(): void {
     // Rounding can leave the clock a little before the time for which the timer was set.
     const nowMs = Math.max(this.#timerAtMs, this.#world.clock.monotonicMs())

@@ -1,19 +1,19 @@
-// The reasons why a follower cannot copy a partition, each with its remedy. Most failures pass within moments, while
-// brokers learn of a new leader, so a failure is logged only when it has lasted.
+// The reasons why a follower cannot replicate a partition, each with its remedy. Most failures are transient, while
+// brokers learn of a new leader, so a failure is logged only if it persists.
 import { errorText } from '@odradek/base'
 import { ErrorCode, errorByCode } from '@odradek/protocol'
 
 export interface FetchFailure {
   readonly reason: string
   readonly remedy: string
-  /** The time after which the failure is not expected to pass by itself. */
+  /** The time after which the failure is no longer considered transient. */
   readonly graceMs: number
 }
 
 const SHORT_GRACE_MS = 1_000
 const LONG_GRACE_MS = 30_000
 
-/** Without the mark of a clean stop the controller does not take the empty replica for eligible. */
+/** Without the clean shutdown file, the controller does not consider the empty replica eligible for leadership. */
 export const COPY_AGAIN =
   "stop this broker, delete the partition's folder and the file .kafka_cleanshutdown beside it, and start the broker, which copies the partition again"
 

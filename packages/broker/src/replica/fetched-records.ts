@@ -9,8 +9,8 @@ export interface FetchedRecords {
 }
 
 /**
- * Returns the batches before the first one of a later epoch. A former leader may have read its log after it was
- * truncated for the next leader: records of that one do not continue this log (KAFKA-18723).
+ * Returns the batches before the first batch from a later epoch. A former leader may have read its log after truncating
+ * it to match the next leader, and that leader's records do not continue this log (KAFKA-18723).
  */
 export function upToEpoch(records: Buffer, leaderEpoch: number): Buffer {
   try {

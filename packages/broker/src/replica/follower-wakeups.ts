@@ -1,6 +1,6 @@
-// A follower adds a partition to its fetch only after the leader has answered the previous one, which waits for
-// replica.fetch.wait.max.ms when the other partitions are idle. Producers with acks=all would wait that long after each
-// election and each new topic. A new leader therefore answers the waiting fetches of followers early, and repeats that
+// A follower adds a partition to its fetch only after the leader has responded to the previous fetch, which takes
+// `replica.fetch.wait.max.ms` if the other partitions are idle. Producers with acks=all would wait that long after each
+// election and each new topic. A new leader therefore completes its followers' waiting fetches early, and repeats that
 // a few times, because a follower may learn of the election later.
 import { ErrorCode } from '@odradek/protocol'
 import type { TimerHandle, World } from '@odradek/world'

@@ -28,7 +28,10 @@ export interface IsrChangesOptions {
 const LOGGER = 'kafka.server.AlterPartitionManager'
 const RETRY_MS = 50
 
-/** The controller has decided differently, or the partition's state has changed: new metadata follows. */
+/**
+ * Errors that are not retried, because the controller has decided differently or the partition's state has changed. A
+ * metadata update follows.
+ */
 const SETTLED_BY_METADATA: ReadonlySet<number> = new Set([
   ErrorCode.UNKNOWN_TOPIC_ID,
   ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,

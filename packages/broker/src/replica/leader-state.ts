@@ -34,7 +34,7 @@ export interface CommitRules {
 
 export class LeaderState {
   readonly leaderEpoch: number
-  /** The end of the log when this epoch began; lower when a full disk did not take the records before it. */
+  /** The log end offset when this epoch started. Lowered if a full disk could not write the records before it. */
   epochStartOffset: number
   readonly #nodeId: number
   /** All replicas except the leader. */
@@ -71,7 +71,7 @@ export class LeaderState {
     return this.#progress.get(replicaId)
   }
 
-  /** The controller's decision; ends a pending change. */
+  /** Applies the controller's decision, which completes any pending change. */
   decide(isr: readonly number[]): void {
     this.#isr = isr
     this.#proposedIsr = undefined
@@ -109,7 +109,8 @@ export class LeaderState {
     const progress = this.#progress.get(replicaId)
     if (progress === undefined) return
 
-    // Under steady writes a follower never reaches the end. It was in sync at its last fetch if it has the end of then.
+    // Under steady writes, a follower never reaches the log end. It was caught up at its last fetch if it has now
+    // reached the leader's log end offset from that time.
     if (fetchOffset >= leaderEndOffset) {
       progress.caughtUpMs = nowMs
     } else if (fetchOffset >= progress.leaderEndAtFetch) {
@@ -180,7 +181,7 @@ export class LeaderState {
     return endOffset >= highWatermark && endOffset >= this.epochStartOffset
   }
 
-  /** The lowest log start of the replicas that answer; DeleteRecords waits for it. */
+  /** The lowest log start offset among the live replicas. DeleteRecords waits for it. */
   lowWatermark(ownLogStartOffset: number, isAlive: (replicaId: number) => boolean): number {
     let low = ownLogStartOffset
     for (const [id, { startOffset }] of this.#progress) {

@@ -1,11 +1,11 @@
-// Decides whether a follower may have missed a tombstone or a transaction marker that compaction has removed from its
+// Decides whether a follower may have missed a tombstone or transaction marker that compaction has removed from the
 // leader's log. Such a follower would keep a deleted key, an aborted record or an open transaction forever, so it
-// copies the partition again from the start.
+// replicates the partition again from the start.
 //
-// Only the fetched batches are needed, so this works with an Apache leader too. A removal leaves a gap in the offsets,
-// and happens no sooner than delete.retention.ms after the record was written. A gap is therefore harmless while the
-// follower's end is recent. A copy from the start has an old end for a long time: it relies on its leader, which holds
-// removals back while a replica is out of sync.
+// The check needs only the fetched batches, so it also works with an Apache Kafka leader. A removal leaves a gap in the
+// offsets, and happens at least `delete.retention.ms` after the record was written. A gap is therefore harmless while
+// the follower's last record is recent. A follower that replicates from the start has an old last record for a long
+// time. It relies on its leader, which postpones removals while a replica is out of sync.
 import { nextBatch } from '@odradek/protocol'
 import type { PartitionLog } from '@odradek/storage'
 
@@ -24,7 +24,8 @@ export class MissedRemovals {
   /** The last time at which the log had all committed records. */
   #caughtUpMs = Number.NEGATIVE_INFINITY
   /**
-   * The running copy into an empty log. Another leader may have cleaned other ranges, so the copy counts for one epoch.
+   * Set while the follower replicates into an empty log. Valid for one epoch only, because another leader may have
+   * cleaned different ranges.
    */
   #copy: { readonly leaderEpoch: number; readonly sinceMs: number } | undefined
 
@@ -36,7 +37,7 @@ export class MissedRemovals {
   isPossible(records: Buffer, leaderEpoch: number, { requestedMs, nowMs }: FetchTimes): boolean {
     const { localLogStartOffset, logEndOffset, config } = this.#log
     if (localLogStartOffset === logEndOffset) this.#copy = { leaderEpoch, sinceMs: requestedMs }
-    // Half of each time is a margin for clocks that differ.
+    // Only half of each period is used, to leave a margin for clock skew.
     if (this.#copy?.leaderEpoch === leaderEpoch && nowMs - this.#copy.sinceMs < REMOVAL_HOLD_MS / 2) return false
     const recentMs = nowMs - config.deleteRetentionMs / 2
     return this.#caughtUpMs <= recentMs && hasGap(records, logEndOffset) && this.#lastRecordMs() <= recentMs
@@ -54,8 +55,8 @@ export class MissedRemovals {
   }
 
   /**
-   * The age of the log's end, which survives a restart. The time of the file limits timestamps that a producer has set
-   * in the future.
+   * The timestamp of the last record, which survives a restart. The file's modification time caps timestamps that a
+   * producer has set in the future.
    */
   #lastRecordMs(): number {
     const last = this.#log.state.segments.findLast(({ size }) => size > 0)

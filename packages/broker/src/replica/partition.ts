@@ -1,10 +1,11 @@
-// One partition with a replica on this broker, which leads it or follows another broker. It owns the log, the epochs
-// that fence clients and brokers, and the requests that wait for an end of the log to advance.
+// A partition with a replica on this broker, as leader or follower. It owns the log, the epochs that fence clients and
+// brokers, and the requests that wait for one of the log's end offsets to advance.
 //
-// All appends go through this class. A log has three ends: the log end, the high watermark (all in-sync replicas have
-// the records below it), and the last stable offset (no transaction below it is open). A leader advances the high
-// watermark by the fetches of its followers, and a follower gets it from its leader. Only a truncation lowers it.
-// Waiting requests are called in the same turn. The class owns no timer; the log reports progress and failures.
+// All appends go through this class. A log has three end offsets: the log end offset, the high watermark (all in-sync
+// replicas have the records below it), and the last stable offset (no transaction below it is open). A leader advances
+// the high watermark based on its followers' fetches, and a follower receives it from the leader. Only a truncation
+// lowers it. Waiting requests are notified in the same event loop turn. The class owns no timer; the log reports
+// progress and failures.
 
 import { assert, deletableEnd, type Uuid } from '@odradek/base'
 import { DIRECTORY_LOST, epochGeneration } from '@odradek/metadata'
@@ -73,7 +74,10 @@ export interface PartitionHost extends Quotas, Omit<CommitRules, 'nowMs' | 'lagM
   readonly events: Pick<ReplicaEvents, 'write'>
   /** True when consumers may read from followers, which must then learn the high watermark immediately. */
   readonly isReadAtFollowers: boolean
-  /** False while an elected replica may lack records that are elsewhere. `takeLateRole` follows. */
+  /**
+   * False while an elected replica may lack records that exist elsewhere. The host calls `takeLateRole` once that
+   * changes.
+   */
   mayLead(partition: Partition): boolean
   /** Called when the partition becomes a leader or follower, or is removed. */
   onRole(partition: Partition): void
@@ -132,7 +136,7 @@ export class Partition implements RestingSource {
     state: PartitionState
     minInsyncReplicas: number
     host: PartitionHost
-    /** Called when this replica takes the lead late, because the metadata named it during a truncation. */
+    /** Called when this replica becomes leader after a delay, because it was elected during a truncation. */
     onLateLeader?: () => void
   }) {
     this.topic = options.topic
@@ -205,7 +209,7 @@ export class Partition implements RestingSource {
     return this.isLeader ? 0 : Math.max(0, this.#leaderHighWatermark - this.log.logEndOffset)
   }
 
-  /** The high watermark is lower than the records of earlier leaders: its true value is not known yet. */
+  /** True while a new leader's high watermark is below its epoch start offset, so the true value is not known yet. */
   get isHighWatermarkBehind(): boolean {
     return this.#leader !== undefined && this.log.highWatermark < this.#leader.epochStartOffset
   }
@@ -247,7 +251,7 @@ export class Partition implements RestingSource {
 
   #takeRole(): void {
     const { leader, leaderEpoch, replicas, isr } = this.#state
-    // Followers hold removals back too, because each cleans its own log and may become the leader.
+    // Followers also postpone removals, because each follower cleans its own log and may become the leader.
     this.log.removalHoldMs = isr.length < replicas.length ? REMOVAL_HOLD_MS : 0
 
     // An epoch begins at the log end, so it cannot begin during a truncation, which a full disk may have interrupted.
@@ -290,7 +294,7 @@ export class Partition implements RestingSource {
     this.takeLateRole()
   }
 
-  /** Takes the role that a truncation or the host has held up. */
+  /** Assumes the role that a truncation or `PartitionHost.mayLead` has delayed. */
   takeLateRole(): void {
     if (this.#truncations > 0) return
     const wasLeader = this.isLeader
@@ -298,7 +302,7 @@ export class Partition implements RestingSource {
     if (this.isLeader && !wasLeader) this.#onLateLeader?.()
   }
 
-  /** Gives up the lead. Requests that wait for the leader fail, so that clients go to the next one. */
+  /** Resigns the leadership. Requests that wait for the leader fail, so that clients switch to the next leader. */
   #follow(): void {
     if (this.#leader === undefined) return
     this.#leader = undefined
@@ -418,7 +422,8 @@ export class Partition implements RestingSource {
   isHeldBack(replicaId: number): boolean {
     if (this.isr.includes(replicaId)) return false
     const { damage } = this.log
-    // Gaps can make it drop its log (missed-removals.ts), which may have the last copy of what is damaged here.
+    // Gaps can make the follower discard its log (missed-removals.ts), which may hold the last copy of the records that
+    // are corrupt here.
     if (damage.isCompacted && damage.ranges.length > 0 && !damage.wasAsked(replicaId)) return true
     return findQuota(this.#host, this, replicaId)?.isExceeded === true
   }
@@ -439,7 +444,7 @@ export class Partition implements RestingSource {
 
   // ---- the follower's side
 
-  /** True when the quota for copies applies to this replica. */
+  /** True if the replication throttle applies to this replica. */
   get isThrottledAsFollower(): boolean {
     return findQuota(this.#host, this) !== undefined && !this.isr.includes(this.#host.nodeId)
   }
@@ -449,12 +454,15 @@ export class Partition implements RestingSource {
     return this.isThrottledAsFollower && findQuota(this.#host, this)?.isExceeded === true
   }
 
-  /** A replica that has stepped aside fetches nothing, because its leader would take it back into the ISR. */
+  /** A replica that was withdrawn for repair does not fetch, because its leader would add it back to the ISR. */
   get isWaitingForRepair(): boolean {
     return !this.log.damage.permits('lead') || (!this.isr.includes(this.#host.nodeId) && this.stepsAsideForRepair)
   }
 
-  /** Damage of old records is no reason to refuse new ones, which a log that awaits a replay does anyway. */
+  /**
+   * True if this replica should leave the ISR until it is repaired. Corrupt old records alone are no reason to reject
+   * new writes, but a log that awaits a replay rejects them anyway.
+   */
   get stepsAsideForRepair(): boolean {
     const { stepsAside } = this.log.damage
     const otherCount = this.isr.length - Number(this.isr.includes(this.#host.nodeId))
@@ -526,7 +534,10 @@ export class Partition implements RestingSource {
     return predatesRecovery ? this.#keepAndDropFrom(offset, { offset: firstDropped, epoch }) : this.#dropFrom(offset)
   }
 
-  /** Copies the records first: a lost quorum may have acknowledged them, even above the stored high watermark. */
+  /**
+   * Copies the records to a stray log first, because a lost quorum may have acknowledged them, even above the stored
+   * high watermark.
+   */
   async #keepAndDropFrom(offset: number, firstDropped: { offset: number; epoch: number }): Promise<void> {
     const { log, leaderEpoch } = this
     const folder = await copyToStray(log, firstDropped)
@@ -598,7 +609,7 @@ export class Partition implements RestingSource {
     const result = this.log.append(records, { ...options, leaderEpoch: this.#state.leaderEpoch })
     if (result.errorCode !== ErrorCode.NONE || result.duplicate) return result
 
-    // The log tells the batch's size, which differs from the request's when the topic has another codec.
+    // Measure the batch in the log. Its size differs from the request's if the topic uses a different codec.
     const hasRolled = state.activeSegment !== segment
     const appendedBytes = state.activeSegment.size - (hasRolled ? 0 : sizeBefore)
     this.#appended.add(result.lastOffset + 1, appendedBytes)
@@ -665,7 +676,8 @@ export class Partition implements RestingSource {
   }
 
   /**
-   * Makes fetch sessions read this partition again. Their fetches join `fetchWaiters`, so call it before waking those.
+   * Makes fetch sessions read this partition again. Their fetches join `fetchWaiters`, so call this before waking the
+   * waiters.
    */
   #wakeResting(): void {
     if (this.restingReaders.size === 0) return
@@ -687,7 +699,9 @@ export class Partition implements RestingSource {
     this.#deletionWaiters.fail(errorCode)
   }
 
-  /** Fails the waiting requests. After a full disk the partition goes on; after any other failure it stops. */
+  /**
+   * Fails the waiting requests. The partition stays online after a full disk, and goes offline after any other failure.
+   */
   #onFailed(error: unknown): void {
     this.#appended.clear()
     if (isDiskFull(error) && !this.log.directory.isOffline) this.#failWaiters(ErrorCode.KAFKA_STORAGE_ERROR)

@@ -1,9 +1,9 @@
-// Copies partitions from one leader: one fetch at a time on its own connection, in a session, so that a request names
-// only changes. Records are appended byte for byte. A log that has diverged from the leader's is truncated at that
-// point and continues from there (KIP-101, 279, 595). In Apache Kafka: ReplicaFetcherThread.
+// Replicates partitions from one leader. The fetcher has its own connection, one fetch in flight, and a fetch session,
+// so a request lists only changes. Records are appended byte for byte. A log that has diverged from the leader's is
+// truncated at the point of divergence (KIP-101, 279, 595). In Apache Kafka: ReplicaFetcherThread.
 //
-// A partition is fetched only when its log has acknowledged all its records, because the fetch offset tells the leader
-// which records are safe here. A partition that fails has its own backoff, and does not stop the others.
+// A partition is fetched only after its log has acknowledged all its records, because the fetch offset tells the leader
+// which records are safe on this replica. A failing partition has its own backoff, and does not block the others.
 
 import { errorText, topicIdPartitionKey, type Uuid } from '@odradek/base'
 import type { BrokerConfig } from '@odradek/config'
@@ -61,7 +61,7 @@ export interface ReplicaFetcherOptions {
 
 type FetchedPartition = FetchResponse['responses'][number]['partitions'][number]
 
-/** A copied partition, and the reason why it currently waits. */
+/** A replicated partition, and the reason why it is currently not fetched. */
 interface FollowedPartition {
   readonly partition: Partition
   /** The number of consecutive errors. */
@@ -69,7 +69,7 @@ interface FollowedPartition {
   retryAtMs: number
   /** The log is being truncated, or the leader was asked for the end of an epoch. */
   isBusy: boolean
-  /** The log here has refused the last records of the leader. */
+  /** True if the local log rejected the leader's last records. */
   isRefused?: boolean
   /** The time of the next request for the leader's log start, while the disk is full. */
   logStartAtMs?: number
@@ -83,15 +83,15 @@ const LOGGER = 'kafka.server.ReplicaFetcherThread'
  * moment later than its followers.
  */
 const RETRY_MS_MIN = 50
-/** The longest time until the leader learns of a log start that retention has moved. */
+/** The maximum delay until the leader learns that retention has advanced this replica's log start offset. */
 const REVIEW_MS = 3000
 const LOG_START_MS = 10_000
-/** The requests of a restore wait behind the running fetch, and so does the restored partition. */
+/** The fetch wait during a restore. It is short, because the restore's requests queue behind the running fetch. */
 const RESTORING_WAIT_MS = 10
 const LATEST = -1
 /**
- * Not the earliest local offset: a log that started there would, as a leader, have the records in a remote store
- * deleted.
+ * The earliest offset, not the earliest local offset. If a log that started at the earliest local offset became leader,
+ * it would delete the remote records.
  */
 const EARLIEST = -2
 /** The first Fetch version with the broker epoch of the follower (KIP-903). */
@@ -102,7 +102,7 @@ export class ReplicaFetcher {
   readonly #options: ReplicaFetcherOptions
   readonly #session = new FetchSession()
   readonly #copied = new Map<string, FollowedPartition>()
-  /** The partitions of the last request, including those that only its session names. */
+  /** The partitions of the last request, including those that are only implied by its session. */
   readonly #wanted = new Map<string, SessionPartition>()
   /**
    * The keys whose entry in `#wanted` may be out of date. Only these are looked at, so idle partitions cost nothing.
@@ -200,7 +200,7 @@ export class ReplicaFetcher {
     const nowMs = this.#options.world.clock.monotonicMs()
     const partitionMaxBytes = this.#options.config.get('replica.fetch.max.bytes')
 
-    // A new session names every partition. An open one is checked now and then for changes that came without notice.
+    // A new session lists every partition. An open session is checked periodically for changes that were not notified.
     if (!this.#session.isOpen) this.#outdated = new Set([...this.#copied.keys(), ...this.#outdated])
     if (nowMs >= this.#reviewAtMs) {
       this.#copied.forEach(({ partition }, key) => {
@@ -286,7 +286,7 @@ export class ReplicaFetcher {
 
     const loan = new RecordsLoan(() => releaseBuffer?.())
     const taken = this.#takeResponse(response, { requestedMs, nowMs: world.clock.now() }, loan)
-    // The logs have copied or borrowed their records, except those that must first start anew.
+    // The logs have copied or borrowed their records, except for logs that must be truncated first.
     if (!taken.some(({ isBusy }) => isBusy)) loan.release()
     await this.#whenWritten(taken)
   }
@@ -493,7 +493,8 @@ export class ReplicaFetcher {
    * leader's is truncated: an unclean election chose that leader. Otherwise the next fetch succeeds.
    */
   async #findRange(partition: Partition): Promise<void> {
-    // No CRC covers the epoch of a batch. A recovery may have read one that no leader had, which refuses every fetch.
+    // The CRC does not cover a batch's epoch. Recovery may have read an epoch that never existed, which makes every
+    // fetch fail.
     const impossible = partition.log.leaderEpochs.find(({ epoch }) => epoch > partition.leaderEpoch)
     if (impossible !== undefined && impossible.startOffset < partition.log.logEndOffset) {
       return partition.truncateTo(impossible.startOffset)
@@ -518,7 +519,7 @@ export class ReplicaFetcher {
     }
   }
 
-  /** Takes over the leader's log start while the disk is full and nothing is fetched. That may free the room. */
+  /** Adopts the leader's log start offset while the disk is full and nothing is fetched, which may free up space. */
   async #followLogStart(copied: FollowedPartition): Promise<void> {
     const { partition } = copied
     const { log, leaderEpoch } = partition

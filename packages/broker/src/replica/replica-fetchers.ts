@@ -66,7 +66,7 @@ export class ReplicaFetchers {
     })
   }
 
-  /** Lets go of the buffers of a load that has ended. */
+  /** Frees pooled buffers that are left over from a traffic peak. */
   trimMemory(): void {
     this.#buffers.trim(this.#options.world.clock.monotonicMs())
   }

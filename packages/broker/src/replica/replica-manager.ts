@@ -12,7 +12,7 @@ import type { IsrCounts } from './isr-changes.ts'
 import type { OffsetWaiter } from './offset-waiters.ts'
 import type { Partition } from './partition.ts'
 
-/** The local partitions of one topic, by number, with holes. */
+/** The local partitions of one topic, in a sparse array indexed by partition. */
 export interface LocalTopic {
   readonly name: string
   readonly id: Uuid
@@ -40,7 +40,7 @@ export class ReplicaManager {
   /** The traffic of all topics, including deleted ones. */
   readonly traffic = new Traffic()
   readonly isrCounts: IsrCounts = { expands: 0, shrinks: 0, failures: 0 }
-  /** The waits that their timeout has ended; those of producers count for each partition. */
+  /** The number of waits that timed out. A Produce request counts once per partition. */
   readonly expired = { consumer: 0, follower: 0, share: 0, produce: 0 }
   /** The times from the append of a Produce request to its acknowledgement. */
   readonly ackTimes = new Histogram()
@@ -156,7 +156,7 @@ export class ReplicaManager {
     return new DelayedFetch(this.#fetches, wait)
   }
 
-  /** Answers the waiting fetches of all followers. */
+  /** Completes the waiting fetches of all followers. */
   completeFollowerFetches(): void {
     for (const fetch of this.#fetches.deadlines.all()) {
       if (fetch.end === 'logEnd') fetch.finish()
@@ -164,9 +164,10 @@ export class ReplicaManager {
   }
 
   /**
-   * Calls `onDone` when all offsets are acknowledged or have failed, or after `timeoutMs`; without a timeout only the
-   * log ends the wait. `onResult` gets an error code for each. Requests answered before their records are written still
-   * count as memory, so that a stalled disk stops producers whatever timeout they use.
+   * Calls `onDone` when all offsets are acknowledged or have failed, or after `timeoutMs`. Without a timeout, only the
+   * log ends the wait. Each wait's `onResult` receives an error code. A request that times out before its records are
+   * written still counts towards the memory budget, so that a stalled disk blocks producers regardless of their
+   * timeout.
    */
   awaitAcks(waits: readonly AckWait[], timeoutMs: number | undefined, onDone: () => void): void {
     let missing = waits.length

@@ -1,6 +1,5 @@
-// The rate at which throttled replicas of a reassignment are copied. Bytes are counted after they were sent; once they
-// exceed the allowance of one window, copying pauses. Replicas that are in sync never pause, but their bytes count. The
-// quota owns no timer.
+// The replication throttle for reassignments. Bytes are recorded after they are sent, and replication pauses once they
+// exceed one window's allowance. In-sync replicas are never paused, but their bytes count. The quota owns no timer.
 
 export interface ReplicationQuotaOptions {
   /** Monotonic. */
@@ -12,12 +11,15 @@ export interface ReplicationQuotaOptions {
   readonly windows: () => number
 }
 
-/** For the replicas that reassignments add. No setting lists them, so no throttle outlasts its move. */
+/**
+ * The throttles for replicas that reassignments add. No setting lists those replicas, so a throttle never outlasts its
+ * reassignment.
+ */
 export type MoveQuotas = Readonly<Record<'sent' | 'received', ReplicationQuota>>
 
 type Quota = Pick<ReplicationQuota, 'isExceeded' | 'record'>
 
-/** The quotas of a broker, for copies from it and to it. */
+/** A broker's throttles for outgoing and incoming replication. */
 export interface Quotas {
   readonly nodeId: number
   readonly leaderQuota: Quota
@@ -30,7 +32,7 @@ interface Throttled {
   isAdding(replicaId: number): boolean
 }
 
-/** The quota for copies to a replica, by default to that of this broker. */
+/** The throttle for replication to `replicaId`, which defaults to this broker. */
 export function findQuota(quotas: Quotas, partition: Throttled, replicaId = quotas.nodeId): Quota | undefined {
   const isOwn = replicaId === quotas.nodeId
   if (isOwn && partition.throttles.asFollower) return quotas.followerQuota
@@ -44,7 +46,9 @@ export class ReplicationQuota {
   readonly #options: ReplicationQuotaOptions
   /** Bytes that were sent beyond the rate. */
   #owed = 0
-  /** The same for in-sync replicas. It has a limit, because nothing stops them from exceeding the rate for hours. */
+  /**
+   * The same for in-sync replicas. This debt is capped, because nothing stops them from exceeding the rate for hours.
+   */
   #owedInSync = 0
   #sinceMs: number
 
@@ -78,7 +82,8 @@ export class ReplicationQuota {
 }
 
 /**
- * Whether `leader.` or `follower.replication.throttled.replicas` names the replica: `*`, or `partition:broker` each.
+ * True if `leader.` or `follower.replication.throttled.replicas` includes the replica. Each entry is `*` or
+ * `partition:broker`.
  */
 export function isThrottled(replicas: readonly string[], partition: number, brokerId: number): boolean {
   return replicas.some((entry) => entry.trim() === '*' || entry.trim() === `${partition}:${brokerId}`)

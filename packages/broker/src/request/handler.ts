@@ -11,7 +11,7 @@ import type { RequestContext } from './request-context.ts'
 
 export type { RequestContext }
 
-/** A response that is not a response: nothing is sent (acks=0), or the connection is closed (an error under acks=0). */
+/** Special handler results: send nothing (acks=0), or close the connection (an error with acks=0). */
 export const NO_RESPONSE = Symbol('no response')
 export const CLOSE_CONNECTION = Symbol('close connection')
 export type HandlerResponse<R> = Input<R, FileRegion> | typeof NO_RESPONSE | typeof CLOSE_CONNECTION | typeof PARKED

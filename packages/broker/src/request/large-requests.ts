@@ -1,12 +1,13 @@
-// Admits large requests. Each step of one has a turn of the event loop, and owners take turns. Waiting requests are
-// only bytes, which the memory for requests counts; a connection has one of them at a time.
+// Admission control for large requests. Each step of a large request gets its own event loop turn, and owners are
+// served round-robin. A queued request is still undecoded, and counts towards the request memory budget. A connection
+// has at most one queued request.
 import { LARGE_REQUESTS, LOOP, Semaphore, SerialQueue } from '@odradek/base'
 import { ApiKey } from '@odradek/protocol'
 import type { Pause, World } from '@odradek/world'
 
 /**
- * These requests wait for others, or others for them, so they never wait for a request in progress and do not count as
- * one.
+ * These requests wait for other requests, or other requests wait for them. They therefore never queue behind a request
+ * in progress, and do not count as one.
  */
 const WAITING_APIS: readonly number[] = [
   ApiKey.PRODUCE,

@@ -1,8 +1,9 @@
-// The place where the request of one connection waits. Only its bytes are kept, and it is dispatched again when the
-// wait ends.
+// Holds a connection's waiting request. Only the encoded request is kept, and it is dispatched again when the wait
+// ends.
 //
-// Whatever waits for more than a few ms moves to V8's old generation. With promises, the decoded requests and the
-// responses of a thousand waiting consumers caused a full collection every second, which delayed all clients.
+// Any object that lives for more than a few ms moves to V8's old generation. With promises, the decoded requests and
+// the responses of a thousand waiting consumers caused a full garbage collection every second, which delayed all
+// clients.
 // In Apache Kafka: the purgatory of DelayedFetch.
 import { assert } from '@odradek/base'
 import type { MetadataImage } from '@odradek/metadata'

@@ -1,5 +1,5 @@
-// Requests that name a partition more than once. As in Apache Kafka the last entry applies, and the partition is
-// answered once.
+// Deduplicates requests that list a partition more than once. As in Apache Kafka, the last entry wins, and the response
+// has one entry for the partition.
 
 /** Access to the topics and partitions of one type of request. */
 export interface Named<T, P> {

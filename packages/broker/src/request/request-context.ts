@@ -18,7 +18,7 @@ export interface RequestFacts {
   readonly identity: Identity
   readonly clientAddress: string
   readonly clientPort: number
-  /** The software that the client has named in ApiVersions. */
+  /** The software name and version that the client sent in ApiVersions. */
   readonly software: ServerConnection['software']
   /** The local address and port that the client connected to. */
   readonly localAddress: string
@@ -31,7 +31,7 @@ export interface RequestFacts {
   readonly now: number
   /** True while any client of the node has a quota. */
   readonly hasQuotas: boolean
-  /** True for requests before and of an authentication. */
+  /** True for requests before or during authentication. */
   readonly isLoggingIn: boolean
   /** True when the handler is called again after it has parked the request. */
   readonly isResumed: boolean
@@ -81,9 +81,9 @@ export class RequestContext implements RequestFacts {
   /** Exists for a handler with `mayPark`. */
   readonly parking: Parking | undefined
   /**
-   * Called by a handler once nothing refers to the request's bytes (`records` and other buffers are views of them): the
-   * buffer may then be reused, and the next request starts if both have `mayOverlap`. A handler may await before it
-   * calls this. A later call with `stored` takes the request out of the memory for requests.
+   * A handler calls this once nothing refers to the request's bytes (`records` and other buffers are views of them).
+   * The buffer may then be reused, and the next request starts if both requests have `mayOverlap`. A handler may await
+   * before this call. A later call with `stored` removes the request from the request memory budget.
    */
   readonly releaseRequest: ReleaseFrame
   readonly #connection: Connection
@@ -174,7 +174,8 @@ export class RequestContext implements RequestFacts {
   // ---- waiting
 
   /**
-   * For a handler that waits with a promise: `callback` runs when the connection closes first. Undefined ends the wait.
+   * For a handler that waits on a promise: `callback` runs if the connection closes first. Pass undefined when the wait
+   * ends.
    */
   whenAbandoned(callback: (() => void) | undefined): void {
     this.#onAbandoned = callback
@@ -206,8 +207,8 @@ export class RequestContext implements RequestFacts {
   // ---- quotas and metrics
 
   /**
-   * A handler that goes on working after it has returned a promise, also on other threads, calls this before it
-   * returns.
+   * A handler must call this before it returns a promise if it continues to do work afterwards, including on other
+   * threads.
    */
   expectLaterWork(): void {
     this.#laterWorkMs ??= 0
@@ -228,7 +229,7 @@ export class RequestContext implements RequestFacts {
     this.#connection.muteFor(ms)
   }
 
-  /** Like `mute`, at the beginning of the request; its response reports the time. */
+  /** Like `mute`, but at the start of the request. The response reports the throttle time. */
   pause(ms: number): void {
     this.#pausedMs = ms
     this.mute(ms)

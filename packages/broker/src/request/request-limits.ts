@@ -1,5 +1,5 @@
-// The sizes of requests. Decoding and most handlers run in one piece, so the number of its elements bounds the time for
-// which it holds the event loop. A client may always name the partitions that it can see, and brokers and super users
+// Limits on request size. Decoding and most handlers run without yielding, so a request's element count bounds how long
+// it blocks the event loop. A client may always list all partitions that it can describe, and brokers and super users
 // have no such limit.
 
 import { DecodeError } from '@odradek/base'
@@ -38,7 +38,7 @@ const FOLLOWER_APIS: readonly number[] = [ApiKey.FETCH, ApiKey.LIST_OFFSETS, Api
 /** The fetchers of Odradek and of Apache Kafka. */
 const FETCHER_CLIENT_ID = /^(node|broker)-\d+-fetcher/
 const REPEATS_MAX = 4
-/** The lists of requests whose items have nothing to do with each other. */
+/** For each API that can be handled in slices, the request field that lists its independent items. */
 export const SLICED_LISTS: ReadonlyMap<number, string> = new Map([
   [ApiKey.FIND_COORDINATOR, 'coordinatorKeys'],
   [ApiKey.OFFSET_FETCH, 'groups'],
@@ -59,9 +59,9 @@ export function smallRequestLimits(apiKey: number): DecodeLimits {
 }
 
 /**
- * How many times the usual elements a client may send that may describe the cluster. It names all groups or
- * transactions at once, and those requests are handled in slices. Requests that name partitions need no more, because
- * their limit grows with the cluster; Fetch keeps the size that earlier releases took.
+ * The factor by which the element limit grows for a client that may describe the cluster. Such a client lists all
+ * groups or transactions at once, and those requests are handled in slices. Requests that list partitions need no
+ * factor, because their limit grows with the cluster. Fetch keeps the limit that earlier releases accepted.
  */
 export function administratorFactor(apiKey: number): number {
   if (BULK_APIS.includes(apiKey)) return 2

@@ -1,4 +1,4 @@
-// Tells the batches that have records for a share group from those that only take up offsets.
+// Separates the batches that have records for a share group from the batches that only occupy offsets.
 import { decodeRecords, type RecordBatch } from '@odradek/protocol'
 import type { BatchRun, OffsetRange } from './shared-records.ts'
 

@@ -64,7 +64,7 @@ export interface DeadLetterCounts {
 }
 
 export class DeadLetters {
-  /** By group id, for the groups that wrote last. */
+  /** Counts by group id, for the groups that wrote most recently. */
   readonly counts = new Map<string, DeadLetterCounts>()
   readonly #cluster: ClusterView
   readonly #peers: Peers
@@ -177,8 +177,8 @@ export class DeadLetters {
 }
 
 /**
- * Splits the records into batches that the topic accepts, which also limits the memory. A larger record loses its
- * content.
+ * Splits the records into batches that the topic accepts, which also bounds the memory. A record that is too large is
+ * written without its content.
  */
 async function* buildDeadLetters(
   groupId: string,

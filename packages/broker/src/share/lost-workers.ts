@@ -1,6 +1,6 @@
-// Removes a worker from its share group when the connection of its heartbeats has closed, and it has missed two of
-// them. The jobs that it has set aside are its own while it is a member, so they would wait for the end of its session.
-// A worker that is alive after all joins again. This is in memory only: under a new coordinator the session decides.
+// Removes a worker from its share group once its heartbeat connection has closed and it has missed two heartbeats. Its
+// parked jobs stay locked while it is a member, so they would otherwise wait for its session to expire. A worker that
+// is still alive rejoins. This state is only in memory, so after a coordinator change the session timeout applies.
 import type { TimerHandle, World } from '@odradek/world'
 
 interface Worker {
@@ -12,7 +12,7 @@ interface Worker {
 
 /** The interval is very short while a worker has no partitions. */
 const GRACE_MS_MIN = 10_000
-/** Beyond this, the oldest are forgotten and left to their sessions. */
+/** Beyond this limit, the oldest workers are forgotten, and only their session timeout applies. */
 const WORKERS_MAX = 10_000
 
 export class LostWorkers {
@@ -23,7 +23,7 @@ export class LostWorkers {
     this.#world = world
   }
 
-  /** Without `worker`, the member has left or is no worker. */
+  /** `worker` is undefined if the member has left or is not a worker. */
   onHeartbeat({ groupId, memberId }: Record<'groupId' | 'memberId', string>, worker: Worker | undefined): void {
     const key = JSON.stringify([groupId, memberId])
     this.#forget(key)

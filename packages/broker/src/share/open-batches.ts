@@ -1,5 +1,6 @@
-// Large batches from which workers take a few records at a time. Kafka sends the whole batch with each of those
-// fetches. Here it is read, checked and decompressed once, and each response has only the acquired records.
+// Caches large batches from which workers take a few records at a time. Kafka sends the entire batch with each such
+// fetch. Here, the batch is read, validated and decompressed once, and each response contains only the acquired
+// records.
 import {
   iterateBatches,
   openRecords,

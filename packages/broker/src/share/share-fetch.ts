@@ -38,7 +38,7 @@ export interface ShareFetchOptions {
   readonly isStrict: boolean
   /** The partitions that this request adds to the session. The response lists them also without records. */
   readonly added: readonly SharedTopicPartition[]
-  /** Undefined for the members that Apache Kafka knows. */
+  /** Undefined for a standard share consumer. */
   readonly worker?: ShareWorker | undefined
 }
 
@@ -50,8 +50,8 @@ export interface SharedRead extends SharedTopicPartition {
 
 const NO_RECORDS: readonly Buffer[] = []
 /**
- * The smallest read from a partition, so that records which are larger than the earlier ones seldom shorten a response.
- * A worker asks often for few records.
+ * The minimum read size per partition, so that unusually large records rarely shorten a response. It is lower for
+ * workers, which fetch a few records frequently.
  */
 const READ_BYTES_MIN = { worker: 4096, other: 16_384 }
 /** That size grows up to this one while reads find no records. */
@@ -161,7 +161,7 @@ export class ShareFetch {
     return this.#isWorker ? partition.findNextWorkerOffset(this.#session.memberId) : partition.nextOffset
   }
 
-  /** The most records for this worker, so that the others that are fetching get as many. */
+  /** The maximum number of records for this worker, so that the other fetching workers get an equal share. */
   #fairShare(readable: ReadonlyMap<SharePartition, number>): number {
     let share = 0
     for (const shared of readable.keys()) {
@@ -308,8 +308,8 @@ export class ShareFetch {
     const aborted = findAborted(batches, read.abortedTransactions ?? [])
     let acquiredRecords: AcquiredRange[]
     const isWorker = this.#isWorker
-    // No member gets the offsets of delayed records: after a response with only gaps, Java fetches no more in that
-    // poll.
+    // Never give a member the offsets of delayed records. After a response with only gaps, the Java client stops
+    // fetching for that poll.
     if (isWorker || mayHaveDelayedRecords(partition.partition.log.config)) {
       const runs = splitIntoRuns(batches, aborted, { findsGaps: !isWorker })
       acquiredRecords = partition.acquireRuns(runs, acquisition, { isWorker })
@@ -329,7 +329,7 @@ export class ShareFetch {
     return { ...wanted, errorCode: ErrorCode.NONE, records, acquiredRecords }
   }
 
-  /** The batches that have acquired records. Large ones lose their other records. */
+  /** Returns the batches that contain acquired records. Large batches are reduced to those records. */
   #selectRecords(
     partition: SharePartition,
     batches: readonly RecordBatch[],

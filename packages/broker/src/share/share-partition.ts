@@ -35,7 +35,7 @@ export interface SharePartitionOptions {
   /** Gets the time for loading the state. */
   readonly loadTimes?: TimeRecorder | undefined
   /**
-   * Another leader or another epoch of the group owns the state, or it cannot be loaded: the next fetch starts again.
+   * Called if another leader or group epoch owns the state, or the state cannot be loaded. The next fetch starts over.
    */
   readonly onLost: (partition: SharePartition) => void
 }
@@ -50,7 +50,10 @@ const LOST: ReadonlySet<number> = new Set([
   ErrorCode.INVALID_REQUEST
 ])
 const UNKNOWN_OFFSET = -1
-/** A job whose worker dies in its last delivery comes again, so that another worker can keep it as failed. */
+/**
+ * Extra deliveries for a job whose worker dies during its last delivery, so that another worker can record the job as
+ * failed.
+ */
 const WORKER_SPARE_DELIVERIES = 20
 /** A new leader does not know the previous leader's locks. Workers get this long to reclaim them. */
 const RECLAIM_PERIOD_MS = 3000

@@ -1,5 +1,6 @@
-// All share partitions and share sessions of this broker. The partitions of a group are kept while it has a session
-// here: without one an administrator may reset or delete its offsets, of which this broker does not hear.
+// All share partitions and share sessions on this broker. A group's partitions are cached only while the group has a
+// session here. Without a session, an administrator may reset or delete the group's offsets, and this broker is not
+// notified.
 import { topicIdPartitionKey } from '@odradek/base'
 
 import type { ShareStateStore } from '@odradek/coordinator'

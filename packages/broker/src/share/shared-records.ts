@@ -26,7 +26,7 @@ interface Span {
   /** The member that holds the lock, if the records are acquired. */
   readonly memberId: string
   readonly lockEndMs: number
-  /** Those of the acquisition that holds the lock. */
+  /** Extra deliveries beyond the limit, from the acquisition that holds the lock. */
   readonly spareDeliveries: number
   /** True while the member holds the records only to retry them later. */
   readonly isWaiting: boolean
@@ -194,8 +194,9 @@ export class SharedRecords {
   }
 
   /**
-   * The batches to write for a change, now and then with all finished spans. The share coordinator merges only equal
-   * neighbours, so its state would grow with each marker, retry and rejection that passes a long job.
+   * Returns the batches to write for a change, and occasionally adds all finished spans. The share coordinator merges
+   * only identical neighbours, so its state would otherwise grow with each marker, retry and rejection after a
+   * long-running job.
    */
   takeBatchesToStore(changed: readonly StateBatch[], { recordsMax }: Limits): readonly StateBatch[] {
     const isBeyondWindow = this.#endOffset - this.#startOffset > recordsMax
@@ -290,8 +291,8 @@ export class SharedRecords {
   }
 
   /**
-   * Acquires released records. Suspicious ones are delivered in ever smaller parts, and finally alone, so that in the
-   * end only one is lost.
+   * Acquires released records. Possible poison records are delivered in ever smaller batches, and finally alone, so
+   * that only one record is lost in the end.
    */
   #acquireAgain(
     { memberId, maxRecords, isStrict, lockEndMs, spareDeliveries = 0 }: Acquisition,
@@ -453,7 +454,10 @@ export class SharedRecords {
     return this.#begin(held, (span, type) => stateAfter(span, type, deliveriesMax), stored)
   }
 
-  /** The state to store for records in their first delivery: that which the end of their locks would leave. */
+  /**
+   * The state to store for records in their first delivery, which is the state that they would have if their locks
+   * expired.
+   */
   #firstDeliveries(range: OffsetRange): StateBatch[] {
     const batches: StateBatch[] = []
     this.#eachWithin(range, (span) => {
@@ -650,7 +654,7 @@ export class SharedRecords {
   }
 }
 
-/** The number of earlier deliveries from which a record is kept apart from others. */
+/** The delivery count from which a record is isolated from other records. */
 function suspiciousFrom({ deliveriesMax }: Pick<Limits, 'deliveriesMax'>): number {
   return Math.max(SUSPICIOUS_DELIVERIES_MIN, Math.ceil(deliveriesMax / 2))
 }

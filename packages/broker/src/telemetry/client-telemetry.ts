@@ -53,7 +53,9 @@ const TEXT_LENGTH_MAX = 255
 const ALL_BYTES_MAX = 64 * 1024 ** 2
 const CLIENT_BYTES = 1_000
 const SERIES_BYTES = 200
-/** Prometheus reserves names that begin with two underscores, and the broker sets the other two. */
+/**
+ * Prometheus reserves names that start with two underscores, and the broker sets `client_id` and `client_instance_id`.
+ */
 const RESERVED_LABEL = /^(__|client_id$|client_instance_id$)/
 /** The largest ratio of decompressed metrics to their limit on the wire. */
 const EXPANSION_MAX = 10

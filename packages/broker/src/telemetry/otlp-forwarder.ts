@@ -1,6 +1,6 @@
-// Sends the metrics of clients to a collector by OTLP/HTTP. MetricsData has the fields of an export request, and
-// several of them in a row are one message. One request is under way at a time; a collector that stays away costs
-// metrics, and never delays a client.
+// Forwards client metrics to a collector over OTLP/HTTP. MetricsData has the same fields as an export request, and
+// concatenated messages form one valid message. One request is in flight at a time. If the collector stays unavailable,
+// metrics are dropped, but clients are never delayed.
 import { exactBackoffMs, type TimerHandle, type World } from '@odradek/world'
 
 const LOGGER = 'kafka.server.ClientMetricsManager'

@@ -57,8 +57,8 @@ export class VerifiedBatches {
     const batch = this.#batches.get(data)
     if (batch !== undefined) return batch.refusal ?? refusalFor(this.#verification.checkGuard(batch.guard))
     if (!isTransactional(data.records)) return undefined
-    // The transaction was open in this partition when the request came, or the partition had another leader. A
-    // repetition is verified.
+    // The batch was not verified, because the transaction was open in this partition when the request arrived, or the
+    // partition had another leader. The producer's retry is verified.
     const producer = { ...readProducer(data.records as Buffer), adds: this.#supportsEpochBump }
     return this.#verification.isNeeded(partition, producer) ? refusalFor(ErrorCode.CONCURRENT_TRANSACTIONS) : undefined
   }
@@ -73,15 +73,15 @@ export class VerifiedBatches {
     )
   }
 
-  /** Each batch is in the log or refused. */
+  /** Call this once every batch has been appended or rejected. */
   end(): void {
     for (const { guard } of this.#batches.values()) this.#verification.end(guard)
   }
 }
 
 /**
- * The result is no promise when the coordinator need not be asked, because the producer's transaction is open in all partitions.
- * `batches` contains those for local partitions.
+ * Returns synchronously if the producer's transaction is already open in all partitions, so that the coordinator need
+ * not be asked. `batches` contains the batches for local partitions.
  */
 export function verifyBatches(
   broker: Verifying,

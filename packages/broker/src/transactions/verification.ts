@@ -1,10 +1,10 @@
-// KIP-890: before the first batch of a transaction is appended to a partition, the transaction coordinator confirms
-// that the partition belongs to the transaction, or adds it for producers that leave this to the broker. Otherwise a
-// late Produce could open a transaction that nothing ends.
+// KIP-890: before a transaction's first batch is appended to a partition, the transaction coordinator confirms that the
+// partition belongs to the transaction, or adds it for producers that leave this to the broker. Otherwise a late
+// Produce request could open a hanging transaction.
 //
-// The coordinator's response is valid until a marker ends the transaction in the partition; a guard exists for that
-// time. The marker of the transaction before may come during the verification, because a producer goes on as soon as
-// the end of a transaction is decided.
+// The coordinator's response is valid until a marker ends the transaction in the partition, and a guard tracks that
+// period. The previous transaction's marker may arrive during the verification, because a producer continues as soon as
+// a transaction's outcome is decided.
 import type { TransactionCoordinator, TransactionPartitions, TransactionWrite } from '@odradek/coordinator'
 import { AddPartitionsToTxnRequest, AddPartitionsToTxnResponse, ErrorCode, type Input } from '@odradek/protocol'
 import type { TimeRecorder } from '@odradek/transport'
@@ -71,7 +71,7 @@ export class TransactionVerification {
 
   /** False while the producer's transaction is open in the partition: it has been verified. */
   isNeeded(partition: Partition, { producerId, producerEpoch, adds }: GuardedProducer): boolean {
-    // The setting spares only the check: a partition that is not added would never get its marker.
+    // The setting disables only the verification. A partition that is not added would never get its marker.
     if (!adds && !this.#cluster.config.get('transaction.partition.verification.enable')) return false
     const entry = partition.log.state.producers.entry(producerId)
     return !(entry !== undefined && entry.currentTxnFirstOffset >= 0 && entry.producerEpoch === producerEpoch)
@@ -95,7 +95,8 @@ export class TransactionVerification {
   }
 
   /**
-   * The lowest sequence of the producer's requests that wait for a verification: the log accepts no later batch first.
+   * The lowest sequence number among the producer's requests that await verification. The log must not accept a later
+   * batch first.
    */
   lowestSequence({ partition, producerId, producerEpoch, sequence }: Guard): number {
     let lowest = sequence
@@ -105,7 +106,7 @@ export class TransactionVerification {
     return lowest
   }
 
-  /** The batch is in the log, or will not be. */
+  /** Call this once the batch has been appended or rejected. */
   end(guard: Guard): void {
     const byProducer = this.#guards.get(guard.partition)
     const guards = byProducer?.get(guard.producerId)
@@ -157,7 +158,7 @@ export class TransactionVerification {
     const response = await this.#batches.send(leader, entry)
 
     if (response === undefined) return () => ErrorCode.NETWORK_EXCEPTION
-    // It is this broker that lacks the right, not the producer.
+    // This broker lacks the permission, not the producer.
     if (response.errorCode === ErrorCode.CLUSTER_AUTHORIZATION_FAILED) return () => ErrorCode.INVALID_TXN_STATE
     if (response.errorCode !== ErrorCode.NONE) return () => response.errorCode
 

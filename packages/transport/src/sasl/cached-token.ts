@@ -61,7 +61,8 @@ export class CachedToken implements TokenSource {
   }
 
   /**
-   * A token is refreshed after a share of its lifetime, but neither right after its issue nor too close to its expiry.
+   * A token is refreshed after a fraction of its lifetime, but neither right after it is issued nor too close to its
+   * expiry.
    */
   #refreshTime(issuedAtMs: number, expiresAtMs: number): number {
     const settings = this.#settings
@@ -70,7 +71,7 @@ export class CachedToken implements TokenSource {
     const wanted = issuedAtMs + lifeMs * Math.min(1, settings['sasl.login.refresh.window.factor'] + jitter)
     const bufferMs = settings['sasl.login.refresh.buffer.seconds'] * 1000
     const periodMs = settings['sasl.login.refresh.min.period.seconds'] * 1000
-    // A token with a very short lifetime uses only the share.
+    // A token with a very short lifetime uses only the fraction.
     if (lifeMs <= bufferMs + periodMs) return wanted
     return Math.max(Math.min(wanted, expiresAtMs - bufferMs), issuedAtMs + periodMs)
   }

@@ -51,7 +51,7 @@ export function gssapiMechanism(world: World, settings: KerberosSettings, ...mod
           for (const login of logins) kerberos('onRefused', login).catch(() => {})
         }
         if (code !== 'KERBEROS_FAILED') throw cause
-        // A KDC that is away must not fail the records of a producer.
+        // An unavailable KDC is a retriable error, so that it does not fail a producer's records.
         if (retriable) throw new OdradekError('CONNECTION_FAILED', message, { cause, retriable })
         throw new OdradekError('SASL_LOGIN_FAILED', message, { cause })
       })
@@ -89,7 +89,7 @@ async function initiate(
   try {
     return await kerberos('initiate', login, target)
   } catch (error) {
-    // A KDC that is away for a moment must not change who logs in.
+    // A temporary KDC outage must not change which principal logs in.
     if (others.length === 0 || (error as OdradekError).retriable) throw error
     return initiate(kerberos, others, target)
   }

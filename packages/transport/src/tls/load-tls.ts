@@ -26,7 +26,7 @@ export type TlsSettings = Pick<
 type ReadFile = (path: string) => Promise<Buffer>
 type Version = 'TLSv1.2' | 'TLSv1.3'
 
-/** What decides between the keys of a store, and how errors name the settings. */
+/** Options that select among a store's keys, and that determine how errors refer to the settings. */
 export interface KeyUse {
   /** Default: client. */
   readonly side?: keyof typeof PURPOSES | undefined
@@ -159,7 +159,10 @@ async function loadOwn(
   return { cert: entry.chain.map(toPem).join(''), key: entry.key.export({ format: 'pem', type: 'pkcs8' }) }
 }
 
-/** 0 for a key that fits. Java too takes an expired certificate before one for the other side, and a DSA key last. */
+/**
+ * Ranks a key, with 0 as the best. As in Java, an expired certificate is preferred over a certificate for the other
+ * side, and a DSA key comes last.
+ */
 function unfitness({ key, chain }: KeyStore['keyEntries'][number], { side = 'client', clock }: KeyUse): number {
   if (key.asymmetricKeyType === 'dsa') return 3
   const { keyUsage, validFrom, validTo } = new X509Certificate(chain[0])

@@ -1,5 +1,5 @@
-// Deletes remote segments. The metadata announces a deletion before the first object goes, so that no broker relies on
-// the segment and a later leader completes an interrupted one.
+// Deletes remote segments. DELETE_SEGMENT_STARTED is published before the first object is deleted, so that no broker
+// relies on the segment, and a later leader can complete an interrupted deletion.
 import { assert } from '@odradek/base'
 import type { RemoteSegment, RemoteSegmentState, RemoteSegmentUpdate } from '@odradek/remote'
 import type { RemoteServices } from '../remote-services.ts'
@@ -50,8 +50,8 @@ export async function deleteSegments(
 const ABANDONED_MAX = 1_000
 
 /**
- * Copies of this broker that were never finished. Another broker may have deleted one while its objects were still
- * being written; the metadata then forgets it, and only this broker knows that they are left.
+ * Uploads by this broker that never finished. Another broker may have deleted such a segment while its objects were
+ * still being written. The metadata then no longer lists it, and only this broker knows about the leftover objects.
  */
 export class AbandonedCopies {
   readonly #undeleted = new Set<RemoteSegment>()

@@ -1,12 +1,12 @@
-// Decides what the total retention removes of a tiered partition: how far its start offset moves, and which remote
-// segments are deleted. Pure functions of the log and of the metadata; only the leader acts on them.
+// Decides what total retention removes from a tiered partition: how far the log start offset advances, and which remote
+// segments are deleted. These are pure functions of the log and the metadata. Only the leader acts on the results.
 import type { RemoteLogMetadataCache, RemoteSegment } from '@odradek/remote'
 import type { PartitionLog } from '@odradek/storage'
 import { firstKnownOffset, lastLeaderEpoch, type RemoteSpan, spanIn, spansFrom } from '../metadata/lineage.ts'
 
 /**
- * The start offset after retention. Segments below `overdueOffset` have had their turn to be copied, and expire without
- * a copy.
+ * Returns the log start offset after retention. Segments below `overdueOffset` have had their chance to be copied, and
+ * expire even without a remote copy.
  */
 export function retainedStartOffset(
   segments: RemoteLogMetadataCache,
@@ -17,7 +17,7 @@ export function retainedStartOffset(
   let startOffset = state.logStartOffset
   if (!config.isDelete) return startOffset
 
-  // The oldest remote segments go while they are expired, or the log is too large.
+  // Drop the oldest remote segments while they are expired or the log is too large.
   const endOffset = Math.min(state.highWatermark, log.retainedFrom?.() ?? Infinity)
   let excessBytes = config.retentionBytes < 0 ? -1 : totalBytes(segments, log) - config.retentionBytes
   for (const span of spansFrom(segments, state, startOffset)) {
@@ -30,7 +30,7 @@ export function retainedStartOffset(
   }
   if (startOffset < state.localLogStartOffset) return startOffset
 
-  // So do the local segments after them whose copies are overdue.
+  // Do the same for the following local segments whose copies are overdue.
   for (let index = state.segmentIndexFor(startOffset); index + 1 < state.segments.length; index++) {
     const { baseOffset, size, maxTimestamp, largestTimestamp } = state.segments[index]
     const segmentEnd = state.segmentEnd(index)
@@ -47,7 +47,9 @@ function isExpired({ maxTimestampMs }: { maxTimestampMs: number }, { config }: P
   return config.isDelete && config.retentionMs >= 0 && now - maxTimestampMs > config.retentionMs
 }
 
-/** Records in several segments count once: leaders roll at different offsets, so their copies overlap. */
+/**
+ * Records that are in several segments count once. Leaders roll segments at different offsets, so their copies overlap.
+ */
 export function totalBytes(segments: RemoteLogMetadataCache, { state }: PartitionLog): number {
   let bytes = 0
   let remoteEnd = state.logStartOffset
@@ -75,7 +77,10 @@ export interface Leadership {
   readonly copyGraceMs: number
 }
 
-/** The owner has given up all its records. Any other segment needs evidence that copies have them. */
+/**
+ * True if the user no longer wants any of the segment's records. Deleting any other segment requires evidence that
+ * other copies have its records.
+ */
 export function isUnwanted(segment: RemoteSegment, log: PartitionLog, now: number): boolean {
   const isAnnounced = segment.state === 'DELETE_SEGMENT_STARTED'
   return isAnnounced || segment.endOffset < log.logStartOffset || isExpiredOutsideLog(segment, log, now)
@@ -88,8 +93,8 @@ export function isObsolete(segment: RemoteSegment, log: PartitionLog, leadership
   // This broker may not know yet that it was deposed.
   if (lastLeaderEpoch(segment) > leaderEpoch) return false
   if (segment.state === 'COPY_SEGMENT_STARTED') {
-    // A former leader may still finish its copy, and replicas would rely on it. So it goes only when other copies have
-    // its records.
+    // A former leader may still finish its copy, and replicas would then rely on it. The segment is therefore deleted
+    // only once other copies have its records.
     const isNeedless = segment.endOffset < state.copiedEndOffset || isExpiredOutsideLog(segment, log, now)
     return isNeedless && (segment.brokerId === nodeId || now - segment.eventTimestampMs >= copyGraceMs)
   }

@@ -1,6 +1,6 @@
-// Deletes the remote segments of topics that were deleted, or whose tiered storage was switched off. The last leader of
-// a partition does it at once. The leaders of `__remote_log_metadata` look for what it has left, because it may have
-// crashed, or the store was away.
+// Deletes the remote segments of topics that were deleted, or whose tiered storage was disabled. A partition's last
+// leader does this immediately. The leaders of `__remote_log_metadata` sweep for leftovers, because that leader may
+// have crashed, or the store may have been unavailable.
 
 import type { MetadataImage } from '@odradek/metadata'
 import { hasRemoteStorageEnabled, predatesRecovery } from '@odradek/metadata'
@@ -12,14 +12,17 @@ import type { StoreCheck } from '../verify/store-check.ts'
 import { deleteSegments } from './delete-segments.ts'
 
 export interface ClusterMetadata {
-  /** The newest one that this node has. */
+  /** The latest metadata image on this node. */
   readonly image: MetadataImage
-  /** True when `image` has all that was committed at the call. */
+  /** Resolves to true once `image` contains everything that was committed at the time of the call. */
   whenCaughtUp(timeoutMs: number): Promise<boolean>
 }
 
 const CATCH_UP_MS = 5_000
-/** A deposed controller may claim for some seconds that old metadata is current, in which a new topic is missing. */
+/**
+ * For a few seconds, a deposed controller may claim that stale metadata is current, and that metadata may lack a new
+ * topic.
+ */
 const ORPHANED_MS = 30_000
 
 export class OrphanedSegments {
@@ -41,8 +44,8 @@ export class OrphanedSegments {
   }
 
   /**
-   * Checks the partitions whose records are in one partition of the metadata topic. One that cannot be deleted holds up
-   * no other.
+   * Checks the partitions whose metadata is in one partition of the metadata topic. A failed deletion does not block
+   * the other partitions.
    */
   async sweep(index: number): Promise<void> {
     const { metadata, world } = this.#services
@@ -59,7 +62,10 @@ export class OrphanedSegments {
     if (errors.length > 0) throw errors[0]
   }
 
-  /** True when the topic may have been lost with the quorum instead of deleted: nobody has used it since. */
+  /**
+   * True if the topic may have been lost in a quorum recovery rather than deleted, because no segment was written since
+   * the recovery.
+   */
   #mayBeForgotten(segments: RemoteSegments): boolean {
     const all = segments.segments()
     const isUntouched = (segment: RemoteSegment) => predatesRecovery(this.#cluster.image, lastLeaderEpoch(segment))
@@ -79,8 +85,8 @@ export class OrphanedSegments {
     const { metadata, world } = this.#services
     const { topicIdPartition } = segments
     const isOrphaned = (): boolean => this.#isOrphaned(topicIdPartition)
-    // The list comes before the check, so that it has no segment that was copied after tiered storage was switched on
-    // again.
+    // List the segments before the check, so that the list excludes any segment copied after tiered storage was
+    // re-enabled.
     const all = segments.segments()
     if (all.length > 0) {
       if (!(await this.#cluster.whenCaughtUp(CATCH_UP_MS))) throw new Error('the active controller does not respond')
@@ -94,8 +100,8 @@ export class OrphanedSegments {
   }
 
   /**
-   * A restored cluster does not know the copies that were made after its backup. A store that cannot list them keeps
-   * them.
+   * Finds segments that are in the store but not in the metadata. A restored cluster does not know the copies made
+   * after its backup. If the store cannot list them, they are kept.
    */
   async #findUnlisted(partition: TopicIdPartition, listed: readonly RemoteSegment[]): Promise<RemoteSegment[]> {
     const { storage, closing } = this.#services

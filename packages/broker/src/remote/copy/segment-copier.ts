@@ -1,5 +1,6 @@
-// Copies sealed segments of a partition, for one leader epoch. The leader copies all, oldest first, each when all its
-// transactions are decided. Its copy counts only when COPY_SEGMENT_FINISHED has been read back from the metadata.
+// Copies a partition's sealed segments to the remote store, during one leader epoch. The leader copies every segment,
+// oldest first, once all its transactions are decided. A copy counts only after COPY_SEGMENT_FINISHED has been read
+// back from the metadata topic.
 import { assert, type OffsetSpan, randomUuid, type Uuid } from '@odradek/base'
 import type { LogSegmentData, RemoteSegment, TopicIdPartition } from '@odradek/remote'
 import { ensureMaxTimestamp, type PartitionLog, prepareCopy, type Segment, type TierConfig } from '@odradek/storage'
@@ -86,7 +87,7 @@ export class SegmentCopier {
     this.#checkSource(local)
     await this.#countFailure(this.#storeCheck.checkBeforeCopy(this.#partition))
     this.#checkSource(local)
-    // After a power loss, a single replica would give the offsets of a copy to new records.
+    // Flush first. After a power failure, a sole replica could otherwise reuse the copied offsets for new records.
     const { state } = this.#log
     if (state.syncedOffset < state.segmentEnd(state.segments.indexOf(local))) await this.#log.flush()
     this.#checkSource(local)
@@ -106,7 +107,8 @@ export class SegmentCopier {
     const { metadata, storage, traffic, config, world } = services
     let segment = started
 
-    // A repeated record could arrive after the segment's deletion, so the next attempt has another id.
+    // Do not retry the write, because a duplicate record could arrive after the segment's deletion. The next attempt
+    // uses a new id.
     await metadata.publish([segment], () => false)
     const currentState = () => metadata.segments(this.#partition).segment(segment.segmentId)?.state
 
@@ -134,7 +136,10 @@ export class SegmentCopier {
     world.logger.log('INFO', 'kafka.log.remote.RemoteLogManager', `Copied ${what} to ${storage.location}`)
   }
 
-  /** A store that is away already fails the checks before a copy, and alerts watch the errors of copies. */
+  /**
+   * Counts a failed check as a failed copy. An unavailable store already fails the checks before a copy, and alerts
+   * watch the copy error metric.
+   */
   async #countFailure<T>(check: Promise<T>): Promise<T> {
     try {
       return await check
@@ -192,7 +197,7 @@ export class SegmentCopier {
   }
 }
 
-/** A lag delays the copy until it is reached, at most until the local retention wants to delete the segment. */
+/** A configured copy lag delays the copy until that lag is reached, but not beyond the local retention limit. */
 function isDue(tier: TierConfig, ageMs: number, bytesAfter: number): boolean {
   const earliest = (...limits: number[]): number => Math.min(...limits.filter((limit) => limit >= 0))
   const lagMs = earliest(tier.copyLagMs, tier.localRetentionMs)

@@ -1,6 +1,6 @@
-// Lets a replica delete local segments, for one leader epoch. A segment goes only when the store has just returned all
-// its batches. When the copies that should have them do not, the replica copies its own segment, also as a follower: it
-// may have the last one.
+// Deletes a replica's local segments, during one leader epoch. A segment is deleted only right after all its batches
+// were read back from the store. If the remote copies lack some batches, the replica uploads its own segment, even as a
+// follower, because it may have the last copy.
 import { assertDeletable, type DeletionGrounds, type OffsetSpan } from '@odradek/base'
 import type { RemoteSegment, TopicIdPartition } from '@odradek/remote'
 import { deleteOldSegments, findOffsetGaps, type PartitionLog, type Segment } from '@odradek/storage'
@@ -27,7 +27,7 @@ export class SegmentOffload {
   readonly #services: RemoteServices
   readonly #storeCheck: StoreGuard
   readonly #replica: Offloaded
-  /** A store that damages all it gets must not be sent the same segment for ever. */
+  /** Backoff per segment, so that a store that corrupts every upload is not sent the same segment forever. */
   readonly #backoffs = new WeakMap<Segment, { readonly count: number; readonly untilMs: number }>()
 
   constructor(services: RemoteServices, storeCheck: StoreGuard, replica: Offloaded) {
@@ -41,7 +41,7 @@ export class SegmentOffload {
     const { state } = log
     while (state.segments.length > 1 && state.segmentEnd(0) <= Math.min(this.wantedOffset, state.copiedEndOffset)) {
       const [local] = state.segments
-      // The producer snapshot after it may be wrong.
+      // Keep this segment, because the producer snapshot after it may be incorrect.
       if (log.damage.unreplayed.includes(local)) break
       const grounds = await this.#secure(local, this.#span(local))
       signal.throwIfAborted()
@@ -50,7 +50,10 @@ export class SegmentOffload {
     this.wantedOffset = 0
   }
 
-  /** Before a follower gives up its whole log to continue after the remote records. */
+  /**
+   * Ensures that the store has the local records, before a follower discards its entire log to continue after the
+   * remote records.
+   */
   async secureAll(logStartOffset: number): Promise<void> {
     const { log, partition, signal } = this.#replica
     const { metadata, world } = this.#services
@@ -65,7 +68,10 @@ export class SegmentOffload {
     }
   }
 
-  /** Before the log of a removed replica goes. The other replicas have on their disks what no copy claims. */
+  /**
+   * Ensures that the store has the copied records, before a removed replica's log is deleted. Records that no remote
+   * copy claims are still on the other replicas' disks.
+   */
   async secureCopied(): Promise<void> {
     const { log, partition } = this.#replica
     const { metadata, world } = this.#services
@@ -81,7 +87,10 @@ export class SegmentOffload {
     }
   }
 
-  /** A leader whose disk has lost its first segments takes them for copied, and goes on after them. */
+  /**
+   * Copies segments that the leader skipped. A leader whose disk has lost its first segments assumes that they were
+   * copied, and continues after them.
+   */
   async copySkipped(): Promise<void> {
     const { log, partition } = this.#replica
     const { state } = log
@@ -98,7 +107,10 @@ export class SegmentOffload {
     }
   }
 
-  /** The metadata of a lost copy goes only after its replacement, so that no replica takes its records for expired. */
+  /**
+   * A lost copy's metadata is deleted only after the copy is replaced, so that no replica mistakes its records for
+   * expired.
+   */
   async replaceLost(): Promise<void> {
     const { log, partition, checks, signal } = this.#replica
     const { state } = log
@@ -133,7 +145,8 @@ export class SegmentOffload {
   }
 
   /**
-   * A leader has copied the records below `committedOffset`, which a returning follower may not know to be committed.
+   * Uploads a segment again. A leader has already copied the records below `committedOffset`, but a returning follower
+   * may not know that they are committed.
    */
   async #copyAgain(local: Segment, committedOffset: number): Promise<void> {
     const { world, config, log: logger } = this.#services

@@ -1,5 +1,5 @@
-// Remote segments without records, for lost offsets that their owner has given up. They are ordinary segments, so
-// readers on every broker pass those offsets, and the records before them stay.
+// Placeholder remote segments without records, for lost offsets that the user has given up on. They are ordinary
+// segments, so readers on every broker skip those offsets, and the records before them are kept.
 import type { OffsetSpan } from '@odradek/base'
 import { BatchLayout, encodeEndTransactionMarker, RecordBatchBuilder } from '@odradek/protocol'
 import { isRemoteLoss, type LogSegmentData, type RemoteSegment } from '@odradek/remote'

@@ -1,6 +1,6 @@
-// Decides which remote segments hold the records of a log. Two logs with the same leader epoch at an offset have the
-// same records up to it, so a segment counts as far as its epochs equal those of the log. After an unclean election the
-// store also has records that the log has replaced, and a segment may count only up to its middle.
+// Decides which remote segments hold a log's records. Two logs with the same leader epoch at an offset have the same
+// records up to that offset, so a segment is valid as far as its epochs match the log's. After an unclean election, the
+// store also has records that the log has replaced, so only the first part of a segment may be valid.
 import type { OffsetSpan } from '@odradek/base'
 import type { RemoteLogMetadataCache, RemoteSegment } from '@odradek/remote'
 import type { PartitionLog } from '@odradek/storage'
@@ -21,7 +21,10 @@ export function lastLeaderEpoch({ leaderEpochs, endOffset }: RemoteSegment): num
   return leaderEpochs.findLast(({ startOffset }) => startOffset <= endOffset)?.leaderEpoch ?? -1
 }
 
-/** The end of the segment's records from `offset` on that the log has too; `offset` when there are none. */
+/**
+ * The end offset of the records that the segment and the log share, starting at `offset`. Returns `offset` if they
+ * share none.
+ */
 export function matchingEnd(segment: RemoteSegment, log: Lineage, offset: number): number {
   if (offset < firstKnownOffset(segment)) return offset
   const { leaderEpochs } = segment
@@ -68,7 +71,7 @@ export function* spansFrom(
   }
 }
 
-/** Whether spans have all offsets from `from` to the first local one. */
+/** True if remote spans cover all offsets from `from` to the local log start offset. */
 export function isStored(segments: RemoteLogMetadataCache, log: Lineage, from: number): boolean {
   let offset = from
   for (const { startOffset, endOffset } of spansFrom(segments, log, from)) {
@@ -99,8 +102,8 @@ export function subtract(span: OffsetSpan, others: readonly OffsetSpan[]): Offse
 }
 
 /**
- * The first local offset that has to be copied. A copy counts if it matches to its end, because a new replica begins at
- * such an end.
+ * The first local offset that still has to be copied. A copy counts only if it matches the log up to the copy's end,
+ * because a new replica starts at such an end.
  */
 export function copiedEndOffset(segments: RemoteLogMetadataCache, log: Lineage): number {
   for (let offset = log.localLogStartOffset; ; ) {

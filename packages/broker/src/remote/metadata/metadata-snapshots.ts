@@ -1,8 +1,9 @@
-// `__remote_log_metadata` keeps the records of all segments that were ever deleted. A broker therefore saves what it
-// has replayed of each partition of that topic, and its next start replays only the rest. A snapshot is a cache: one
-// that is missing or damaged is passed over.
+// `__remote_log_metadata` keeps the records of every segment, even deleted ones. A broker therefore saves a snapshot of
+// its replayed state for each partition of that topic, and replays only the later records at the next startup. A
+// snapshot is only a cache, so a missing or corrupt snapshot is ignored.
 //
-// The file has record batches. The first record is JSON, and the others are the present segments, each in its state.
+// The file contains record batches. The first record is a JSON header, and the others are the current segments with
+// their states.
 
 import { errorText, REMOTE_LOG_METADATA_TOPIC, topicIdPartitionKey } from '@odradek/base'
 import { decodeRecords, encodeBatch, forEachRecord, iterateBatches } from '@odradek/protocol'
@@ -21,7 +22,7 @@ export interface ReplayedMetadata {
 interface Header extends Omit<ReplayedMetadata, 'byPartition'> {
   readonly version: number
   readonly segmentCount: number
-  /** What the present segments do not show. */
+  /** State that cannot be derived from the current segments. */
   readonly partitions: readonly (Pick<RemoteSegments, 'topicIdPartition' | 'deletedEndOffset'> & {
     newest?: RemoteSegment
   })[]
@@ -29,7 +30,7 @@ interface Header extends Omit<ReplayedMetadata, 'byPartition'> {
 
 const VERSION = 1
 const SEGMENTS_IN_BATCH = 500
-/** The directory may hang while the others work. */
+/** A read timeout, because this directory may hang while the others work. */
 const READ_MS_MAX = 5_000
 
 export class MetadataSnapshots {

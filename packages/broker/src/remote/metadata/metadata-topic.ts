@@ -77,7 +77,7 @@ export class MetadataTopic {
     check(index, await promise)
   }
 
-  /** The end of all committed records. A new leader refuses until it knows that of its predecessor. */
+  /** The high watermark. A new leader rejects the call until it has caught up with its predecessor's high watermark. */
   async endOffset(index: number): Promise<number> {
     const partition = this.#led(index)
     if (partition === undefined) return this.#listOffset(index, LATEST)
@@ -99,8 +99,8 @@ export class MetadataTopic {
   }
 
   /**
-   * Local segments are deleted because of these records. A power loss of all brokers must not keep the deletion and
-   * lose them.
+   * Local segments are deleted based on these records. A power failure on all brokers must not persist the deletion but
+   * lose the records.
    */
   async #flush(index: number): Promise<void> {
     const log = this.#options.replicas.get(REMOTE_LOG_METADATA_TOPIC, index)?.log

@@ -1,6 +1,6 @@
-// The remote segments of all partitions, as `__remote_log_metadata` has them. A partition of that topic is read on
-// request, up to its committed end, and only the replay of its records changes what is known here. A writer learns the
-// effect of its record by reading it back.
+// The remote segments of all partitions, as recorded in `__remote_log_metadata`. A partition of that topic is read on
+// demand, up to its high watermark, and only replaying its records changes the state here. A writer learns the effect
+// of its record by reading it back.
 import { REMOTE_LOG_METADATA_TOPIC, topicIdPartitionKey, type Uuid } from '@odradek/base'
 import { decodeRecords, encodeBatch, iterateBatches } from '@odradek/protocol'
 import {
@@ -21,7 +21,7 @@ interface Consumed extends ReplayedMetadata {
   readonly index: number
   /** The end of the last snapshot; undefined until the stored one has been tried. */
   snapshotOffset: number | undefined
-  /** The start of the last read that reached the end. */
+  /** The start time of the last read that reached the end of the partition. */
   caughtUpMs: number
   running: Promise<void>
   /** The read that has not begun yet, which further callers join. */
@@ -31,7 +31,7 @@ interface Consumed extends ReplayedMetadata {
 const BACKOFF = { initialMs: 100, maxMs: 2_000 }
 /** Longer than the election after the failure of a broker. */
 const RETRIES_MS = 30_000
-/** So many records are replayed in less than a tenth of a second. */
+/** Replaying this many records takes less than 100 ms. */
 const SNAPSHOT_RECORDS_MIN = 10_000
 /** The first byte of every record, of any release. */
 const FRAME_VERSION = 1
@@ -49,7 +49,7 @@ export class RemoteLogMetadataManager {
   readonly #snapshots: MetadataSnapshots
   readonly #consumed = new Map<number, Consumed>()
   #topicId: Uuid | undefined
-  /** Fixed for a topic id, because more partitions would hide the records. */
+  /** Fixed for a topic id, because a higher count would map keys to the wrong partitions. */
   #partitionCount = 0
 
   constructor(world: World, topic: MetadataLog, { folder, closing }: { folder: string; closing: AbortSignal }) {
@@ -60,7 +60,7 @@ export class RemoteLogMetadataManager {
     this.#log = new RateLimitedLog(world, 'kafka.server.TopicBasedRemoteLogMetadataManager')
   }
 
-  /** Of the topic; 0 before the first read. */
+  /** The partition count of the metadata topic, or 0 before the first read. */
   get partitionCount(): number {
     return this.#partitionCount
   }
@@ -205,8 +205,8 @@ export class RemoteLogMetadataManager {
   }
 
   /**
-   * A snapshot is due when the records after the last one outnumber its own, so that writing it costs a constant for
-   * each record.
+   * Saves a snapshot once the records since the last snapshot outnumber the snapshot's own records, so the amortized
+   * cost per record is constant.
    */
   async #saveSnapshot(consumed: Consumed): Promise<void> {
     const newCount = consumed.nextOffset - (consumed.snapshotOffset ?? 0)
@@ -233,7 +233,7 @@ export class RemoteLogMetadataManager {
     const key = topicIdPartitionKey(record.topicIdPartition)
     const segments = byPartition.get(key) ?? new RemoteSegments(record.topicIdPartition)
     byPartition.set(key, segments)
-    // Repeated writes and former leaders cause records that are dropped.
+    // Retried writes and former leaders produce records that the replay ignores.
     segments.replay(record)
   }
 }

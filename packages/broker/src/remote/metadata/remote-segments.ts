@@ -6,8 +6,8 @@ export class RemoteSegments extends RemoteLogMetadataCache {
   /** The end of the highest finished segment whose deletion has begun, unless another copy has replaced it. */
   deletedEndOffset = 0
   /**
-   * The finished copy with the last records of the latest leader epoch, also after its deletion; without its custom
-   * metadata.
+   * The finished copy with the last records of the latest leader epoch, without its custom metadata. Kept even after
+   * the copy is deleted.
    */
   newest: RemoteSegment | undefined
 
@@ -25,7 +25,10 @@ export class RemoteSegments extends RemoteLogMetadataCache {
     return super.replay(record)
   }
 
-  /** Otherwise the deletion of a lost copy would let the start offset pass an earlier gap. */
+  /**
+   * A replaced copy does not advance `deletedEndOffset`. Otherwise, deleting a lost copy would let the log start offset
+   * pass an earlier gap.
+   */
   #isReplaced({ leaderEpochs: [{ leaderEpoch, startOffset }], eventTimestampMs }: RemoteSegment): boolean {
     return this.segmentsOver({ startOffset, endOffset: startOffset + 1 }).some(
       (other) => other.eventTimestampMs > eventTimestampMs && epochRange(other, leaderEpoch) !== undefined

@@ -1,8 +1,10 @@
-// A replica learns where a leader epoch begins from its first batch. One that has replicated a compacted log has later
-// starts than its leader, and lacks the epochs whose batches were all removed. The leader's copies would never count
-// for it, and it would keep all its segments. Such a follower takes the epochs that are stored with a copy, because two
-// logs with the same epoch at an offset have the same history. So does any replica whose own epochs hide remote
-// records, because their file has no checksum.
+// Replaces a replica's leader epochs with the epochs stored with a remote copy. This is safe because two logs with the
+// same epoch at an offset have the same history.
+//
+// A replica learns where a leader epoch starts from the epoch's first batch. A follower that has replicated a compacted
+// log therefore has later epoch starts than its leader, and lacks the epochs whose batches were all removed. The
+// leader's copies would never match its log, so it would never delete a local segment. Any replica whose epochs hide
+// remote records also adopts the stored epochs, because the epoch checkpoint file has no checksum.
 import type { Uuid } from '@odradek/base'
 import { EpochCache, type PartitionLog } from '@odradek/storage'
 import { copiedEndOffset, isStored, lastLeaderEpoch } from '../metadata/lineage.ts'
@@ -15,7 +17,10 @@ export class EpochAdoption {
   readonly #log: PartitionLog
   /** A gap in the copies can have other causes, so each segment is read once. */
   #triedId: Uuid | undefined
-  /** The own epochs may hide remote records. That is examined once, because it takes a walk over all segments. */
+  /**
+   * True until the replica's epochs were checked for hiding remote records. The check runs once, because it scans all
+   * segments.
+   */
   #mayHideRecords = true
 
   constructor(chunks: Pick<SegmentChunks, 'fetchIndex'>, log: PartitionLog) {

@@ -6,7 +6,7 @@ import { epochRange, type RemoteSegment, remoteCorrupt } from '@odradek/remote'
 import type { Sized } from './remote-cache.ts'
 
 export interface Chunk extends Sized {
-  /** Valid only in the turn of the look-up, unless ChunkMemory holds them. */
+  /** Valid only during the event loop turn of the lookup, unless held through ChunkMemory. */
   readonly bytes: Buffer
   /** For each batch: the offset after it, and the position after it. */
   readonly nextOffsets: readonly number[]
@@ -26,7 +26,7 @@ export interface ChunkLayout extends Sized {
   readonly positions: readonly number[]
   /** By unit, the chunk that was last loaded for it. */
   readonly extents: Map<number, Extent>
-  /** Units by the offset at which the chunk before them has ended, so that a reader does not load that one again. */
+  /** Maps the end offset of a chunk to the next unit, so that a reader does not load the previous chunk again. */
   readonly knownStarts: Map<number, number>
 }
 
@@ -89,8 +89,8 @@ export function divide(segment: RemoteSegment, offsetIndex: Buffer, unitBytes: n
 }
 
 /**
- * Throws for bytes that cannot be the chunk. `isRegular`: its offsets have no gaps, and its epochs are those of the
- * metadata.
+ * Throws if the bytes cannot be the expected chunk. In the result, `isRegular` is true if the offsets have no gaps and
+ * the epochs match the metadata.
  */
 export function checkChunk(segment: RemoteSegment, { offsets, positions }: ChunkLayout, extent: Extent, bytes: Buffer) {
   const { first: index, end, length } = extent

@@ -1,5 +1,6 @@
-// Reuses the memory of chunks that have left the cache: a new MiB costs more in page faults and collections than its
-// read. The cache and each unsent response hold a chunk. One whose holder never lets go is collected as garbage.
+// A reference-counted pool for the memory of evicted chunks. Allocating a new MiB costs more in page faults and garbage
+// collection than reading it. The cache and each unsent response hold a reference. A chunk that is never released is
+// garbage collected.
 
 const STEP_BYTES = 256 * 1024
 const REUSED_BYTES_MIN = 1024 * 1024
@@ -19,7 +20,7 @@ export class ChunkMemory {
     return Buffer.from(memory, 0, length)
   }
 
-  /** Returns the function that lets go; a second call does nothing. */
+  /** Adds a reference, and returns an idempotent function that releases it. */
   hold(bytes: Buffer): (() => void) | undefined {
     const holders = this.#holders.get(bytes.buffer)
     if (holders === undefined) return undefined

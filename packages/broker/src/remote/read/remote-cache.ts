@@ -1,5 +1,5 @@
-// Keeps what was read from the remote store, within a budget of bytes. Spent entries leave first, then those unused for
-// longest. Concurrent readers of one key share its load, and a failed load is not kept.
+// Caches data from the remote store, within a byte budget. Fully consumed ("spent") entries are evicted first, then the
+// least recently used ones. Concurrent readers of a key share one load, and a failed load is not cached.
 import type { World } from '@odradek/world'
 
 export interface Sized {
@@ -34,12 +34,12 @@ export class RemoteCache {
     return this.#bytes
   }
 
-  /** Also while it loads. */
+  /** True even while the entry is loading. */
   has(key: string): boolean {
     return this.#entries.has(key) || this.#loading.has(key)
   }
 
-  /** Its reader has had all of it. */
+  /** Marks an entry as fully consumed by its reader. */
   markSpent(key: string): void {
     if (this.#entries.has(key)) this.#spent.add(key)
   }
@@ -60,7 +60,10 @@ export class RemoteCache {
     return entry.value as T
   }
 
-  /** False when unread entries have their share of the budget: more of them would evict each other. */
+  /**
+   * Returns false if unread entries have used up their share of the budget, because more of them would evict each
+   * other.
+   */
   readAhead(key: string, bytes: number, load: () => Promise<Sized>): boolean {
     if (this.has(key)) return true
     if (this.#unreadBytes + bytes > this.#budgetBytes() / 4) return false
@@ -93,7 +96,7 @@ export class RemoteCache {
     return loading
   }
 
-  /** An entry beyond the budget is kept alone, because its reader needs it. */
+  /** An entry that exceeds the budget evicts all others but is still kept, because its reader needs it. */
   #add(key: string, value: Sized): void {
     for (const keys of [this.#spent, this.#entries.keys()]) {
       for (const oldKey of keys) {

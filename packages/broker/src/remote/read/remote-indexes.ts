@@ -1,4 +1,4 @@
-// Parses the indexes of a remote segment. Not every store has checksums, so bytes that make no sense count as a damaged
+// Parses the indexes of a remote segment. Not every store has checksums, so an unparsable index counts as a corrupt
 // copy.
 import type { RemoteSegment } from '@odradek/remote'
 import {
@@ -22,7 +22,7 @@ export const indexParsers = {
     if (!index.load(bytes)) throw damaged(segment, 'its time index is not valid')
     return index
   },
-  /** A segment for offsets that were given up may have an empty one. */
+  /** A placeholder segment (stand-ins.ts) may have an empty snapshot. */
   producerSnapshot(segment: RemoteSegment, bytes: Buffer): void {
     if (bytes.length > 0 && parseProducerSnapshot(bytes) === undefined)
       throw damaged(segment, 'its producer snapshot is not valid')

@@ -1,6 +1,6 @@
 // Serves the remote records of one partition. A read is a synchronous attempt on the caches, which returns either
-// records or the promise of the one thing that it lacks. A fetch never waits for that promise: it goes on with its
-// other partitions, and is woken later.
+// records or a promise for the one item that is missing. A fetch never awaits that promise. It continues with its other
+// partitions, and is woken later.
 
 import { countUpTo, errorText } from '@odradek/base'
 import { ErrorCode, forEachRecord, iterateBatches, type RecordBatch } from '@odradek/protocol'
@@ -31,7 +31,7 @@ export interface SegmentSource extends Pick<RemoteRecords, 'offload' | 'scrub' |
   onGap(): void
   /** Undefined until it has caught up. */
   readonly segments: RemoteSegments | undefined
-  /** Catches up, and moves the log's start over segments that were deleted. */
+  /** Catches up with the metadata, and advances the log start offset past deleted segments. */
   refresh(): Promise<RemoteSegments>
 }
 
@@ -46,7 +46,7 @@ interface Located {
 const CHUNKS_AHEAD = 4
 const AHEAD = { mayLoad: true, isNarrow: false }
 const READERS_MAX = 16
-/** An attempt lacks at most a few things, unless the caches lose them at once. */
+/** A read needs only a few loads, unless the caches evict the results immediately. */
 const ATTEMPTS_MAX = 32
 const RETRY_MS = 500
 const SEARCH_BYTES = 1024 * 1024
@@ -157,7 +157,7 @@ export class RemoteReader implements RemoteRecords {
     throw new Error('the cache loses the records before they are sent; raise odradek.remote.cache.bytes')
   }
 
-  /** As many batches as the cached chunks have. */
+  /** Reads as many batches as the cached chunks contain. */
   #readCached(offset: number, options: RemoteReadOptions): RemoteRead | undefined {
     const first = this.#attempt(offset, options, false)
     if (first === undefined || first instanceof Promise) return undefined
@@ -351,7 +351,10 @@ export class RemoteReader implements RemoteRecords {
     }
   }
 
-  /** Batches may come from any copy, and a replica that has cleaned an aborted transaction away no longer lists it. */
+  /**
+   * Merges the lists of all copies. Batches may come from any copy, and a replica whose cleaner has removed an aborted
+   * transaction no longer lists it.
+   */
   async #abortedInSpan(span: RemoteSpan): Promise<AbortedTxn[]> {
     const byMarker = new Map<number, AbortedTxn>()
     for (const each of [...this.#otherSpans(span), span]) {
@@ -417,7 +420,7 @@ export class RemoteReader implements RemoteRecords {
     return found
   }
 
-  /** The records of a batch below its `offset` are deleted or were not asked for. */
+  /** In each batch, the records below the yielded `offset` are deleted or were not requested. */
   async *#batches(from: number, endOffset: number): AsyncGenerator<{ batch: RecordBatch; offset: number }> {
     const log = this.#log
     for (let offset = from; offset < endOffset; ) {

@@ -1,7 +1,8 @@
-// A follower whose next records are only in the remote store does not copy them. It continues after a remote segment,
-// with the leader epochs and the producer state that were stored with it, so that the time does not depend on the
-// remote size. It skips records that its leader has on disk only when the store has returned them, because a
-// reassignment may remove that disk next. Earlier records were read back when the leader deleted or skipped them.
+// A follower whose next records are only in the remote store does not replicate them. It continues after a remote
+// segment, with the leader epochs and producer state stored with that segment, so the time needed does not depend on
+// the remote size. It skips records that are still on the leader's disk only after reading them back from the store,
+// because a reassignment may remove that disk next. Earlier records were read back when the leader deleted or skipped
+// them.
 import { isRemoteLoss, type RemoteSegment, remoteCorrupt } from '@odradek/remote'
 import { type LogHistory, parseProducerSnapshot } from '@odradek/storage'
 import type { TieredLeader } from '../../replica/replica-fetcher.ts'
@@ -63,7 +64,10 @@ interface Skip {
   readonly wantedOffset: number
 }
 
-/** The segment after which the follower continues. Undefined when it can skip nothing, and need not. */
+/**
+ * Finds the segment after which the follower continues. Undefined if the follower cannot skip any records and does not
+ * need to.
+ */
 async function findStart(
   services: RemoteServices,
   chunks: SegmentChunks,
@@ -90,7 +94,7 @@ async function findStart(
         const { runs, lost, reason } = await readBack(services, chunks, span, services.closing)
         if (lost.some(({ endOffset }) => endOffset > span.startOffset))
           throw remoteCorrupt(`The leader has offsets from ${span.startOffset} on whose copy is lost: ${reason}`)
-        // Only the leader's log tells a hole from a gap of compaction.
+        // Only the leader's log can distinguish missing records from a compaction gap.
         if (canFetch && subtract(span, runs).length > 0) continue
       }
       found = { segment, ...history }

@@ -1,10 +1,10 @@
-// A replica with an empty log may be elected for a partition that has records in the store: all disks were lost, or the
-// election was unclean. It must not give their offsets to new records, so it continues after the newest remote segment
-// before it leads.
+// A replica with an empty log may be elected leader of a partition that has records in the store, if all disks were
+// lost or the election was unclean. It must not reuse those offsets for new records, so it continues after the newest
+// remote segment before it leads.
 //
-// `__remote_log_metadata` may have been lost with the same disks. A log that was created in place of a missing one
-// therefore has a marker file, and its segments are then looked up in the store. Other logs never wait for the store
-// unless they lack its records.
+// `__remote_log_metadata` may have been lost with the same disks. A log that replaces a missing log therefore has a
+// marker file, and its segments are then listed from the store. Other logs wait for the store only if they lack its
+// records.
 import type { RemoteSegment, TopicIdPartition } from '@odradek/remote'
 import { EpochCache, RECREATED_LOG_FILE } from '@odradek/storage'
 import { segmentUpdate } from '../copy/delete-segments.ts'

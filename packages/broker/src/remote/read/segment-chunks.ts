@@ -29,7 +29,7 @@ const NO_INDEX = Buffer.alloc(0)
 const CHUNK_IDLE_MS = 60_000
 
 export interface Access {
-  /** Without it, what is not cached is undefined. */
+  /** If false, a cache miss returns undefined instead of loading from the store. */
   readonly mayLoad: boolean
   readonly isNarrow: boolean
 }
@@ -40,7 +40,7 @@ export class SegmentChunks {
   readonly chunkBytesMax: number
   readonly unitBytes: number
   readonly memory = new ChunkMemory()
-  /** The chunks of many more reads would evict each other before they are sent. */
+  /** Limits the pending reads. With many more, their chunks would evict each other before they are sent. */
   readonly #pending = new FairShare(() => CHUNKS_IN_CACHE / 2)
   #pendingCount = 0
   readonly #services: RemoteServices
@@ -63,7 +63,10 @@ export class SegmentChunks {
     )
   }
 
-  /** Returns the function that ends a read that waits for the store, or undefined when there is no room for it. */
+  /**
+   * Registers a read that waits for the store. Returns the function that unregisters it, or undefined if too many reads
+   * are pending.
+   */
   beginRead(owner: string): (() => void) | undefined {
     const isFull = this.#pendingCount >= this.#services.config.get('remote.log.reader.max.pending.tasks')
     if (isFull || !this.#pending.hasRoom(owner, 1)) return undefined
@@ -98,8 +101,8 @@ export class SegmentChunks {
   }
 
   /**
-   * A segment that fits into one chunk needs no index. `isNarrow`: it has damage, which must spoil no more than its own
-   * unit.
+   * A segment that fits into one chunk needs no index. `isNarrow` is set for a corrupt segment, so that the corruption
+   * affects only the unit that contains it.
    */
   layout(segment: RemoteSegment, { mayLoad, isNarrow }: Access): ChunkLayout | Promise<ChunkLayout> | undefined {
     const key = `${segment.segmentId} ${isNarrow ? 'units' : 'layout'}`
@@ -112,7 +115,10 @@ export class SegmentChunks {
     })
   }
 
-  /** The chunk that has `unit`: one that is cached or on its way, or a new one up to the next of those. */
+  /**
+   * The extent of the chunk that contains `unit`. This is a cached or loading chunk, or else a new chunk that ends at
+   * the next such chunk.
+   */
   extent(segment: RemoteSegment, layout: ChunkLayout, unit: number, { isNarrow }: Access): Extent {
     const present = (at: number): Extent | undefined => {
       const known = layout.extents.get(at)
@@ -133,7 +139,7 @@ export class SegmentChunks {
     this.records.markSpent(chunkKey(segment, extent))
   }
 
-  /** False when there is no room for it. */
+  /** Returns false if the read-ahead budget is used up. */
   readAhead(segment: RemoteSegment, layout: ChunkLayout, extent: Extent): boolean {
     return this.records.readAhead(chunkKey(segment, extent), extent.length, () => this.#load(segment, layout, extent))
   }
@@ -153,7 +159,10 @@ export class SegmentChunks {
     return txns
   }
 
-  /** The first offset of the transactions that are open at the end of the segment; 0 when the store does not tell. */
+  /**
+   * The first offset of the transactions that are open at the end of the segment, or 0 if the store has no usable
+   * producer snapshot.
+   */
   async firstOpenOffset(segment: RemoteSegment): Promise<number> {
     const { offset } = await this.indexes.get(`${segment.segmentId} producers`, async () => {
       const producers = await this.fetchIndex(segment, 'producerSnapshot').then(parseProducerSnapshot, (error) => {
@@ -207,8 +216,8 @@ export class SegmentChunks {
     const range = { position: extent.position, length: extent.length, allocate: this.memory.allocate }
     const fetch = () => run(() => storage.fetchSegment(segment, range, closing))
     const { chunk, isRegular } = checkChunk(segment, layout, extent, await fetch())
-    // No CRC covers offsets and leader epochs. A topic that was once compacted has gaps, and a second read tells them
-    // from damage.
+    // The CRC does not cover offsets or leader epochs. A topic that was once compacted has gaps, and a second read
+    // distinguishes them from corruption.
     if (!isRegular && !chunk.bytes.equals(await fetch())) throw damaged(segment, 'two reads return different bytes')
     return chunk
   }

@@ -1,6 +1,6 @@
-// What one replica has seen of the remote segments of its partition: evidence that offsets are in the store, and the
-// copies that are missing or damaged. A failed read or a scrub raises a suspicion, and reading the copy again settles
-// it. Nothing is stored: after a restart the same reads find the same faults.
+// One replica's knowledge of its partition's remote segments: evidence that offsets are in the store, and the copies
+// that are missing or corrupt. A failed read or a scrub marks a copy as suspect, and rereading the copy confirms or
+// clears that. Nothing is persisted, because the same reads find the same faults after a restart.
 import {
   type DeletionGrounds,
   deletableEnd,
@@ -17,7 +17,7 @@ import type { SegmentChunks } from '../read/segment-chunks.ts'
 import type { RemoteServices } from '../remote-services.ts'
 import { probe, type ReadBack, readBack } from './read-back.ts'
 
-/** Known faults that one round tries again, because the objects may have been brought back. */
+/** The maximum number of known faults that one review rechecks, because their objects may have been restored. */
 const RECHECKS_MAX = 16
 
 type Fault = Omit<ReadBack, 'runs'> & { readonly segment: RemoteSegment; rechecks: number }
@@ -30,7 +30,7 @@ interface Checked {
 
 interface Search {
   readonly accepts?: (copy: RemoteSegment) => boolean
-  /** The offsets that need no copy; asked for only when some have none. */
+  /** Returns the offsets that need no copy. Called only if some offsets have no copy. */
   readonly findGaps?: () => Promise<OffsetSpan[]>
 }
 
@@ -41,7 +41,7 @@ export class CopyChecks {
   readonly #services: RemoteServices
   readonly #chunks: SegmentChunks
   readonly #checked: Checked
-  /** The one that was checked longest ago comes first. */
+  /** Ordered from least to most recently checked. */
   readonly #faults = new Map<Uuid, Fault>()
   readonly #suspectedOffsets = new Map<Uuid, number>()
   /** The other copies that did not replace a segment, so that they are not read in each round. */
@@ -101,7 +101,10 @@ export class CopyChecks {
     return subtract(remote, readable)
   }
 
-  /** Asks the store for each copy with offsets of `span`. With `pace` it reads those whose records are local too. */
+  /**
+   * Checks that each copy that overlaps `span` exists. With `pace`, also reads the copies whose records are still
+   * local.
+   */
   async scrub(span: OffsetSpan, signal: AbortSignal, pace?: (bytes: number) => Promise<void>): Promise<void> {
     for (const { segment } of this.soundSpans(span)) {
       signal.throwIfAborted()
@@ -113,7 +116,7 @@ export class CopyChecks {
     }
   }
 
-  /** Settles the suspicions, and tries known faults again. */
+  /** Confirms or clears the suspect copies, and rechecks known faults. */
   async review(signal: AbortSignal): Promise<void> {
     for (const id of this.#faults.keys()) {
       if (this.#live(id) === undefined) this.#faults.delete(id)
@@ -132,7 +135,7 @@ export class CopyChecks {
     }
   }
 
-  /** Reads copies until they have shown all of `span`. Undefined when they lack some of it. */
+  /** Reads copies until they cover all of `span`. Undefined if some offsets are missing. */
   async findEvidence(span: OffsetSpan, signal: AbortSignal, search: Search = {}): Promise<DeletionGrounds | undefined> {
     const { clock } = this.#services.world
     const beganMs = clock.monotonicMs()
@@ -155,7 +158,7 @@ export class CopyChecks {
     }
 
     const copies: SeenCopy[][] = []
-    // Large segments take longer to read than evidence lasts.
+    // Reading large segments can take longer than evidence stays valid.
     const isOld = clock.monotonicMs() - beganMs > EVIDENCE_AGE_MS_MAX / 2
     for (const [segment, runs] of seen) {
       if (isOld && runs.length > 0 && !(await this.#exists(segment))) return undefined
@@ -164,7 +167,7 @@ export class CopyChecks {
     return { unwanted: gaps, copies: copies.flat() }
   }
 
-  /** Whether the accepted copies were just seen to have all wanted offsets of `segment`. */
+  /** True if a fresh read of the accepted copies finds all of the retained offsets of `segment`. */
   async isReplaced(
     segment: RemoteSegment,
     signal: AbortSignal,
@@ -181,7 +184,8 @@ export class CopyChecks {
   }
 
   /**
-   * The offsets that were read; undefined for a copy with a fault. A change is followed by a read of the whole copy.
+   * Returns the offsets that were read, or undefined if the copy has a fault. If the copy's state has changed, the
+   * entire copy is read.
    */
   async #read(segment: RemoteSegment, span: OffsetSpan, signal: AbortSignal): Promise<OffsetSpan[] | undefined> {
     const { metadata, storage, log } = this.#services
@@ -208,7 +212,7 @@ export class CopyChecks {
     if (known !== undefined) return undefined
     const what = `offsets ${startOffset} to ${endOffset} of ${this.#checked.log.name}`
     log.log('WARN', 'lost', `${storage.location} has lost its copy of ${what}: ${fault.reason}`)
-    // Objects are seldom lost alone, and the report should have the whole range.
+    // Objects are rarely lost alone, so check the next copy too, to report the entire range.
     for (const next of this.soundSpans(single(endOffset + 1))) this.suspect(next.segment, next.startOffset)
     return undefined
   }

@@ -1,5 +1,5 @@
-// Reads a copy as a consumer would, but past all caches, and says which offsets it really has. A store that is away or
-// refuses is an error, and no finding about the copy.
+// Reads a copy as a consumer would, but bypasses all caches, and reports which offsets the copy really has. If the
+// store is unavailable or denies access, the read throws instead of reporting a fault in the copy.
 import { atMost, errorText, type OffsetSpan } from '@odradek/base'
 import { type IndexType, isRemoteLoss, isRemoteNotFound, type RemoteSegment } from '@odradek/remote'
 import { type RemoteSpan, subtract } from '../metadata/lineage.ts'
@@ -9,7 +9,7 @@ import { indexParsers } from '../read/remote-indexes.ts'
 import type { SegmentChunks } from '../read/segment-chunks.ts'
 import type { RemoteServices } from '../remote-services.ts'
 
-/** One request at a time is slower than a busy partition grows. */
+/** Sequential requests would be slower than a busy partition grows. */
 const REQUESTS_AT_ONCE = 4
 
 export interface ReadBack {
@@ -21,11 +21,14 @@ export interface ReadBack {
   readonly spoiled: OffsetSpan[]
   /** Undefined when all was intact. */
   reason?: string
-  /** An object is absent, which it would also be in a wrong store. */
+  /** True if an object does not exist, which would also be the case in the wrong store. */
   isMissing?: boolean
 }
 
-/** The records are another object than the indexes. Their last byte also shows an object that is too short. */
+/**
+ * Checks that a copy exists. Records and indexes are separate objects, and reading the last byte of the records also
+ * detects a truncated object.
+ */
 export function probe({ storage, limits, closing }: RemoteServices, segment: RemoteSegment): Promise<void> {
   return limits.checks.run(async () => {
     storage.forget(segment)

@@ -1,8 +1,9 @@
-// Decides whether this broker may write to its store, and delete from it. It tries the store at the start, so that a
-// wrong bucket, folder or key shows before the first copy.
+// Decides whether this broker may write to its remote store and delete from it. The store is tested at startup, so that
+// an incorrect bucket, folder or key is reported before the first copy.
 //
-// A mistyped prefix or an unmounted folder can be written too, and the metadata does not say which store has a segment.
-// The right store has earlier segments. Without any, it has the marks of most brokers (store-mark.ts).
+// A mistyped prefix or an unmounted folder is writable too, and the metadata does not record which store has a segment.
+// The correct store is recognized by its earlier segments or, if there are none, by the marks of a majority of the
+// brokers (store-mark.ts).
 import { errorText, REMOTE_LOG_METADATA_TOPIC, type Uuid } from '@odradek/base'
 import { CONFIG_RESOURCE_BROKER, hasRemoteStorageEnabled } from '@odradek/metadata'
 import { ClusterMetric, DescribeConfigsRequest, DescribeConfigsResponse, METRIC_ENTRY_PREFIX } from '@odradek/protocol'
@@ -15,7 +16,7 @@ import type { RemoteServices, TieredReplica } from '../remote-services.ts'
 import { RepeatedTask } from '../repeated-task.ts'
 import { checkGeneration, StoreMark } from './store-mark.ts'
 
-/** A store that lacks so many segments is not searched further. */
+/** The search stops after this many missing segments. */
 const MISSING_MAX = 16
 const PEER_TIMEOUT_MS = 5_000
 const MARK_WAITS_MAX = 10
@@ -27,7 +28,7 @@ type Cluster = Pick<MetadataTopicOptions, 'image' | 'peers'> & {
 }
 type Peer = StoreStatus & {
   readonly id: number
-  /** The broker is not fenced, and has not responded. Nothing follows from that. */
+  /** The broker is not fenced but has not responded, which is inconclusive. */
   readonly isSilent?: boolean
   readonly isFenced?: boolean
   readonly isRemoved?: boolean
@@ -35,7 +36,7 @@ type Peer = StoreStatus & {
 
 const listIds = (peers: readonly Peer[]): string => peers.map(({ id }) => id).join(', ')
 
-/** What a replica asks before it writes to the store, deletes from it, or gives up a local segment. */
+/** The checks that a replica makes before it writes to the store, deletes from it, or deletes a local segment. */
 export type StoreGuard = Pick<StoreCheck, 'checkBeforeCopy' | 'checkLost' | 'mayDelete'>
 
 export class StoreCheck {
@@ -48,11 +49,11 @@ export class StoreCheck {
   #wrongness: string | undefined
   #hasAccess = false
   #isJudged = false
-  /** The store has shown a segment of this cluster, and has kept this broker's mark since. */
+  /** True if the store has returned a segment of this cluster, and has kept this broker's mark since. */
   #hasSegments = false
   #isUnused = false
   #hasReplicas = false
-  /** The other brokers have shown, since this one started, that the cluster is no clone. */
+  /** True if the other brokers have proven, since this broker started, that the cluster is not a clone. */
   #arePeersOriginal = false
   #absenceReport: string | undefined
 
@@ -69,7 +70,7 @@ export class StoreCheck {
     )
   }
 
-  /** Why the store has not worked since the start, or is not the right one. */
+  /** The reason why the store has not worked since startup, or is the wrong store. */
   get failure(): string | undefined {
     return this.#accessFailure ?? (this.#wrongness && `${this.#services.storage.location} ${this.#wrongness}`)
   }
@@ -131,8 +132,9 @@ export class StoreCheck {
   }
 
   /**
-   * Sets `#arePeersOriginal` if there is evidence for it, and otherwise resolves to the brokers that owe it. A broker
-   * that was added to a clone owns its mark, so only the older brokers can tell it. Their removal is no evidence.
+   * Sets `#arePeersOriginal` if there is evidence for it. Otherwise, resolves to the brokers whose evidence is missing.
+   * A broker that was added to a clone owns its mark, so only the older brokers can detect the clone. Removing those
+   * brokers is not evidence.
    */
   async #confirmPeers(): Promise<Peer[]> {
     if (this.#arePeersOriginal) return []
@@ -144,14 +146,15 @@ export class StoreCheck {
     const objectors = peers.filter(({ isSilent, foreignMarks }) => isSilent || foreignMarks !== undefined)
     if (objectors.length > 0) return objectors
 
-    // A broker that has the evidence passes it on, so that a restart beside a failed broker does not stop the retention.
+    // A broker that has the evidence passes it on, so that a restart while another broker is down does not stop
+    // retention.
     const hasWitness = peers.some(({ isOriginal }) => isOriginal)
     const removed = this.#findRemovedElders(peers)
     const unproven = hasWitness
       ? []
       : [...peers, ...removed].filter(({ isFenced, isContested }) => isFenced || isContested)
 
-    // A broker without a mark in this store could not tell either. A mark that cannot be read may exist.
+    // A broker without a mark in this store could not detect a clone either. An unreadable mark is assumed to exist.
     const marks = await Promise.all(unproven.map(({ id }) => mark?.read(id).catch(() => 'unreadable')))
     const undecided = unproven.filter((_, index) => marks[index] !== undefined)
     if (undecided.length > 0) return undecided
@@ -204,7 +207,7 @@ export class StoreCheck {
     this.#onEmptied()
   }
 
-  /** The marks leave the store after the last tiered topic and its segments. */
+  /** Maintains this broker's mark, and removes it once the last tiered topic and its segments are gone. */
   async #keepMark(): Promise<void> {
     const image = this.#cluster.image()
     const mark = this.#mark
@@ -319,7 +322,7 @@ export class StoreCheck {
     return { same, others, silent: peers.filter(({ isSilent }) => isSilent) }
   }
 
-  /** A broker that refuses, or responds without the entry, as Apache Kafka does, has no say. */
+  /** A broker that rejects the request, or responds without the entry as Apache Kafka does, is ignored. */
   #askPeers(): Promise<Peer[]> {
     const { peers } = this.#cluster
     const ask = async (id: number): Promise<Peer> => {
@@ -378,7 +381,7 @@ function describeMissing({ topicIdPartition: id, startOffset, endOffset, brokerI
   return `lacks offsets ${startOffset} to ${endOffset} of ${id.topic}-${id.partition}, which broker ${brokerId} has copied`
 }
 
-/** Several, so that the loss of a few objects does not stop all copies. */
+/** Samples several segments, so that losing a few objects does not stop all copying. */
 function oldestAndNewest(segments: RemoteSegments): RemoteSegment[] {
   const finished = segments.segments().filter(({ state }) => state === 'COPY_SEGMENT_FINISHED')
   return [...finished.slice(0, 1), ...finished.slice(1).slice(-3).reverse()]

@@ -1,14 +1,16 @@
-// Tells a cluster from a copy of it. A restored or cloned cluster has the same ids and lists the same remote segments,
-// and must not delete them. So each start of a broker writes a new mark into the store and into its log directory: a
-// copy of that directory is older, and finds a mark that it never wrote.
+// Distinguishes a cluster from its clones. A restored or cloned cluster has the same ids and lists the same remote
+// segments, but must not delete them. At each startup, a broker therefore writes a new "mark", a random ownership
+// token, to the store and to its log directory. A copy of that directory is older, and finds a mark that it never
+// wrote.
 //
-// A snapshot of a running broker has the current mark, and replaces it. The running broker then writes a new one, which
-// is why a replaced mark gives the right to delete only after it has lasted.
+// A snapshot of a running broker has the current mark, and replaces it. The running broker then writes a new mark, so a
+// replaced mark grants permission to delete only after it has survived a probation period.
 //
-// A copy of a stopped broker has the current mark too, and differs only in its home: its host, its path or its files.
-// So does a broker that has moved. Both leave the mark alone for a day, in which a restarted original replaces it.
+// A copy of a stopped broker also has the current mark, and differs only in its "home": its host, path or inode. So
+// does a broker that has moved. Both leave the mark unchanged for a day, during which a restarted original replaces it.
 //
-// A new disk cannot tell by itself, and relies on its elders: the brokers that it has known since its first start.
+// A broker with a new disk cannot detect a clone by itself. It relies on its "elders": the brokers that it has known
+// since its first startup.
 import { OdradekError, REMOTE_LOG_METADATA_TOPIC, randomUuid, type Uuid } from '@odradek/base'
 import { imageGeneration, type MetadataImage } from '@odradek/metadata'
 import { META_PROPERTIES, REMOTE_MARKS_FILE, SharedRun } from '@odradek/storage'
@@ -16,7 +18,10 @@ import { sleep, systemErrorCode } from '@odradek/world'
 import type { RemoteServices } from '../remote-services.ts'
 
 const UNKNOWN = '?'
-/** The right store keeps an older mark during starts with a mistyped one. */
+/**
+ * Old marks are remembered, because the correct store keeps an older mark while the broker is started with a mistyped
+ * store.
+ */
 const MARKS_MAX = 256
 /** A running broker reads its mark once in each task interval. */
 const PROBATION_INTERVALS = 2.5
@@ -24,19 +29,19 @@ const MOVED_WAIT_MS = 86_400_000
 const HOME = 'home '
 const MOVED = 'moved '
 const ELDERS = 'elders '
-/** The directory may hang while the others work. */
+/** A disk timeout, because this directory may hang while the others work. */
 const DISK_MS_MAX = 5_000
 
 export interface MarkHooks {
   onVanished(): void
   /** The other registered brokers. */
   peerIds(): readonly number[]
-  /** Whether a running broker says that the cluster is a clone. Undefined while one of them cannot say. */
+  /** True if a running broker reports that the cluster is a clone. Undefined while a broker cannot answer that. */
   isBesideClone(): Promise<boolean | undefined>
 }
 
 export class StoreMark {
-  /** What the store had at the last look. */
+  /** The mark in the store at the last check. */
   seen: string | undefined
   isCloned = false
   readonly #services: RemoteServices
@@ -49,26 +54,29 @@ export class StoreMark {
   #unwritten: string | undefined
   #isOwner = false
   #home = ''
-  /** The time of the first start in another home, until the mark is replaced. */
+  /** The time of the first startup in a different home. Cleared when the mark is replaced. */
   #movedMs: number | undefined
   #isMoveSaved = false
-  /** Undefined once the cluster has proven to be no clone. */
+  /** Undefined once the cluster has been proven not to be a clone. */
   #elderIds: Set<number> | undefined
   #savedEldersLine: string | undefined
 
-  /** The id of `__remote_log_metadata` names the cluster: unrelated ones often have the cluster id of an example. */
+  /**
+   * The topic id of `__remote_log_metadata` identifies the cluster, because unrelated clusters often share a cluster id
+   * that was copied from an example.
+   */
   constructor(services: RemoteServices, topicId: Uuid, hooks: MarkHooks) {
     this.#services = services
     this.#topicId = topicId
     this.#hooks = hooks
   }
 
-  /** At the last look. */
+  /** True if this broker owned the mark at the last check. */
   get isOwner(): boolean {
     return this.#isOwner && this.seen === this.#claim?.mark
   }
 
-  /** Until the cluster has proven to be no clone, these have a say even after they were unregistered. */
+  /** Until the cluster is proven not to be a clone, these brokers are consulted, even after they are unregistered. */
   get elderIds(): number[] {
     return [...(this.#elderIds ?? [])]
   }
@@ -121,7 +129,7 @@ export class StoreMark {
     if (own?.length && this.#eldersLine !== this.#savedEldersLine) await this.#save(own)
 
     const lookedMs = world.clock.monotonicMs()
-    // Without s3:ListBucket a missing object is refused like a forbidden one.
+    // Without s3:ListBucket, a missing object returns the same error as a forbidden one.
     const found = await this.read(config.nodeId).catch((error: unknown) => {
       if (own?.length !== 0) throw error
       return UNKNOWN
@@ -129,7 +137,7 @@ export class StoreMark {
     if (found === undefined && this.seen !== undefined) this.#hooks.onVanished()
     this.seen = found === UNKNOWN ? undefined : found
     if (own === undefined) return
-    // A new disk knows no marks, and an owner that has run all the time is no copy.
+    // A new disk has no marks to compare, and an owner that has been running all along is not a clone.
     this.isCloned = found !== undefined && own.length > 0 && !own.includes(found) && !this.#isOwner
     if (this.#claim !== undefined && found === this.#claim.mark) this.#isOwner = lookedMs >= this.#claim.validFromMs
     else if (this.isCloned) return
@@ -139,10 +147,11 @@ export class StoreMark {
     else await this.#replace(own, found === undefined)
   }
 
-  /** A new disk has found a mark: that of the disk before it, or in a clone that of the original. */
+  /** Handles a new disk that has found a mark: either the previous disk's mark or, in a clone, the original's mark. */
   async #takeOver(): Promise<void> {
     const isBesideClone = await this.#hooks.isBesideClone()
-    // With a mark that the store never gets, the disk is a copy like the one that it replaces.
+    // Save a mark that is never written to the store, so that this disk counts as a clone, like the disk that it
+    // replaces.
     if (isBesideClone) this.isCloned = await this.#save([this.#createMark()])
     else if (isBesideClone === false) await this.#replace([], false)
   }
@@ -177,7 +186,7 @@ export class StoreMark {
     this.seen = mark
   }
 
-  /** Undefined while the disk fails: copies go on, because they are what frees a full one. */
+  /** Returns undefined while the disk fails. Copying continues, because it is what frees a full disk. */
   async #load(): Promise<string[] | undefined> {
     const { world, config } = this.#services
     try {
@@ -241,9 +250,9 @@ export class StoreMark {
 }
 
 /**
- * Ends a broker whose quorum was recovered elsewhere, and then resolves to false. Lost voters that return may reach no
- * recovered node, but they reach the store. Only a cluster that owns the store marks it with its generation: the
- * recovery of a clone must not end the original.
+ * Halts a broker whose quorum was recovered elsewhere, and then resolves to false. Lost voters that return may not
+ * reach any recovered node, but they do reach the store. Only a cluster that owns the store writes its generation
+ * there, because recovering a clone must not halt the original.
  */
 export async function checkGeneration(
   { world, storage, closing }: RemoteServices,
@@ -252,7 +261,7 @@ export async function checkGeneration(
 ): Promise<boolean> {
   const name = `odradek-recovery-${image.topic(REMOTE_LOG_METADATA_TOPIC)?.id}`
   const own = imageGeneration(image)
-  // Without s3:ListBucket a missing object is refused like a forbidden one.
+  // Without s3:ListBucket, a missing object returns the same error as a forbidden one.
   const stored = Number((await storage.readMark(name, closing).catch(() => undefined)) ?? 0)
 
   if (stored > own) {

@@ -1,11 +1,11 @@
-// A folder on a network file system can hang without an error, so that no task fails. This wrapper notices a store
-// whose calls all wait, and ends calls that never return.
+// A folder on a network file system can hang without an error, so no task would ever fail. This wrapper detects a store
+// whose calls all hang, and aborts calls that never return.
 import { type RemoteStorage, remoteUnavailable } from '@odradek/remote'
 import type { World } from '@odradek/world'
 import type { HeldUp } from '../remote-metrics.ts'
 
 const SILENT_MS = 60_000
-/** Longer than the slowest request that the client of S3 waits for. */
+/** Longer than the S3 client's longest request timeout. */
 const STALLED_MS = 900_000
 
 interface Call {
@@ -32,7 +32,7 @@ export class WatchedStorage implements RemoteStorage {
     return this.#storage.hasLargeChunks === true
   }
 
-  /** Undefined while the store responds, also with errors. */
+  /** Undefined while the store responds, even if only with errors. */
   get silence(): HeldUp | undefined {
     const silentMs = this.#clock.monotonicMs() - this.#progressMs
     if (this.#runningCount === 0 || silentMs < SILENT_MS) return undefined
@@ -79,7 +79,7 @@ export class WatchedStorage implements RemoteStorage {
 
   readonly forget: RemoteStorage['forget'] = (segment) => this.#storage.forget(segment)
 
-  /** Its time grows with the number of segments, so it is never aborted. */
+  /** Never aborted, because its duration grows with the number of segments. */
   readonly findSegments: RemoteStorage['findSegments'] = (...all) => this.#watch(this.#storage.findSegments(...all))
 
   async #call<T>(signal: AbortSignal, start: (call: Call) => Promise<T>): Promise<T> {
