@@ -64,7 +64,6 @@ export interface ClientConnectionOptions {
   readonly signal?: AbortSignal
 }
 
-/** Events of a connection for metrics. Callbacks must not throw. */
 export interface SentRequest {
   readonly correlationId: number
   readonly apiKey: number
@@ -72,6 +71,7 @@ export interface SentRequest {
   readonly apiName: string
 }
 
+/** Events of a connection for metrics. Callbacks must not throw. */
 export interface ConnectionObserver {
   onRequest(apiName: string, bytes: number): void
   /** `latencyMs` is the time since the request was passed to the socket. */

@@ -72,7 +72,7 @@ export interface ReadLimits {
   readonly reader?: Omit<Reader, 'fetchOffset'>
   /** The records go to a socket that sends files without a copy. */
   readonly takesRegions?: boolean
-  /** The client that reads from tiered storage are charged to. */
+  /** The client to which reads from tiered storage are charged. */
   readonly owner?: string
 }
 

@@ -34,7 +34,7 @@ export async function reportLostReplicas(reporter: Reporter, lost: readonly Lost
     .map(({ name }) => name)
     .join(', ')}${more}`
   if (!metadata.image.metadataVersion.dirAssignment) {
-    const risk = 'The controller cannot learn that before metadata.version 3.7, and may elect them'
+    const risk = 'The controller cannot be notified before metadata.version 3.7, and may elect them'
     world.logger.log('ERROR', LOGGER, `The replicas of ${names} here have lost committed records. ${risk}`)
     return
   }
@@ -44,7 +44,7 @@ export async function reportLostReplicas(reporter: Reporter, lost: readonly Lost
   )
   await assign(reporter, lost)
   await metadata.whenCaughtUp(TIMEOUT_MS)
-  const next = 'They copy the records from another replica, and do not lead while another may have more'
+  const next = 'They will copy the records from another replica, and will not become leader while another replica may have more records'
   world.logger.log('WARN', LOGGER, `The replicas of ${names} here have lost committed records. ${next}`)
 }
 

@@ -103,7 +103,7 @@ export class MetadataApplier {
     this.#enqueue(() => {
       const topics = new Set(Array.from(this.#options.replicas.partitions(), ({ topic }) => topic))
       for (const name of topics) this.#reconfigureTopic(this.#image, name)
-    }, 'logs could not get their settings')
+    }, 'the logs could not be reconfigured')
   }
 
   /** Runs `step` after the images so far, and before the next one. */

@@ -21,8 +21,8 @@ export function reportUnsafeTopics(
     if (before === undefined || !holdsBrokerState(name) || count <= before.partitions.size) continue
     log(
       'ERROR',
-      `${name} has grown from ${before.partitions.size} to ${count} partitions. This broker keeps the old number until it restarts, and then finds ` +
-        'most of the state in that topic no longer: end all transactions, note the offsets of all groups, restart all brokers, and set the offsets again'
+      `${name} has grown from ${before.partitions.size} to ${count} partitions. This broker keeps the old number until it restarts, and then cannot find ` +
+        'most of the state in that topic: end all transactions, note the offsets of all groups, restart all brokers, and set the offsets again'
     )
   }
   for (const { type, name } of delta.changedConfigs.values()) {

@@ -134,8 +134,8 @@ export class SchemaValidation {
   }
 
   /**
-   * The reason not to append a batch now. `checked` is missing when the leader or the settings changed while the
-   * request waited.
+   * Returns the reason to reject a batch, if any. `checked` is undefined if the leader or the topic config changed
+   * while the request waited.
    */
   refusal(partition: Partition, records: Buffer, checked: CheckedBatch | undefined): RecordsRefusal | undefined {
     if (checked !== undefined && checked.validated.errorCode !== ErrorCode.NONE) return checked.refusal
@@ -153,8 +153,8 @@ export class SchemaValidation {
     const nowMs = this.#world.clock.monotonicMs()
     const deferred = this.#deferred.get(key)
     const lowest = deferred !== undefined && nowMs - deferred.atMs < DEFERRED_MS ? deferred.sequence : Infinity
-    // A log accepts any sequence from a producer that it does not know, so a later batch would overtake one that is
-    // sent again.
+    // A log accepts any sequence number from an unknown producer, so a later batch could overtake a batch that is being
+    // retried.
     const isNew = (producers.entry(batch.producerId)?.batches.length ?? 0) === 0
     if (isNew && batch.baseSequence > lowest) return retryLater('an earlier batch of the producer has to come first')
 
@@ -179,7 +179,7 @@ export class SchemaValidation {
       verdict = await this.#checker.check(request)
     } catch (error) {
       if (!wasAccepted) return retryLater((error as Error).message)
-      // Ids that the registry has accepted stay valid while it is away.
+      // Schema ids that the registry has accepted stay valid while the registry is unavailable.
       for (const ids of this.#knownIds(request.rules)) ids.renew(this.#world.clock.monotonicMs())
       return undefined
     } finally {
@@ -207,7 +207,7 @@ export class SchemaValidation {
     const nowMs = this.#world.clock.monotonicMs()
     for (const [index, ids] of this.#knownIds(rules).entries()) {
       this.#knownCount -= ids.size
-      // An id that has just been refused must not count as accepted while the registry is away.
+      // An id that was just rejected must not count as accepted during a later registry outage.
       if (recordErrors.length > 0) ids.forgetBefore(nowMs - TRUST_MS)
       for (const id of acceptedIds[index]) ids.add(id, nowMs)
       this.#knownCount += ids.size
@@ -224,7 +224,7 @@ export class SchemaValidation {
   }
 }
 
-/** Undefined for a damaged batch, whose validation names the damage. */
+/** Undefined for a corrupt batch. Batch validation reports the corruption. */
 function plainRecords(records: Buffer, outputBytesMax: number): Buffer | undefined {
   if (records.length < BatchLayout.records) return undefined
   const batch = new RecordBatch(records, 0)

@@ -86,7 +86,7 @@ export async function tokenInTime(
 ): Promise<string | OAuthToken> {
   const { promise, reject } = Promise.withResolvers<never>()
   const timer = world.timers.schedule(FETCH_MS, () =>
-    reject(loginFailed(`the function returned none within ${FETCH_MS} ms`))
+    reject(loginFailed(`the token function returned no token within ${FETCH_MS} ms`))
   )
   try {
     return await Promise.race([fetch(), promise])

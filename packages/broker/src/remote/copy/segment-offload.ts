@@ -156,7 +156,7 @@ export class SegmentOffload {
     const { count = 0, untilMs = -Infinity } = this.#backoffs.get(local) ?? {}
     const lack = this.#describeLack(local)
     if (log.config.tier?.isCopying !== true) throw new Error(`${lack}, and remote.log.copy.disable forbids a new copy`)
-    if (world.clock.monotonicMs() < untilMs) throw new Error(`${lack}, also after a new copy`)
+    if (world.clock.monotonicMs() < untilMs) throw new Error(`${lack}, even after a new copy`)
 
     // A missing copy is replaced only if this store has lost it, and not if it is in another store.
     const { startOffset, endOffset } = this.#span(local)

@@ -154,7 +154,7 @@ export class RemoteReader implements RemoteRecords {
       if (read === undefined || read instanceof Promise) await read
       else return read
     }
-    throw new Error('the cache loses the records before they are sent; raise odradek.remote.cache.bytes')
+    throw new Error('the cache evicts the records before they are sent; raise odradek.remote.cache.bytes')
   }
 
   /** Reads as many batches as the cached chunks contain. */

@@ -83,6 +83,6 @@ function describeResumption({ log }: TieredReplica, offset: number): string {
     `${log.name} was elected with an empty log, and continues at offset ${offset}, after its remote segments. Later records that were not copied are lost` +
     (open.length === 0
       ? ''
-      : `, also the markers of the transactions that begin at offsets ${open.join(', ')}: end them with kafka-transactions abort`)
+      : `, including the markers of the transactions that begin at offsets ${open.join(', ')}: end them with kafka-transactions abort`)
   )
 }

@@ -184,8 +184,8 @@ export class CopyChecks {
   }
 
   /**
-   * Returns the offsets that were read, or undefined if the copy has a fault. If the copy's state has changed, the
-   * entire copy is read.
+   * Returns the offsets that were read, or undefined if the copy has a fault. If the result differs from what was known
+   * about the copy, the entire copy is read.
    */
   async #read(segment: RemoteSegment, span: OffsetSpan, signal: AbortSignal): Promise<OffsetSpan[] | undefined> {
     const { metadata, storage, log } = this.#services

@@ -163,7 +163,7 @@ export class StoreMark {
   async #noteMove(own: string[]): Promise<void> {
     if (this.#isMoveSaved) return
     this.#isMoveSaved = await this.#save(own)
-    const what = 'This broker has another host or a copy of its files, so it deletes no remote segment for a day'
+    const what = 'This broker is on a different host or runs on copied files, so it may be a clone and deletes no remote segment for a day'
     const advice = `If it has only moved, deleting the object ${this.objectName(this.#services.config.nodeId)} ends the wait`
     this.#services.log.log('WARN', 'moved', `${what}. ${advice}`)
   }
