@@ -160,7 +160,9 @@ export const replicationMutants: MutantsBySimulation = {
       name: 'a leader counts a follower with a diverging log',
       breaks: 'L4',
       file: 'packages/broker/src/fetch/read-partitions.ts',
-      edits: [['  const hasDiverged =', '  noteFollower(partition, entry, options.limits)\n  const hasDiverged =']],
+      edits: [
+        ['  const hasDiverged =', '  recordFollowerFetch(partition, entry, options.limits)\n  const hasDiverged =']
+      ],
       killedBy: {
         file: 'packages/broker/test/fetch/fetch-failures.test.ts',
         title:

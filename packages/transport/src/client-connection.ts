@@ -97,7 +97,7 @@ export interface SendOptions {
    * Receives a function that returns the buffer of the response to the pool. Call it at most once, when no view of the
    * response is in use.
    */
-  readonly onBorrowed?: (giveBack: () => void) => void
+  readonly onBorrowed?: (release: () => void) => void
   /** Replaces the connection's buffer pool. */
   readonly buffers?: BufferPool
 }
@@ -514,8 +514,8 @@ export class ClientConnection {
     } catch (error) {
       // A TLS record starts with its type (21 for an alert) and the major version 3.
       if (this.#apiVersions === undefined && chunk[0] === 21 && chunk[1] === 3)
-        this.#violated('this listener expects TLS; set security.protocol to SSL or SASL_SSL', error)
-      else this.#violated(errorText(error), error)
+        this.#failProtocol('this listener expects TLS; set security.protocol to SSL or SASL_SSL', error)
+      else this.#failProtocol(errorText(error), error)
     }
     this.#onResponseDue?.(this.responseDueAtMs)
     this.#pump()
@@ -524,13 +524,13 @@ export class ClientConnection {
   #onFrame(frame: Buffer): void {
     const pending = this.#inFlight[0]
     if (pending === undefined) {
-      this.#violated('it sent a response without a request')
+      this.#failProtocol('it sent a response without a request')
       return
     }
 
     const { value: header, error } = attempt(() => decodeResponseHeader(frame, pending))
     if (header === undefined || header.correlationId !== pending.correlationId) {
-      this.#violated(
+      this.#failProtocol(
         header === undefined
           ? 'a response has no header'
           : `a response to request ${header.correlationId} arrived for request ${pending.correlationId}`,
@@ -541,7 +541,10 @@ export class ClientConnection {
 
     const body = attempt(() => pending.decode?.(frame, header.bodyOffset))
     if (body.error !== undefined) {
-      this.#violated(`its response to ${pending.apiName} version ${pending.apiVersion} cannot be decoded`, body.error)
+      this.#failProtocol(
+        `its response to ${pending.apiName} version ${pending.apiVersion} cannot be decoded`,
+        body.error
+      )
       return
     }
 
@@ -581,7 +584,7 @@ export class ClientConnection {
   }
 
   /** Fails the oldest request in flight with a non-retriable error, because its response was invalid. */
-  #violated(what: string, cause?: unknown): void {
+  #failProtocol(what: string, cause?: unknown): void {
     const error = protocolViolation(this.address, what, cause)
     const [first] = this.#inFlight
     if (first !== undefined) this.#reject(first, error)

@@ -52,7 +52,7 @@ class TokenBucket {
     return this.#tokens >= 0 ? 0 : Math.ceil((-this.#tokens / rate) * 1000)
   }
 
-  giveBack(): void {
+  refund(): void {
     this.#tokens++
   }
 
@@ -108,7 +108,7 @@ export class ConnectionQuotas {
     const ownRate = limits.rateForAddress?.(address)
     const ipDelayMs = ownRate === undefined ? 0 : this.#ipDelayMs(ownRate, address, now)
     if (ipDelayMs > IP_DELAY_MAX_MS) {
-      this.#ipBuckets.get(address)?.giveBack()
+      this.#ipBuckets.get(address)?.refund()
       return { refused: `connection_creation_rate (${ownRate}) exceeded by ${address}` }
     }
     this.#connections++

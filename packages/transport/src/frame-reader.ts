@@ -7,7 +7,7 @@ const SIZE_BYTES = 4
 /** Frames of at least this size have a buffer of the pool for themselves, and can be returned to it. */
 const POOLED_BYTES_MIN = 8 * 1024
 /** A frame's buffer is at most this many times as large as the bytes received so far. */
-const ROOM_FACTOR = 32
+const GROWTH_FACTOR = 32
 /** The minimum remaining size for which a frame is read directly into its buffer. */
 const TARGET_BYTES_MIN = 16 * 1024
 
@@ -56,7 +56,7 @@ export class FrameReader {
     const frame = this.#frame
     if (frame === undefined) return undefined
     if (Math.min(frame.length, this.#frameBytes) - this.#filled < TARGET_BYTES_MIN) return undefined
-    const beyondBytes = isForOneRead ? Math.ceil(this.#frameBytes / (ROOM_FACTOR - 2)) : 0
+    const beyondBytes = isForOneRead ? Math.ceil(this.#frameBytes / (GROWTH_FACTOR - 2)) : 0
     return frame.subarray(this.#filled, this.#frameBytes + beyondBytes)
   }
 
@@ -120,7 +120,7 @@ export class FrameReader {
 
   #pushBytes(chunk: Buffer, position: number): number {
     const taken = Math.min(this.#frameBytes - this.#filled, chunk.length - position)
-    const frame = this.#roomFor(this.#filled + taken)
+    const frame = this.#bufferFor(this.#filled + taken)
     const isInPlace = chunk.buffer === frame.buffer && chunk.byteOffset + position === frame.byteOffset + this.#filled
     if (!isInPlace) chunk.copy(frame, this.#filled, position, position + taken)
     this.#filled += taken
@@ -134,7 +134,7 @@ export class FrameReader {
   }
 
   /** The buffer of the frame that has begun, with room for `bytes`. */
-  #roomFor(bytes: number): Buffer {
+  #bufferFor(bytes: number): Buffer {
     const frame = this.#frame
     if (frame !== undefined && frame.length >= bytes) return frame
     const grown = this.#allocate(bytes)
@@ -151,7 +151,7 @@ export class FrameReader {
     // A buffer for part of a frame is copied later, so it holds only as many bytes as are needed to justify the next
     // size.
     let room = this.#frameBytes
-    while (room > bytesHere * ROOM_FACTOR) room = Math.ceil(room / ROOM_FACTOR)
+    while (room > bytesHere * GROWTH_FACTOR) room = Math.ceil(room / GROWTH_FACTOR)
     return this.pool?.take(room) ?? Buffer.allocUnsafeSlow(room)
   }
 }

@@ -20,7 +20,7 @@ export class MemoryBudget {
   #pinnedBytes = 0
   #exempt: BudgetHolder | undefined
   readonly #waiting = new Set<BudgetHolder>()
-  readonly #patient = new Set<BudgetHolder>()
+  readonly #waitingForRoom = new Set<BudgetHolder>()
   readonly #shares = new Map<string, MemoryShare>()
 
   constructor(limitBytes: number, countedShare = COUNTED_SHARE) {
@@ -114,14 +114,14 @@ export class MemoryBudget {
    */
   requestRoom(holder: BudgetHolder): boolean {
     if (!this.isNearlyFull) return true
-    this.#patient.add(holder)
+    this.#waitingForRoom.add(holder)
     return false
   }
 
   /** Call this when the holder holds no bytes and needs none. */
   leave(holder: BudgetHolder): void {
     this.#waiting.delete(holder)
-    this.#patient.delete(holder)
+    this.#waitingForRoom.delete(holder)
     this.endExemption(holder)
   }
 
@@ -144,9 +144,9 @@ export class MemoryBudget {
       if (this.isFull) this.#exempt = first
       first.onBudget()
     }
-    while (this.#patient.size > 0 && !this.isNearlyFull) {
-      const [first] = this.#patient
-      this.#patient.delete(first)
+    while (this.#waitingForRoom.size > 0 && !this.isNearlyFull) {
+      const [first] = this.#waitingForRoom
+      this.#waitingForRoom.delete(first)
       first.onBudget()
     }
   }

@@ -302,7 +302,7 @@ export class ServerConnection implements BudgetHolder {
   #onEnd(): void {
     if (this.isClosed) return
     if (this.#state === 'open') this.#enter('peerDone')
-    this.#lingerAnew()
+    this.#restartLinger()
     this.#pump()
     this.#endUnlessBusy()
   }
@@ -313,8 +313,8 @@ export class ServerConnection implements BudgetHolder {
   }
 
   /** The requests of a producer with acks=0 are still handled after it has disconnected. */
-  #lingerAnew(): void {
-    this.#times.linger(() => (this.#isHeldUp ? this.#lingerAnew() : this.destroy()))
+  #restartLinger(): void {
+    this.#times.linger(() => (this.#isHeldUp ? this.#restartLinger() : this.destroy()))
   }
 
   /** True while the peer is throttled, or the handler still works on the bytes of a request that may overlap. */
@@ -374,7 +374,7 @@ export class ServerConnection implements BudgetHolder {
     }
 
     if (this.#state === 'peerDone') {
-      if (frames > 0) this.#lingerAnew()
+      if (frames > 0) this.#restartLinger()
       this.#endUnlessBusy()
     }
   }

@@ -25,7 +25,7 @@ function prepare(changes: Partial<typeof usual> = {}) {
   const partition = {
     leaderEpoch: 0,
     log: { config: { tier: {} }, logEndOffset: 0, localLogStartOffset: 0 },
-    startAnewAt: (offset: number) => starts.push(offset)
+    truncateFullyAndStartAt: (offset: number) => starts.push(offset)
   }
   const services = {
     metadata: { catchUp: async () => ({ segments: () => [segment], newest: segment }) },

@@ -11,9 +11,9 @@ import type { Auditing } from './admin-actions.ts'
 import { handleAudited } from './admin-actions.ts'
 import type { Authorizing } from './gate.ts'
 import { Gate } from './gate.ts'
-import type { Access, Asked, Verdict } from './verdict.ts'
+import type { Access, AccessContext, Verdict } from './verdict.ts'
 
-export type { Access, Asked, Verdict }
+export type { Access, AccessContext, Verdict }
 
 export const {
   READ,
@@ -36,7 +36,7 @@ export const anyone = (): undefined => undefined
 export const byHandler = anyone
 
 /** Rejects the entire request with the returned error code. NONE accepts the request. */
-export function whole<B, Q, R>(errorCodeFor: (request: Q, asked: Asked<B>) => number): Access<B, Q, R> {
+export function whole<B, Q, R>(errorCodeFor: (request: Q, asked: AccessContext<B>) => number): Access<B, Q, R> {
   return (request, asked) => {
     const errorCode = errorCodeFor(request, asked)
     return errorCode === ErrorCode.NONE ? undefined : { rest: undefined, refused: [{ request, errorCode }] }
@@ -70,7 +70,7 @@ type ItemOf<L> = NonNullable<L> extends readonly (infer Item)[] ? Item : never
  */
 export function forEachItem<B, Q, R, K extends ListKey<Q>>(
   key: K,
-  errorCodeFor: (item: ItemOf<Q[K]>, asked: Asked<B>) => number,
+  errorCodeFor: (item: ItemOf<Q[K]>, asked: AccessContext<B>) => number,
   respond?: (refused: Q, errorCode: number) => NoInfer<R>
 ): Access<B, Q, R> {
   return (request, asked) => {
@@ -100,7 +100,7 @@ export function forEachItem<B, Q, R, K extends ListKey<Q>>(
 }
 
 /** Removes the items of a list in the response that the client may not see. */
-export function onlyShown<B, Q, R, K extends ListKey<R>>(
+export function filterAuthorized<B, Q, R, K extends ListKey<R>>(
   key: K,
   isShown: (item: ItemOf<R[K]>, gate: Gate) => boolean
 ): Access<B, Q, R> {
@@ -229,7 +229,7 @@ function assignedTopics({ members = [] }: DescribedGroup): (string | undefined)[
 type GroupOf<R extends { groups?: readonly unknown[] }> = NonNullable<R['groups']>[number]
 
 /** A group with topics that the client may not describe is not described. */
-export function onlyShownGroups<B, Q, R extends { groups?: readonly { readonly groupId?: string }[] }>(
+export function filterAuthorizedGroups<B, Q, R extends { groups?: readonly { readonly groupId?: string }[] }>(
   topicsOf: (group: GroupOf<R>) => readonly (string | undefined)[]
 ): Access<B, Q, R> {
   return (request, { gate }) => ({
@@ -247,6 +247,10 @@ export function onlyShownGroups<B, Q, R extends { groups?: readonly { readonly g
 }
 
 /** Authorizes the topics in the members' current and target assignments. */
-export function onlyShownTopics<B, Q, R extends { groups?: readonly DescribedGroup[] }>(): Access<B, Q, R> {
-  return onlyShownGroups<B, Q, R>(assignedTopics)
+export function filterGroupsByAssignedTopics<B, Q, R extends { groups?: readonly DescribedGroup[] }>(): Access<
+  B,
+  Q,
+  R
+> {
+  return filterAuthorizedGroups<B, Q, R>(assignedTopics)
 }

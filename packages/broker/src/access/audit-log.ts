@@ -62,7 +62,7 @@ export class AuditLog {
   readonly #logged = new Map<string, LoggedEvent>()
   readonly #shares = new Map<string, Share>()
   /** The number of omitted events from principals that first appeared after this window's limit was reached. */
-  #untoldOfOthers = 0
+  #omittedOfOthers = 0
   /** The hash of the last line, which may be in a file that was moved away. */
   #previous: string | undefined
   #isClosed = false
@@ -117,7 +117,7 @@ export class AuditLog {
     if (this.#isClosed) return
     this.#window ??= this.#world.timers.schedule(WINDOW_MS, () => this.#endWindow())
     const share = this.#shares.get(principal)
-    if (share === undefined) this.#untoldOfOthers++
+    if (share === undefined) this.#omittedOfOthers++
     else share.dropped++
   }
 
@@ -141,10 +141,10 @@ export class AuditLog {
     for (const [principal, { dropped }] of this.#shares) {
       if (dropped > 0) this.#append({ principal, others: dropped })
     }
-    if (this.#untoldOfOthers > 0) this.#append({ others: this.#untoldOfOthers })
+    if (this.#omittedOfOthers > 0) this.#append({ others: this.#omittedOfOthers })
     this.#logged.clear()
     this.#shares.clear()
-    this.#untoldOfOthers = 0
+    this.#omittedOfOthers = 0
   }
 
   #append(fields: object): void {

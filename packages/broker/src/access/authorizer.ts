@@ -117,7 +117,7 @@ function formatDecision(
   { operation, type, name }: Need,
   { isAllowed, rule }: Decision
 ): string {
-  const resource = `${titled(nameIn(ResourceType, type))}:LITERAL:${shorten(name)}`
+  const resource = `${toPascalCase(nameIn(ResourceType, type))}:LITERAL:${shorten(name)}`
   return (
     `Principal = ${identity.name} is ${isAllowed ? 'Allowed' : 'Denied'} operation = ${nameIn(AclOperation, operation)} ` +
     `from host = ${identity.host} on resource = ${resource} for request = ${apiKeys.get(apiKey)?.name} ` +
@@ -148,7 +148,7 @@ export function nameIn(table: Readonly<Record<string, number>>, value: number): 
 }
 
 /** TRANSACTIONAL_ID → TransactionalId */
-function titled(name: string): string {
+function toPascalCase(name: string): string {
   return name
     .split('_')
     .map((word) => word[0] + word.slice(1).toLowerCase())

@@ -2,7 +2,7 @@
 import type { RequestContext } from '../request/request-context.ts'
 import type { Gate } from './gate.ts'
 
-export interface Asked<B> {
+export interface AccessContext<B> {
   readonly gate: Gate
   readonly node: B
   readonly context: RequestContext
@@ -25,4 +25,4 @@ export interface Verdict<Q, R> {
 }
 
 /** Returns undefined when the client has all permissions for the request. */
-export type Access<B, Q, R> = (request: Q, asked: Asked<B>) => Verdict<Q, R> | undefined
+export type Access<B, Q, R> = (request: Q, asked: AccessContext<B>) => Verdict<Q, R> | undefined

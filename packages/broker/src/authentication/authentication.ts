@@ -37,7 +37,7 @@ export interface AuthenticationOptions {
 }
 
 /** A client that was rejected before it authenticated. */
-export interface Stranger {
+export interface UnauthenticatedClient {
   readonly host: string
   readonly connectionId: string
   readonly listenerName: string
@@ -51,7 +51,7 @@ const scramTypes = {
 /** The maximum delay of a failure response. The delay doubles with each consecutive failure from the same address. */
 const BACKOFF_MAX_MS = 5_000
 const FAILING_MAX = 10_000
-const FORGOTTEN_MS = 60_000
+const FAILURE_EXPIRY_MS = 60_000
 /** The maximum number of failures that are logged per ten seconds. */
 const LOGGED_FAILURES_MAX = 100
 const LOGGER = 'org.apache.kafka.common.network.Selector'
@@ -138,11 +138,11 @@ export class Authentication {
   }
 
   /** Records a failed authentication. Returns how long to delay the response, which slows down password guessing. */
-  onFailure({ host, connectionId, listenerName }: Stranger, reason: string): number {
+  onFailure({ host, connectionId, listenerName }: UnauthenticatedClient, reason: string): number {
     const { config, world } = this.#options
     const nowMs = world.clock.monotonicMs()
     const before = this.#failures.get(host)
-    const count = before === undefined || nowMs - before.atMs > FORGOTTEN_MS ? 0 : before.count
+    const count = before === undefined || nowMs - before.atMs > FAILURE_EXPIRY_MS ? 0 : before.count
     this.#failures.delete(host)
     const [oldest] = this.#failures.keys()
     if (this.#failures.size >= FAILING_MAX) this.#failures.delete(oldest)

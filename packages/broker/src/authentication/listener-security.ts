@@ -89,7 +89,7 @@ export class ListenerSecurity {
     for (const endpoint of next.listeners) {
       const { listenerName, securityProtocol } = endpoint
       const isNew = !this.#config.listeners.some((old) => old.listenerName === listenerName)
-      if (!isNew && !concern(names, listenerName)) continue
+      if (!isNew && !affectsListener(names, listenerName)) continue
       checkSettings(next, endpoint)
       if (hasKerberos(next, endpoint)) await checkKeytab(world, next, listenerName)
       if (listenerName === next.interBrokerListenerName) checkInterBrokerChange(world, { before: this.#config, next })
@@ -104,7 +104,7 @@ export class ListenerSecurity {
   /** Reloads the stores and keys of the listeners that the settings in `names` affect, or of all listeners. */
   async reload(names?: readonly string[]): Promise<void> {
     const parts = [...this.#certificates, ...this.#tokenKeys].filter(
-      ([listenerName]) => names === undefined || concern(names, listenerName)
+      ([listenerName]) => names === undefined || affectsListener(names, listenerName)
     )
     const reloads = Promise.all(parts.map(([, part]) => part.reload()))
     this.#reloads = this.#reloads.then(() => reloads)
@@ -122,7 +122,7 @@ export class ListenerSecurity {
   }
 }
 
-function concern(names: readonly string[], listenerName: string): boolean {
+function affectsListener(names: readonly string[], listenerName: string): boolean {
   const prefix = `listener.name.${listenerName.toLowerCase()}.`
   return names.some(
     (name) =>
@@ -136,7 +136,7 @@ function checkSettings(config: BrokerConfig, { listenerName, securityProtocol }:
   for (const mechanism of config.getForListener(listenerName, 'sasl.enabled.mechanisms')) {
     if (mechanism === 'PLAIN') readPlainUsers(config, listenerName)
     else if (mechanism === OAUTHBEARER) readKeySource(config, listenerName)
-    else if (!built.includes(mechanism)) throw notBuilt(listenerName, mechanism)
+    else if (!built.includes(mechanism)) throw unsupportedMechanism(listenerName, mechanism)
   }
 }
 
@@ -165,7 +165,7 @@ function readPlainUsers(config: BrokerConfig, listenerName: string): PlainUsers 
   return new Map(entries.reverse().flatMap(({ options }) => [...plainUsers(options)]))
 }
 
-function notBuilt(listenerName: string, mechanism: string): OdradekError {
+function unsupportedMechanism(listenerName: string, mechanism: string): OdradekError {
   const key = `listener.name.${listenerName.toLowerCase()}.sasl.enabled.mechanisms`
   const how = `set ${key}, or sasl.enabled.mechanisms for all listeners, to one or more of ${built.join(', ')}`
   return new OdradekError('CONFIG_INVALID', `Listener ${listenerName}: ${mechanism} is not supported; ${how}`)

@@ -13,7 +13,7 @@ export const OAUTHBEARER = 'OAUTHBEARER'
 const TIMEOUT_MS = 10_000
 const BYTES_MAX = 1024 * 1024
 /** The shortest time between two requests for unknown key ids, because a client can invent any number of them. */
-const SOONER_MS = 10_000
+const REFRESH_INTERVAL_MS_MIN = 10_000
 const LOGGER = 'org.apache.kafka.common.security.oauthbearer.BrokerJwtValidator'
 const UNSECURED_HINT = 'Outside of tests, set sasl.oauthbearer.jwks.endpoint.url'
 
@@ -124,7 +124,7 @@ export class TokenKeys {
   /** A token was refused: the keys may have changed. */
   refreshSoon(): void {
     const nowMs = this.#world.clock.monotonicMs()
-    if (nowMs - this.#readAtMs < SOONER_MS) return
+    if (nowMs - this.#readAtMs < REFRESH_INTERVAL_MS_MIN) return
     this.#readAtMs = nowMs
     void this.reload()
   }

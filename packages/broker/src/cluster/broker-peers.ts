@@ -11,7 +11,7 @@ export interface Peers {
 export class BrokerPeers implements Peers {
   readonly #cluster: ClusterView
   readonly #clientId: string
-  readonly #lines = new Map<number, { readonly line: PeerConnection; readonly target: string }>()
+  readonly #connections = new Map<number, { readonly line: PeerConnection; readonly target: string }>()
   #isClosed = false
 
   constructor(cluster: ClusterView, clientId: string) {
@@ -29,19 +29,19 @@ export class BrokerPeers implements Peers {
       registration?.fenced === false ? registration.listeners.get(config.interBrokerListenerName) : undefined
     if (endpoint === undefined || this.#isClosed) return undefined
     const { host, port } = endpoint
-    const existing = this.#lines.get(nodeId)
+    const existing = this.#connections.get(nodeId)
     // A broker may return on another machine under its old name, while the connection to the old one looks open.
     const target = `${host}:${port} ${registration?.incarnationId}`
     if (existing?.target === target) return existing.line
     existing?.line.close()
     const line = new PeerConnection({ world, host, port, clientId: this.#clientId, security })
-    this.#lines.set(nodeId, { line, target })
+    this.#connections.set(nodeId, { line, target })
     return line
   }
 
   close(): void {
     this.#isClosed = true
-    for (const { line } of this.#lines.values()) line.close()
-    this.#lines.clear()
+    for (const { line } of this.#connections.values()) line.close()
+    this.#connections.clear()
   }
 }

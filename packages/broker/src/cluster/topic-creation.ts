@@ -22,7 +22,7 @@ const LOGGER = 'kafka.server.DefaultAutoTopicCreationManager'
 const CONTROLLER_DEFAULT = -1
 const TIMEOUT_MS = 30_000
 /** The maximum number of concurrent background creations. Clients retry their requests for any further topics. */
-const BEGUN_MAX = 1_000
+const BACKGROUND_CREATIONS_MAX = 1_000
 const JOINING_MAX = 1_000
 
 /** Omitted fields use the defaults for auto-created topics. */
@@ -115,7 +115,7 @@ export class TopicCreation {
   /** Starts creating the topics without waiting for them. */
   begin(names: readonly string[], client?: ForwardedClient): void {
     const fresh = names.filter((name) => !this.#inFlight.has(name) && !this.#options.declared?.heldBack.has(name))
-    this.#start(fresh.slice(0, Math.max(0, BEGUN_MAX - this.#inFlight.size)), { client })
+    this.#start(fresh.slice(0, Math.max(0, BACKGROUND_CREATIONS_MAX - this.#inFlight.size)), { client })
   }
 
   #start(

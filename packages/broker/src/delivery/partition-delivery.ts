@@ -73,7 +73,7 @@ export class PartitionDelivery {
       onHighWatermark: () => {
         if (this.#waitsForProgress) this.#wakeIn(0)
       },
-      onLost: () => this.#forget()
+      onLost: () => this.#reset()
     })
     partition.log.retainedFrom = () => this.#firstWaitingOffset()
     this.#wakeIn(0)
@@ -154,7 +154,7 @@ export class PartitionDelivery {
   }
 
   /** Discards the state after the log has lost records, and schedules a reload. */
-  #forget(): void {
+  #reset(): void {
     if (this.#state === 'closed') return
     this.#state = 'loading'
     this.#open = new Map()
@@ -237,7 +237,7 @@ export class PartitionDelivery {
     const pause = this.#world.scheduler.slices('delivery')
     const found = await readOpenGroups(log, endOffset, pause)
     const lacksFiller = found.size > 0 && (await endsWithEmptyBatch(log, endOffset, pause))
-    // records were lost meanwhile, and `#forget` has reset the state
+    // records were lost meanwhile, and `#reset` has reset the state
     if (open !== this.#open || this.#state === 'closed') return
     for (const group of found.values()) {
       open.set(group.offset, group)
@@ -391,7 +391,7 @@ export class PartitionDelivery {
   async #moveOldGroups(): Promise<void> {
     const { log } = this.#partition
     const nowMs = this.#world.clock.monotonicMs()
-    const limit = Math.max(this.#vacateBelow, nowMs >= this.#nextMoveMs ? this.#endangeredBelow() : 0)
+    const limit = Math.max(this.#vacateBelow, nowMs >= this.#nextMoveMs ? this.#findMoveThreshold() : 0)
     this.#vacateBelow = 0
 
     while (this.#isServing && limit > 0) {
@@ -411,7 +411,7 @@ export class PartitionDelivery {
   }
 
   /** The offset below which records have used up half of the retention time or size. */
-  #endangeredBelow(): number {
+  #findMoveThreshold(): number {
     const { config, state } = this.#partition.log
     const { bytes: retentionBytes, ms: retentionMs } = localRetention(config)
     const now = this.#world.clock.now()

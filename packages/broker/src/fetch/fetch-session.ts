@@ -262,7 +262,7 @@ export interface FetchOutcome {
 }
 
 /** Returns true when the response must contain this outcome, and stores it. Errors are always sent. */
-export function noteOutcome(partition: FetchPartition, outcome: FetchOutcome): boolean {
+export function recordOutcome(partition: FetchPartition, outcome: FetchOutcome): boolean {
   let mustRespond =
     outcome.sizeInBytes > 0 || outcome.divergingEpoch !== undefined || (outcome.preferredReadReplica ?? -1) >= 0
   if (partition.sentHighWatermark !== outcome.highWatermark) {

@@ -115,7 +115,7 @@ function continueReads(broker: ReadSources, progress: Progress): PartitionRead[]
     const { remaining, hasData } = progress
     const read = readPartition(broker, entries[reads.length], { limits, remaining, minOneBatch: !hasData })
     if (read instanceof Promise) {
-      return Promise.all(withNeighbours(broker, progress, read)).then((values) => {
+      return Promise.all(startConcurrentReads(broker, progress, read)).then((values) => {
         for (const value of values) addRead(broker, progress, value)
         return continueReads(broker, progress)
       })
@@ -133,7 +133,7 @@ function continueReads(broker: ReadSources, progress: Progress): PartitionRead[]
  * maximum. The results are then the same as for sequential reads. The first batch of a response has no size limit, so
  * it is read alone.
  */
-function withNeighbours(
+function startConcurrentReads(
   broker: ReadSources,
   progress: Progress,
   first: Promise<PartitionRead>
@@ -202,7 +202,7 @@ function readPartition(
     epochEnd !== undefined && (epochEnd.epoch < entry.lastFetchedEpoch || epochEnd.endOffset < fetchOffset)
   if (hasDiverged) return result(entry, partition, { buffers: [], sizeInBytes: 0, endOffset, diverging: epochEnd })
   if (fetchOffset > log.logEndOffset) return failed(entry, ErrorCode.OFFSET_OUT_OF_RANGE)
-  noteFollower(partition, entry, options.limits)
+  recordFollowerFetch(partition, entry, options.limits)
 
   const preferredReadReplica = closerReplica(broker, partition, entry, options.limits)
   const { replicaId } = options.limits
@@ -228,7 +228,7 @@ function readPartition(
     owner: options.limits.owner
   })
   if (replicaId === undefined || !(read instanceof Promise)) return read
-  return read.then((found) => unlessDeposed(found, partition, leaderEpoch))
+  return read.then((found) => failIfLeadershipLost(found, partition, leaderEpoch))
 }
 
 /** Returns the error code for a reader that may not read from this replica in this epoch. */
@@ -274,7 +274,7 @@ function closerReplica(
  * Records the follower's position. Call this only if the logs have not diverged, or divergent records would count as
  * replicated.
  */
-function noteFollower(
+function recordFollowerFetch(
   partition: Partition,
   { fetchOffset, logStartOffset }: FetchPartition,
   { follower }: ReadLimits
@@ -285,7 +285,7 @@ function noteFollower(
 /**
  * Fails a read if this replica lost the leadership during the read, because it may have read the new leader's records.
  */
-function unlessDeposed(read: PartitionRead, partition: Partition, leaderEpoch: number): PartitionRead {
+function failIfLeadershipLost(read: PartitionRead, partition: Partition, leaderEpoch: number): PartitionRead {
   const errorCode = partition.checkLeader(leaderEpoch)
   if (errorCode === ErrorCode.NONE) return read
   read.release?.()

@@ -19,7 +19,7 @@ const TIMEOUT_MS = 30_000
  * again.
  */
 const TOPICS_MAX = 10_000
-const ERRORS_TOLD = 3
+const REPORTED_ERRORS_MAX = 3
 const ERROR_LENGTH_MAX = 500
 
 type Client = ForwardedClient & { readonly identity: { readonly owner: string } }
@@ -70,8 +70,8 @@ export class StreamsTopics {
       return error === undefined ? [] : [`${name} (${error})`]
     })
     if (errors.length === 0) return undefined
-    const more = errors.length - ERRORS_TOLD
-    return `${errors.slice(0, ERRORS_TOLD).join(', ')}${more > 0 ? ` and ${more} more` : ''}`
+    const more = errors.length - REPORTED_ERRORS_MAX
+    return `${errors.slice(0, REPORTED_ERRORS_MAX).join(', ')}${more > 0 ? ` and ${more} more` : ''}`
   }
 
   async #create(topics: readonly NewTopic[], retryMs: number, client: Client): Promise<void> {

@@ -45,7 +45,7 @@ import {
   NO_RESPONSE,
   type RequestContext
 } from '../request/handler.ts'
-import { lastOfEach, type Named } from '../request/repeated-partitions.ts'
+import { dedupePartitions, type PartitionAccessors } from '../request/repeated-partitions.ts'
 import { type ProducedBatch, type VerifiedBatches, verifyBatches } from '../transactions/produce-verification.ts'
 
 type ProduceRequestTopicProduceData = ProduceRequest['topicData'][number]
@@ -84,7 +84,7 @@ export const produceHandler = defineHandler<BrokerContext, ProduceRequest, Produ
   }
 )
 
-const named: Named<ProduceRequestTopicProduceData, ProduceRequestPartitionProduceData> = {
+const named: PartitionAccessors<ProduceRequestTopicProduceData, ProduceRequestPartitionProduceData> = {
   topicName: ({ name, topicId }) => name || topicId,
   topicPartitions: ({ partitionData }) => partitionData,
   partitionIndex: ({ index }) => index,
@@ -93,7 +93,7 @@ const named: Named<ProduceRequestTopicProduceData, ProduceRequestPartitionProduc
 
 function handleProduce(broker: BrokerContext, given: ProduceRequest, context: RequestContext): Outcome {
   // If the request lists a partition twice, the last entry wins.
-  const topicData = lastOfEach(given.topicData, named)
+  const topicData = dedupePartitions(given.topicData, named)
   const request = topicData === given.topicData ? given : { ...given, topicData: [...topicData] }
 
   const { acks } = request

@@ -13,7 +13,7 @@ import { createGate } from '../access/gate.ts'
 import { currentLeader, isLeaderError, leaderEndpoints } from '../cluster/current-leader.ts'
 import { isNodeClientId } from '../cluster/node-client-id.ts'
 import type { ReadableEnd } from '../fetch/delayed-fetch.ts'
-import { type FetchScope, FINAL_EPOCH, INVALID_SESSION_ID, noteOutcome } from '../fetch/fetch-session.ts'
+import { type FetchScope, FINAL_EPOCH, INVALID_SESSION_ID, recordOutcome } from '../fetch/fetch-session.ts'
 import {
   availableBytes,
   type Follower,
@@ -29,7 +29,7 @@ import type { Partition } from '../replica/partition.ts'
 import { isRackAware } from '../replica/replica-selector.ts'
 import { defineHandler, type RequestContext } from '../request/handler.ts'
 import type { PARKED, Parking } from '../request/parking.ts'
-import { lastOfEachInOrder, type Named } from '../request/repeated-partitions.ts'
+import { dedupePartitionsInOrder, type PartitionAccessors } from '../request/repeated-partitions.ts'
 
 type FetchRequestFetchTopic = FetchRequest['topics'][number]
 type FetchResponseFetchableTopicResponse = FetchResponse['responses'][number]
@@ -125,8 +125,8 @@ function readableEnd(request: FetchRequest, follower: Follower | undefined): Rea
   return request.isolationLevel === READ_COMMITTED ? 'lastStableOffset' : 'highWatermark'
 }
 
-/** How `lastOfEachInOrder` finds the partitions of a Fetch request, to drop those that are repeated. */
-const FETCH_PARTITIONS: Named<FetchRequestFetchTopic, FetchRequestFetchTopic['partitions'][number]> = {
+/** How `dedupePartitionsInOrder` finds the partitions of a Fetch request, to drop those that are repeated. */
+const FETCH_PARTITIONS: PartitionAccessors<FetchRequestFetchTopic, FetchRequestFetchTopic['partitions'][number]> = {
   topicName: ({ topic, topicId }) => topic || topicId,
   topicPartitions: ({ partitions }) => partitions,
   partitionIndex: ({ partition }) => partition,
@@ -137,7 +137,7 @@ const FETCH_PARTITIONS: Named<FetchRequestFetchTopic, FetchRequestFetchTopic['pa
 function beginSession(broker: BrokerContext, request: FetchRequest, context: RequestContext): FetchScope {
   const usesTopicIds = context.apiVersion >= TOPIC_IDS_VERSION
   const partitions: FetchPartition[] = []
-  for (const { topic, topicId, partitions: entries } of lastOfEachInOrder(request.topics, FETCH_PARTITIONS)) {
+  for (const { topic, topicId, partitions: entries } of dedupePartitionsInOrder(request.topics, FETCH_PARTITIONS)) {
     // A topic that was deleted during the wait gets a different error from an id that never existed.
     const name = usesTopicIds ? (context.parking?.imageBefore?.topicById(topicId)?.name ?? '') : topic
     for (const entry of entries) {
@@ -361,7 +361,7 @@ class Fetch {
     const included: PartitionRead[] = []
     for (const read of reads) {
       const { entry, partition } = read
-      const hasChanged = noteOutcome(entry, read)
+      const hasChanged = recordOutcome(entry, read)
       if (hasChanged) included.push(read)
 
       // New offsets are sent once. An error or a redirection is repeated until the reader acts on it.
@@ -401,7 +401,7 @@ class Fetch {
   #respondInFull(reads: readonly PartitionRead[]): Response {
     let sessionId = INVALID_SESSION_ID
     if (this.#scope.wantsSession) {
-      for (const read of reads) noteOutcome(read.entry, read)
+      for (const read of reads) recordOutcome(read.entry, read)
       const entries = reads.map((read) => read.entry)
       const { usesTopicIds, follower, refuses } = this.#limits
       const isAuthorizedFollower = follower !== undefined && refuses === undefined

@@ -70,11 +70,11 @@ async function handleListOffsets(
   const pause = broker.world.scheduler.slices('offset lookups')
   const topics = request.topics.map(({ name }) => ({ name, partitions: [] as PartitionResponse[] }))
   const all = requestedPartitions(request)
-  const asking = { request, context, partitionCount: all.length }
+  const lookup = { request, context, partitionCount: all.length }
 
   for (let begin = 0; begin < all.length; begin += PARTITIONS_AT_ONCE) {
     const group = all.slice(begin, begin + PARTITIONS_AT_ONCE)
-    const started = group.map((each) => listOffset(broker, asking, each))
+    const started = group.map((each) => listOffset(broker, lookup, each))
     const responses = areAllKnown(started) ? started : await Promise.all(started)
     for (let index = 0; index < group.length; index++) topics[group[index].topicIndex].partitions.push(responses[index])
     await pause()
@@ -109,7 +109,7 @@ function requestedPartitions({ topics }: ListOffsetsRequest): Wanted[] {
   return all
 }
 
-interface Asking {
+interface LookupContext {
   readonly request: ListOffsetsRequest
   readonly context: RequestContext
   readonly partitionCount: number
@@ -124,10 +124,10 @@ interface Wanted {
 
 function listOffset(
   broker: BrokerContext,
-  asking: Asking,
+  lookup: LookupContext,
   { topic, wanted, isRepeated }: Wanted
 ): PartitionResponse | Promise<PartitionResponse> {
-  const { request, context } = asking
+  const { request, context } = lookup
   const { partitionIndex, timestamp } = wanted
   if (isRepeated) return failed(partitionIndex, ErrorCode.INVALID_REQUEST)
   const since = SINCE_VERSION.get(timestamp)
@@ -149,7 +149,7 @@ function listOffset(
   const known = findKnown(partition, timestamp, readableEnd(partition, request))
   const isComplete = known !== undefined && readExtension(wanted, ExtensionTag.BACKLOG) === undefined
   if (isComplete) return toResponse(partitionIndex, known, context)
-  return searchOffset(broker, asking, { partition, wanted, known, isUncertain })
+  return searchOffset(broker, lookup, { partition, wanted, known, isUncertain })
 }
 
 interface Search {
@@ -162,7 +162,7 @@ interface Search {
 /** Performs a lookup that needs the disk, tiered storage or a coordinator. */
 async function searchOffset(
   broker: BrokerContext,
-  { request, context, partitionCount }: Asking,
+  { request, context, partitionCount }: LookupContext,
   { partition, wanted, known, isUncertain }: Search
 ): Promise<PartitionResponse> {
   const { partitionIndex, timestamp } = wanted

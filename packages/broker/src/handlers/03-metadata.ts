@@ -3,7 +3,16 @@ import { ZERO_UUID } from '@odradek/base'
 import { type TopicImage, topicNameProblem } from '@odradek/metadata'
 import { ErrorCode, type Input, MetadataRequest, MetadataResponse } from '@odradek/protocol'
 import { CLUSTER_NAME } from '@odradek/security'
-import { type Asked, CLUSTER, CREATE, DESCRIBE, forEachItem, onlyShown, TOPIC, type Verdict } from '../access/access.ts'
+import {
+  type AccessContext,
+  CLUSTER,
+  CREATE,
+  DESCRIBE,
+  filterAuthorized,
+  forEachItem,
+  TOPIC,
+  type Verdict
+} from '../access/access.ts'
 import { authorizedClusterOperations, authorizedOperations, type Gate, OPERATIONS_NOT_ASKED } from '../access/gate.ts'
 import { aliveBrokers } from '../cluster/endpoints.ts'
 import { isInternalTopic } from '../cluster/internal-topics.ts'
@@ -38,13 +47,14 @@ export const metadataHandler = defineHandler<BrokerContext, MetadataRequest, Met
  */
 function accessMetadata(
   request: MetadataRequest,
-  asked: Asked<BrokerContext>
+  asked: AccessContext<BrokerContext>
 ): Verdict<MetadataRequest, Response> | undefined {
   const { gate, node, context } = asked
   if (request.topics === null || isForAll(request, context))
-    return onlyShown<BrokerContext, MetadataRequest, Response, 'topics'>('topics', isDescribed)(request, asked)
+    return filterAuthorized<BrokerContext, MetadataRequest, Response, 'topics'>('topics', isDescribed)(request, asked)
   const isNew = (name: string | null): boolean =>
-    name !== null && wantedNew(node, { ...request, topics: [{ name, topicId: ZERO_UUID }] }, context).length > 0
+    name !== null &&
+    topicsToAutoCreate(node, { ...request, topics: [{ name, topicId: ZERO_UUID }] }, context).length > 0
   const verdict = forEachItem<BrokerContext, MetadataRequest, Response, 'topics'>('topics', ({ name, topicId }) => {
     const errorCode = gate.codeFor(DESCRIBE, TOPIC, topicId === ZERO_UUID ? name : node.image.topicById(topicId)?.name)
     if (errorCode !== ErrorCode.NONE || !isNew(name) || gate.shows(CREATE, CLUSTER, CLUSTER_NAME)) return errorCode
@@ -80,7 +90,7 @@ function handleMetadata(
     return respond(broker, request, context, [...broker.image.topics()])
   const found = requested(broker, topics, context)
   // the creation is not awaited: a client that deletes a topic and requests it again expects that it no longer exists
-  const names = wantedNew(broker, request, context)
+  const names = topicsToAutoCreate(broker, request, context)
   broker.topicCreation.begin(names, context)
   const created = broker.topicCreation.awaitedBy(context.connectionId, names)
   if (created === undefined) return respond(broker, request, context, found)
@@ -88,7 +98,7 @@ function handleMetadata(
 }
 
 /** Missing topics that the request may create. */
-function wantedNew(broker: BrokerContext, request: MetadataRequest, context: RequestContext): string[] {
+function topicsToAutoCreate(broker: BrokerContext, request: MetadataRequest, context: RequestContext): string[] {
   const isWanted = context.apiVersion < AUTO_CREATION_VERSION || request.allowAutoTopicCreation
   if (!isWanted || !broker.config.get('auto.create.topics.enable')) return []
   const names = new Set<string>()

@@ -1,5 +1,5 @@
 import { ListGroupsRequest, ListGroupsResponse } from '@odradek/protocol'
-import { DESCRIBE, GROUP, onlyShown, unlessCluster } from '../access/access.ts'
+import { DESCRIBE, filterAuthorized, GROUP, unlessCluster } from '../access/access.ts'
 import { groupContext } from '../groups/group-context.ts'
 import type { BrokerContext } from '../node/broker-context.ts'
 import { defineHandler } from '../request/handler.ts'
@@ -11,7 +11,7 @@ export const listGroupsHandler = defineHandler<BrokerContext, ListGroupsRequest,
   {
     access: unlessCluster(
       DESCRIBE,
-      onlyShown('groups', ({ groupId }, gate) => gate.shows(DESCRIBE, GROUP, groupId))
+      filterAuthorized('groups', ({ groupId }, gate) => gate.shows(DESCRIBE, GROUP, groupId))
     )
   }
 )

@@ -1,6 +1,6 @@
 import { CreateTopicsRequest, CreateTopicsResponse, ErrorCode, type Input } from '@odradek/protocol'
 import {
-  type Asked,
+  type AccessContext,
   CREATE,
   DESCRIBE_CONFIGS,
   forEachItem,
@@ -17,7 +17,7 @@ type Response = Input<CreateTopicsResponse>
 /** Removes the settings of new topics from the response if the client may not describe them. */
 function hideConfigs(
   request: CreateTopicsRequest,
-  { gate }: Asked<ForwardingNode>
+  { gate }: AccessContext<ForwardingNode>
 ): Verdict<CreateTopicsRequest, Response> {
   const hidden = {
     topicConfigErrorCode: ErrorCode.TOPIC_AUTHORIZATION_FAILED,

@@ -1,6 +1,6 @@
 import { DeleteTopicsRequest, DeleteTopicsResponse, ErrorCode } from '@odradek/protocol'
 import {
-  type Asked,
+  type AccessContext,
   DELETE,
   DESCRIBE,
   forEachItem,
@@ -16,7 +16,7 @@ import { defineForwarded } from '../cluster/forwarded.ts'
 const DELETION_DISABLED_VERSION = 3
 
 /** A client that may describe a topic learns that it is missing, even without the permission to delete it. */
-function codeForName(name: string, { gate, node }: Asked<ForwardingNode>): number {
+function codeForName(name: string, { gate, node }: AccessContext<ForwardingNode>): number {
   if (!gate.shows(DESCRIBE, TOPIC, name))
     return gate.codeFor(DELETE, TOPIC, name) || gate.codeFor(DESCRIBE, TOPIC, name)
   const errorCode = gate.codeFor(DELETE, TOPIC, name)

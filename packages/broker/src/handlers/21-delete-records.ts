@@ -21,7 +21,7 @@ import { findDelivery } from '../delivery/deliveries.ts'
 import type { BrokerContext } from '../node/broker-context.ts'
 import type { Partition } from '../replica/partition.ts'
 import { defineHandler } from '../request/handler.ts'
-import { lastOfEach, type Named } from '../request/repeated-partitions.ts'
+import { dedupePartitions, type PartitionAccessors } from '../request/repeated-partitions.ts'
 
 type DeleteRecordsRequestDeleteRecordsTopic = DeleteRecordsRequest['topics'][number]
 type DeleteRecordsRequestDeleteRecordsPartition = DeleteRecordsRequestDeleteRecordsTopic['partitions'][number]
@@ -48,7 +48,7 @@ interface Work {
   readonly timeoutMs: number
 }
 
-const named: Named<DeleteRecordsRequestDeleteRecordsTopic, DeleteRecordsRequestDeleteRecordsPartition> = {
+const named: PartitionAccessors<DeleteRecordsRequestDeleteRecordsTopic, DeleteRecordsRequestDeleteRecordsPartition> = {
   topicName: ({ name }) => name,
   topicPartitions: ({ partitions }) => partitions,
   partitionIndex: ({ partitionIndex }) => partitionIndex,
@@ -63,7 +63,7 @@ export const deleteRecordsHandler = defineHandler<BrokerContext, DeleteRecordsRe
     const work: Work = { deletions: [], moves: [], timeoutMs }
     const wanted = request.topics.filter(({ partitions }) => partitions.length > 0)
     const response = {
-      topics: lastOfEach(wanted, named).map((topic) => {
+      topics: dedupePartitions(wanted, named).map((topic) => {
         const topicId = readExtension(topic, ExtensionTag.TOPIC_ID)?.toString()
         const deleteFrom = (partition: DeleteRecordsRequestDeleteRecordsPartition) =>
           deleteRecords(broker, { topic: topic.name, topicId, wanted: partition, work })

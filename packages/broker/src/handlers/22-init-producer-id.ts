@@ -4,7 +4,7 @@
 import { ErrorCode, InitProducerIdRequest, InitProducerIdResponse, type Input } from '@odradek/protocol'
 import { CLUSTER_NAME } from '@odradek/security'
 import {
-  type Asked,
+  type AccessContext,
   CLUSTER,
   IDEMPOTENT_WRITE,
   TOPIC,
@@ -34,7 +34,7 @@ export const initProducerIdHandler = defineHandler<BrokerContext, InitProducerId
 /** A client that may write to any topic may use an idempotent producer. */
 function authorizeProducer(
   { transactionalId, enable2Pc }: InitProducerIdRequest,
-  { gate }: Asked<BrokerContext>
+  { gate }: AccessContext<BrokerContext>
 ): number {
   if (transactionalId !== null) {
     const errorCode = gate.codeFor(WRITE, TRANSACTIONAL_ID, transactionalId)

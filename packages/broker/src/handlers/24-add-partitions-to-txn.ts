@@ -3,8 +3,8 @@
 
 import { AddPartitionsToTxnRequest, AddPartitionsToTxnResponse, ErrorCode, type Input } from '@odradek/protocol'
 import {
+  type AccessContext,
   type Verdict as AccessVerdict,
-  type Asked,
   CLUSTER_ACTION,
   needsCluster,
   TOPIC,
@@ -42,7 +42,7 @@ export const addPartitionsToTxnHandler = defineHandler<
 /** One refused partition fails all of them. */
 function accessTransaction(
   request: AddPartitionsToTxnRequest,
-  asked: Asked<BrokerContext>
+  asked: AccessContext<BrokerContext>
 ): AccessVerdict<AddPartitionsToTxnRequest, Input<AddPartitionsToTxnResponse>> | undefined {
   const { gate, context } = asked
   if (context.apiVersion >= BATCHED_VERSION)

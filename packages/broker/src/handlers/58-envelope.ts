@@ -38,18 +38,18 @@ async function handleEnvelope(
   table: HandlerTable<NodeContext>
 ): Promise<Input<EnvelopeResponse>> {
   const { requestData, requestPrincipal, clientHostAddress } = request
-  const principal = understood(() => decodeVersioned(DefaultPrincipalData, requestPrincipal ?? Buffer.alloc(0)).value)
+  const principal = tryDecode(() => decodeVersioned(DefaultPrincipalData, requestPrincipal ?? Buffer.alloc(0)).value)
   if (principal === undefined) return { errorCode: ErrorCode.PRINCIPAL_DESERIALIZATION_FAILURE }
   const clientAddress = parseClientAddress(clientHostAddress)
   if (clientAddress === undefined) return { errorCode: ErrorCode.INVALID_REQUEST }
-  const header = understood(() => decodeRequestHeader(requestData))
+  const header = tryDecode(() => decodeRequestHeader(requestData))
   if (header === undefined) return { errorCode: ErrorCode.UNSUPPORTED_VERSION }
   if (apiKeys.get(header.apiKey)?.forwardable !== true) return { errorCode: ErrorCode.INVALID_REQUEST }
   const handler = table.get(header.apiKey)
   const isServed =
     handler !== undefined && header.apiVersion >= handler.api.min && header.apiVersion <= handler.maxVersion
   const body = isServed
-    ? understood(() => handler.request.decodeAt(requestData, header.bodyOffset, header.apiVersion))
+    ? tryDecode(() => handler.request.decodeAt(requestData, header.bodyOffset, header.apiVersion))
     : undefined
   if (!isServed || body === undefined) return { errorCode: ErrorCode.UNSUPPORTED_VERSION }
   const proof = principal.name === ANONYMOUS.name ? 'none' : 'broker'
@@ -62,7 +62,7 @@ async function handleEnvelope(
 }
 
 /** Undefined for bytes that cannot be decoded. */
-function understood<T>(decode: () => T): T | undefined {
+function tryDecode<T>(decode: () => T): T | undefined {
   try {
     return decode()
   } catch (error) {

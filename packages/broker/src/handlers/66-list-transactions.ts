@@ -1,5 +1,5 @@
 import { ListTransactionsRequest, ListTransactionsResponse } from '@odradek/protocol'
-import { DESCRIBE, onlyShown, TRANSACTIONAL_ID } from '../access/access.ts'
+import { DESCRIBE, filterAuthorized, TRANSACTIONAL_ID } from '../access/access.ts'
 import type { BrokerContext } from '../node/broker-context.ts'
 import { defineHandler } from '../request/handler.ts'
 
@@ -8,7 +8,7 @@ export const listTransactionsHandler = defineHandler<BrokerContext, ListTransact
   ListTransactionsResponse,
   (broker, request) => broker.transactions.coordinator.list(request),
   {
-    access: onlyShown('transactionStates', ({ transactionalId }, gate) =>
+    access: filterAuthorized('transactionStates', ({ transactionalId }, gate) =>
       gate.shows(DESCRIBE, TRANSACTIONAL_ID, transactionalId)
     )
   }

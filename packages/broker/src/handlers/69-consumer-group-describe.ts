@@ -1,5 +1,5 @@
 import { ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse, ErrorCode } from '@odradek/protocol'
-import { DESCRIBE, forEachItem, GROUP, inOrder, onlyShownTopics } from '../access/access.ts'
+import { DESCRIBE, filterGroupsByAssignedTopics, forEachItem, GROUP, inOrder } from '../access/access.ts'
 import { refusedGroups, withOperations } from '../groups/described-groups.ts'
 import type { BrokerContext } from '../node/broker-context.ts'
 import { defineHandler } from '../request/handler.ts'
@@ -20,7 +20,7 @@ export const consumerGroupDescribeHandler = defineHandler<
   {
     access: inOrder(
       forEachItem('groupIds', (groupId, { gate }) => gate.codeFor(DESCRIBE, GROUP, groupId)),
-      onlyShownTopics()
+      filterGroupsByAssignedTopics()
     ),
     failure: refusedGroups
   }

@@ -17,7 +17,7 @@ type Response = Input<StreamsGroupHeartbeatResponse>
 
 const MISSING_INTERNAL_TOPICS = 3
 const TASK_OFFSETS_VERSION = 1
-const NAMES_TOLD = 3
+const REPORTED_NAMES_MAX = 3
 
 export const streamsGroupHeartbeatHandler = defineHandler<BrokerContext, Request, StreamsGroupHeartbeatResponse>(
   StreamsGroupHeartbeatRequest,
@@ -118,5 +118,5 @@ function creationProblem(
   const refused = topics.flatMap(({ name = '' }) => (gate.shows(CREATE, TOPIC, name) ? [] : [name]))
   return refused.length === 0
     ? undefined
-    : `the client is not authorized to create ${refused.slice(0, NAMES_TOLD).join(', ')}`
+    : `the client is not authorized to create ${refused.slice(0, REPORTED_NAMES_MAX).join(', ')}`
 }

@@ -1,5 +1,5 @@
 import { ErrorCode, type Input, StreamsGroupDescribeRequest, StreamsGroupDescribeResponse } from '@odradek/protocol'
-import { DESCRIBE, forEachItem, GROUP, inOrder, onlyShownGroups } from '../access/access.ts'
+import { DESCRIBE, filterAuthorizedGroups, forEachItem, GROUP, inOrder } from '../access/access.ts'
 import { refusedGroups, withOperations } from '../groups/described-groups.ts'
 import type { BrokerContext } from '../node/broker-context.ts'
 import { defineHandler } from '../request/handler.ts'
@@ -20,7 +20,7 @@ export const streamsGroupDescribeHandler = defineHandler<
   {
     access: inOrder(
       forEachItem('groupIds', (groupId, { gate }) => gate.codeFor(DESCRIBE, GROUP, groupId)),
-      onlyShownGroups(topologyTopics)
+      filterAuthorizedGroups(topologyTopics)
     ),
     failure: refusedGroups
   }

@@ -61,7 +61,7 @@ export class BrokerLifecycle {
   /** True once the local metadata shows this broker as unfenced, and therefore also contains its new leaderships. */
   #isUnfencedInImage = false
   /** The newest periodic heartbeat. */
-  #lastBeat: Promise<BrokerHeartbeatResponse> | undefined
+  #lastHeartbeat: Promise<BrokerHeartbeatResponse> | undefined
   /** The newest requested registration. */
   #requested: BrokerRegistrationRequest | undefined
   /** The registration was recorded under a metadata.version without directories, which has been raised since. */
@@ -160,8 +160,8 @@ export class BrokerLifecycle {
       this.#timer?.cancel()
       // A heartbeat sent during log recovery requests fencing. If it arrived after this heartbeat, it would revoke the
       // leaderships again.
-      await this.#lastBeat
-      const { errorCode } = await this.#beat({ wantFence: false, wantShutDown: false })
+      await this.#lastHeartbeat
+      const { errorCode } = await this.#sendHeartbeat({ wantFence: false, wantShutDown: false })
       if (errorCode === ErrorCode.NONE && !this.#isFenced) break
       if (isUnknown(errorCode)) await this.register()
       await this.#delay(backoffMs(RETRY, failures, this.#options.world))
@@ -203,7 +203,7 @@ export class BrokerLifecycle {
         return
       }
 
-      const response = await this.#beat({ wantFence: false, wantShutDown: true }, leftMs)
+      const response = await this.#sendHeartbeat({ wantFence: false, wantShutDown: true }, leftMs)
       if (response.errorCode === ErrorCode.NONE && response.shouldShutDown) break
       if (response.errorCode === ErrorCode.NONE) deadlineMs = Math.min(endMs, world.clock.monotonicMs() + silenceMs)
       await this.#delay(
@@ -301,8 +301,8 @@ export class BrokerLifecycle {
     try {
       const disks = this.#options.reportDisks?.()
       const wantFence = this.#state === 'RECOVERY' || disks?.wantFence === true
-      this.#lastBeat = this.#beat({ ...disks, wantFence, wantShutDown: false })
-      const { errorCode } = await this.#lastBeat
+      this.#lastHeartbeat = this.#sendHeartbeat({ ...disks, wantFence, wantShutDown: false })
+      const { errorCode } = await this.#lastHeartbeat
       if (this.#state === 'RUNNING' && isUnknown(errorCode)) {
         this.#log('WARN', `Broker ${this.#nodeId} is no longer registered; it registers again.`)
         await this.register()
@@ -350,7 +350,7 @@ export class BrokerLifecycle {
       )
   }
 
-  async #beat(
+  async #sendHeartbeat(
     wish: { wantFence: boolean; wantShutDown: boolean; cordonedLogDirs?: Uuid[] },
     timeoutMs?: number
   ): Promise<BrokerHeartbeatResponse> {

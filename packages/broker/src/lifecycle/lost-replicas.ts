@@ -44,7 +44,8 @@ export async function reportLostReplicas(reporter: Reporter, lost: readonly Lost
   )
   await assign(reporter, lost)
   await metadata.whenCaughtUp(TIMEOUT_MS)
-  const next = 'They will copy the records from another replica, and will not become leader while another replica may have more records'
+  const next =
+    'They will copy the records from another replica, and will not become leader while another replica may have more records'
   world.logger.log('WARN', LOGGER, `The replicas of ${names} here have lost committed records. ${next}`)
 }
 

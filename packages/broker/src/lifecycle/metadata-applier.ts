@@ -260,7 +260,7 @@ export class MetadataApplier {
       partition.throttles = this.#replicationThrottles(config, index)
       replicas.add(partition)
     } catch (error) {
-      this.#noteFailure(topic.name, index, error)
+      this.#recordFailure(topic.name, index, error)
       replicas.setOffline(topic.name, index, ErrorCode.KAFKA_STORAGE_ERROR)
       const indexes = this.#unopened.get(topic.id)
       if (indexes === undefined) this.#unopened.set(topic.id, new Set([index]))
@@ -269,7 +269,7 @@ export class MetadataApplier {
   }
 
   /** Every change to a partition retries opening its log, but only the first failure is logged. */
-  #noteFailure(topic: string, index: number, error: unknown): void {
+  #recordFailure(topic: string, index: number, error: unknown): void {
     const { replicas, world } = this.#options
     if (replicas.missingCode(topic, index) === ErrorCode.KAFKA_STORAGE_ERROR) return
     const cause = isDiskFull(error) ? 'the disk is full' : error instanceof OdradekError ? error.message : undefined

@@ -170,7 +170,7 @@ export class PartitionLogs {
     }
 
     // Any other log belongs to a deleted topic of the same name, whose deletion this broker has missed.
-    if (existing !== undefined) await this.#setAside(existing)
+    if (existing !== undefined) await this.#handleStray(existing)
 
     if (isTiered(image, topic.name) && !hasRemoteStorage(this.#options.config))
       throw new OdradekError(
@@ -297,7 +297,7 @@ export class PartitionLogs {
    * Deletes or renames the logs that no topic in the cluster owns. `image` must contain all topics, so a broker calls
    * this only after it has caught up with the controller.
    */
-  async setStraysAside(image: MetadataImage): Promise<void> {
+  async handleStrays(image: MetadataImage): Promise<void> {
     const { logs, nodeId } = this.#options
     const duplicates = logs.duplicates()
     const strays = [...logs.logs()].filter((log) => {
@@ -310,7 +310,7 @@ export class PartitionLogs {
     if (duplicates.length + strays.length > 0) await this.#checkThatMetadataIsTheirs(image, [...duplicates, ...strays])
     for (const log of duplicates)
       await this.#keepAsStray(log, `is not the one that its partition uses (${logs.get(log.topicPartition)?.path})`)
-    for (const log of strays) await this.#setAside(log)
+    for (const log of strays) await this.#handleStray(log)
   }
 
   /**
@@ -332,7 +332,7 @@ export class PartitionLogs {
   }
 
   /** Deletes a log whose topic is known to be deleted (a stop interrupted the deletion), and keeps any other. */
-  async #setAside(log: PartitionLog): Promise<void> {
+  async #handleStray(log: PartitionLog): Promise<void> {
     const { logs, world } = this.#options
     const { topicId } = log
     if (topicId === undefined || !(await this.#readDeletedTopics()).has(topicId)) {

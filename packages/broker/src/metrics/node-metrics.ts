@@ -69,7 +69,7 @@ export interface MetricSources {
 }
 
 /** The metrics that a scrape must collect asynchronously. */
-interface Asked {
+interface CollectedMetrics {
   /** The high watermarks of partitions that other brokers lead. */
   readonly ends: ReadonlyMap<string, number>
   readonly shareLags: readonly Sample[]
@@ -155,7 +155,7 @@ export class NodeMetrics {
 
   *#ofBroker(
     { broker, membership }: MetricSources,
-    { ends, shareLags, failedJobs, transactionStates }: Asked
+    { ends, shareLags, failedJobs, transactionStates }: CollectedMetrics
   ): Generator<Family> {
     const { replicas, groups, image, telemetry } = broker
     const { replication, assignments, brokerEpoch = -1 } = membership ?? {}

@@ -97,7 +97,7 @@ export class Dispatcher<B extends NodeContext> implements FrameHandler {
   }
 
   onClosing(connection: ServerConnection): void {
-    this.#parkings.get(connection)?.hurry()
+    this.#parkings.get(connection)?.finishEarly()
   }
 
   onClosed(connection: ServerConnection): void {
@@ -114,7 +114,7 @@ export class Dispatcher<B extends NodeContext> implements FrameHandler {
   onFrame(frame: Buffer, connection: ServerConnection, release: ReleaseFrame): FrameResult | Promise<FrameResult> {
     const { identity } = connection
     if (identity === undefined || identity.sessionEndMs !== Number.POSITIVE_INFINITY) {
-      const response = this.#screen(frame, connection)
+      const response = this.#checkAuthentication(frame, connection)
       if (response !== undefined) return response
     }
 
@@ -187,7 +187,7 @@ export class Dispatcher<B extends NodeContext> implements FrameHandler {
    * Returns the response for a client that has not authenticated or whose session has expired. Undefined if the request
    * may be handled.
    */
-  #screen(frame: Buffer, connection: ServerConnection): FrameResult | Promise<FrameResult> | undefined {
+  #checkAuthentication(frame: Buffer, connection: ServerConnection): FrameResult | Promise<FrameResult> | undefined {
     const { authentication } = this.#broker
     const session = authentication.createSaslSession(connection)
     if (session?.takesAsToken(frame) === true) return this.#takeToken(frame, connection, session)

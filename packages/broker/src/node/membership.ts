@@ -184,7 +184,7 @@ export class Membership {
 
     await applier.whenApplied()
     startup.throwIfCancelled()
-    await this.#partitionLogs.setStraysAside(applier.image)
+    await this.#partitionLogs.handleStrays(applier.image)
   }
 
   onWritableChanged(isWritable: boolean): void {

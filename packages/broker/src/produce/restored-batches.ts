@@ -32,7 +32,8 @@ export function appendRestored(
 
   const all = readBatches(records)
   if (records === null || all.at(-1)?.end !== records.length) return invalid('the records are not whole batches')
-  if (!all.every(isRestorable)) return invalid('a restored batch must have magic 2, at least one offset, and no producer')
+  if (!all.every(isRestorable))
+    return invalid('a restored batch must have magic 2, at least one offset, and no producer')
 
   // Batches that the log has already are left out. The others must continue it without a gap.
   let offset = partition.log.logEndOffset

@@ -25,7 +25,7 @@ export interface Mutations<Q> {
   readonly strictVersion: number
 }
 
-interface Asked<Q> {
+interface MutationRequest<Q> {
   readonly node: MutatingNode
   readonly context: RequestContext
   readonly mutations: Mutations<Q>
@@ -43,7 +43,7 @@ function topicKey(topic: string | Result): string | undefined {
 }
 
 export async function withinQuota<Q extends object>(
-  { node, context, mutations: { lists, countMutations, strictVersion } }: Asked<Q>,
+  { node, context, mutations: { lists, countMutations, strictVersion } }: MutationRequest<Q>,
   request: Q,
   { forward, refuse }: { readonly forward: (admitted: Q) => Promise<object>; readonly refuse: (refused: Q) => object }
 ): Promise<object> {

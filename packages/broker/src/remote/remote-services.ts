@@ -38,7 +38,7 @@ export type TieredReplica = Pick<
   | 'checkLeader'
   | 'wakeFetches'
   | 'takeLateRole'
-  | 'startAnewAt'
+  | 'truncateFullyAndStartAt'
 > & { readonly fetchWaiters: ReadonlySet<Pick<DelayedFetch, 'end' | 'finish'>> }
 
 const QUOTA_CHECK_MS = 100

@@ -35,7 +35,7 @@ interface Role {
   readonly offload: SegmentOffload
   readonly copier: SegmentCopier
   /** The task that checks copies, replaces lost ones and deletes local segments. */
-  upkeep?: RepeatedTask
+  maintenance?: RepeatedTask
   /** Segments below this offset were already sealed at the last expiry run. */
   overdueOffset: number
   /** True when the metadata was read to its end in this role. */
@@ -67,7 +67,7 @@ export class TieredPartition implements SegmentSource {
     this.#chunks = chunks
     this.#storeCheck = storeCheck
     this.#partition = partition
-    const onSuspicion = () => this.#role.upkeep?.wake()
+    const onSuspicion = () => this.#role.maintenance?.wake()
     this.checks = new CopyChecks(services, chunks, { log: partition.log, partition: this.id, onSuspicion })
     partition.log.remote = new RemoteReader(services, chunks, this, partition)
     this.#role = this.#beginRole()
@@ -94,9 +94,9 @@ export class TieredPartition implements SegmentSource {
   }
 
   offload(endOffset: number): void {
-    const { offload, upkeep } = this.#role
+    const { offload, maintenance } = this.#role
     offload.wantedOffset = Math.max(offload.wantedOffset, endOffset)
-    upkeep?.wake()
+    maintenance?.wake()
   }
 
   async secureLocal(logStartOffset: number): Promise<void> {
@@ -138,7 +138,7 @@ export class TieredPartition implements SegmentSource {
   }
 
   onGap(): void {
-    if (!this.#mayHaveGap) this.#role.upkeep?.wake()
+    if (!this.#mayHaveGap) this.#role.maintenance?.wake()
     this.#mayHaveGap = true
   }
 
@@ -215,7 +215,7 @@ export class TieredPartition implements SegmentSource {
       await offload.deleteWanted().catch(keep)
       if (errors.length > 0) throw errors[0]
     })
-    role.upkeep = role.tasks.at(-1)
+    role.maintenance = role.tasks.at(-1)
     return role
   }
 

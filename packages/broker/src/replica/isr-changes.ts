@@ -101,7 +101,7 @@ export class IsrChanges {
     if (isDone) this.#failure = undefined
     this.#isSending = false
     if (!isDone) {
-      for (const [partition, change] of sent) this.#again(partition, change)
+      for (const [partition, change] of sent) this.#retry(partition, change)
     }
 
     const isRepeating = sent.entries().some(([partition, change]) => this.#waiting.get(partition) === change)
@@ -115,7 +115,7 @@ export class IsrChanges {
     }
     for (const [partition, change] of sent) {
       const result = results.get(`${partition.topicId}-${partition.partition}`)
-      if (result === undefined) this.#again(partition, change)
+      if (result === undefined) this.#retry(partition, change)
       else if (result.errorCode === ErrorCode.NONE) this.#onDecided(partition, change, result)
       else this.#onRefused(partition, change, result.errorCode)
     }
@@ -134,11 +134,11 @@ export class IsrChanges {
     const what = `[${partition.topic}-${partition.partition}] in-sync replicas ${change.isr.map(({ brokerId }) => brokerId).join(',')}`
     this.#options.events.write('isrRefused', `${what} were refused: ${errorByCode(errorCode).name}`)
     if (WITHDRAWN.has(errorCode)) partition.onIsrRefused(change)
-    else if (!SETTLED_BY_METADATA.has(errorCode)) this.#again(partition, change)
+    else if (!SETTLED_BY_METADATA.has(errorCode)) this.#retry(partition, change)
   }
 
   /** Retries the change if the partition still needs it. */
-  #again(partition: Partition, change: IsrChange): void {
+  #retry(partition: Partition, change: IsrChange): void {
     if (partition.wantsIsr(change) && !this.#waiting.has(partition)) this.#waiting.set(partition, change)
   }
 

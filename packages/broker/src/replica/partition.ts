@@ -577,7 +577,7 @@ export class Partition implements RestingSource {
   }
 
   /** Drops all records; the log continues at `offset`. */
-  startAnewAt(offset: number, history?: LogHistory): Promise<void> {
+  truncateFullyAndStartAt(offset: number, history?: LogHistory): Promise<void> {
     return this.#truncate(() => this.log.truncateFullyAndStartAt(offset, history))
   }
 

@@ -30,7 +30,7 @@ import type { Partition } from './partition.ts'
 import type { ReplicaEvents } from './replica-events.ts'
 
 /** The connection to the leader; a PeerConnection. */
-export interface LeaderLine {
+export interface LeaderConnection {
   request<Q, R>(request: MessageCodec<Q>, response: MessageCodec<R>, body: Input<Q>, options?: SendOptions): Promise<R>
   close(): void
 }
@@ -52,7 +52,7 @@ export interface ReplicaFetcherOptions {
   readonly world: World
   readonly config: BrokerConfig
   readonly leaderId: number
-  readonly line: LeaderLine
+  readonly line: LeaderConnection
   readonly brokerEpoch: () => number
   readonly events: Pick<ReplicaEvents, 'write'>
   /** Counts the copied bytes. */
@@ -356,7 +356,7 @@ export class ReplicaFetcher {
     const { errorCode, divergingEpoch, records, logStartOffset } = fetched
 
     if (errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) {
-      this.#runExclusively(copied, () => this.#findRange(partition))
+      this.#runExclusively(copied, () => this.#handleOutOfRange(partition))
     } else if (errorCode === ErrorCode.OFFSET_MOVED_TO_TIERED_STORAGE) {
       this.#continueAfterRemote(copied, fetched)
     } else if (errorCode !== ErrorCode.NONE) {
@@ -364,7 +364,7 @@ export class ReplicaFetcher {
     } else if (divergingEpoch.epoch >= 0 || divergingEpoch.endOffset >= 0) {
       this.#runExclusively(copied, () => partition.truncateToMatch(divergingEpoch))
     } else if (mayHaveDivergedBelow(partition, logStartOffset, this.#options.config.nodeId)) {
-      this.#runExclusively(copied, () => partition.startAnewAt(logStartOffset))
+      this.#runExclusively(copied, () => partition.truncateFullyAndStartAt(logStartOffset))
     } else if (records === null || records.length < BatchLayout.length) {
       // Without a batch, only the leader's offsets are taken over.
       this.#append(copied, fetched, times)
@@ -396,7 +396,7 @@ export class ReplicaFetcher {
   #restore(remote: TieredStorage, partition: Partition, logStartOffset: number): Promise<void> {
     const leader: TieredLeader = {
       logStartOffset,
-      listOffset: (timestamp) => this.#askOffset(partition, timestamp),
+      listOffset: (timestamp) => this.#fetchLeaderOffset(partition, timestamp),
       endOffsetForEpoch: (epoch) => this.#askEpochEnd(partition, epoch)
     }
     this.#restoringCount++
@@ -416,7 +416,7 @@ export class ReplicaFetcher {
     const { leaderEpoch, log } = partition
     if (baseOffset > Math.max(log.logStartOffset, fetched.logStartOffset)) return partition.truncateTo(baseOffset)
 
-    await partition.startAnewAt(baseOffset)
+    await partition.truncateFullyAndStartAt(baseOffset)
     // A fetch at the base offset would be out of the leader's range, so these records are used.
     if (partition.leaderEpoch === leaderEpoch && !partition.isLeader) this.#takePartition(copied, fetched, times)
   }
@@ -429,7 +429,7 @@ export class ReplicaFetcher {
       `${name} is copied again from offset ${leaderStartOffset}: broker ${leaderId} has compacted its log beyond offset ${logEndOffset}, where this replica ends, ` +
         'and may have removed tombstones or transaction markers that this replica lacks. If this repeats, raise delete.retention.ms or the replication throttle'
     )
-    return partition.startAnewAt(leaderStartOffset)
+    return partition.truncateFullyAndStartAt(leaderStartOffset)
   }
 
   #append(copied: FollowedPartition, fetched: FetchedPartition, times: FetchTimes, loan?: RecordsLoan): void {
@@ -492,7 +492,7 @@ export class ReplicaFetcher {
    * Handles OFFSET_OUT_OF_RANGE. A log that ends before the leader's begins starts again there. One that ends after the
    * leader's is truncated: an unclean election chose that leader. Otherwise the next fetch succeeds.
    */
-  async #findRange(partition: Partition): Promise<void> {
+  async #handleOutOfRange(partition: Partition): Promise<void> {
     // The CRC does not cover a batch's epoch. Recovery may have read an epoch that never existed, which makes every
     // fetch fail.
     const impossible = partition.log.leaderEpochs.find(({ epoch }) => epoch > partition.leaderEpoch)
@@ -501,8 +501,8 @@ export class ReplicaFetcher {
     }
 
     const { leaderEpoch, log } = partition
-    const latest = await this.#askOffset(partition, LATEST)
-    const earliest = latest < log.logEndOffset ? latest : await this.#askOffset(partition, EARLIEST)
+    const latest = await this.#fetchLeaderOffset(partition, LATEST)
+    const earliest = latest < log.logEndOffset ? latest : await this.#fetchLeaderOffset(partition, EARLIEST)
     if (partition.leaderEpoch !== leaderEpoch || partition.isLeader) return
 
     if (latest < log.logEndOffset) {
@@ -510,7 +510,7 @@ export class ReplicaFetcher {
     } else if (earliest > log.logEndOffset) {
       const message = `${log.name} ends at offset ${log.logEndOffset} and continues at ${earliest}: the leader has deleted the records before`
       this.#options.events.write('truncated', message)
-      await partition.startAnewAt(earliest)
+      await partition.truncateFullyAndStartAt(earliest)
       // The leader may have local records that the store has too (KIP-1023).
       const remote = log.config.tier && this.#options.remote?.()
       if (remote && this.#options.config.get('follower.fetch.last.tiered.offset.enable')) {
@@ -524,7 +524,7 @@ export class ReplicaFetcher {
     const { partition } = copied
     const { log, leaderEpoch } = partition
     copied.logStartAtMs = Infinity
-    const earliest = await this.#askOffset(partition, EARLIEST).catch(() => 0)
+    const earliest = await this.#fetchLeaderOffset(partition, EARLIEST).catch(() => 0)
     copied.logStartAtMs = this.#options.world.clock.monotonicMs() + LOG_START_MS
 
     const offset = Math.min(earliest, log.highWatermark)
@@ -534,7 +534,7 @@ export class ReplicaFetcher {
     await log.directory.keepLogStarts()
   }
 
-  async #askOffset({ topic, partition, leaderEpoch }: Partition, timestamp: number): Promise<number> {
+  async #fetchLeaderOffset({ topic, partition, leaderEpoch }: Partition, timestamp: number): Promise<number> {
     const { line, config } = this.#options
     const wanted = { partitionIndex: partition, currentLeaderEpoch: leaderEpoch, timestamp }
     const request = { replicaId: config.nodeId, topics: [{ name: topic, partitions: [wanted] }] }

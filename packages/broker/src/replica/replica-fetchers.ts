@@ -5,7 +5,7 @@ import type { MetadataImage } from '@odradek/metadata'
 import { ErrorCode } from '@odradek/protocol'
 import type { World } from '@odradek/world'
 import type { Partition } from './partition.ts'
-import { type LeaderLine, ReplicaFetcher, type ReplicaFetcherOptions } from './replica-fetcher.ts'
+import { type LeaderConnection, ReplicaFetcher, type ReplicaFetcherOptions } from './replica-fetcher.ts'
 
 export interface ReplicaFetchersOptions {
   readonly world: World
@@ -16,7 +16,7 @@ export interface ReplicaFetchersOptions {
     readonly host: string
     readonly port: number
     readonly buffers: BufferPool
-  }) => LeaderLine
+  }) => LeaderConnection
   readonly events: ReplicaFetcherOptions['events']
   readonly remote?: ReplicaFetcherOptions['remote']
   readonly traffic?: ReplicaFetcherOptions['traffic']

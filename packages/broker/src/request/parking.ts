@@ -14,7 +14,7 @@ export const PARKED = Symbol('parked')
 
 /** A connection keeps a buffer of up to this size between requests. */
 const KEPT_BYTES_MAX = 4096
-const ROOM_STEP_BYTES = 256
+const BUFFER_STEP_BYTES = 256
 const NO_BYTES = Buffer.alloc(0)
 
 interface Wait {
@@ -32,13 +32,13 @@ export class Parking {
   onResponse: ((response: Promise<FrameResult>) => void) | undefined
   /** Ends the wait, so that the dispatcher calls the handler again. */
   readonly wake: () => void
-  #room: Buffer = NO_BYTES
+  #buffer: Buffer = NO_BYTES
   #frameBytes = 0
   #wait: Wait | undefined
 
   constructor(resume: (frame: Buffer) => void) {
     this.wake = () => {
-      const frame = this.#room.subarray(0, this.#frameBytes)
+      const frame = this.#buffer.subarray(0, this.#frameBytes)
       this.#wait = undefined
       resume(frame)
     }
@@ -52,18 +52,18 @@ export class Parking {
   keep(frame: Buffer): void {
     this.#frameBytes = frame.length
     if (frame.length > KEPT_BYTES_MAX) {
-      this.#room = frame
+      this.#buffer = frame
       return
     }
-    if (frame.length > this.#room.length)
-      this.#room = Buffer.alloc(Math.ceil(frame.length / ROOM_STEP_BYTES) * ROOM_STEP_BYTES)
-    this.#room.set(frame)
+    if (frame.length > this.#buffer.length)
+      this.#buffer = Buffer.alloc(Math.ceil(frame.length / BUFFER_STEP_BYTES) * BUFFER_STEP_BYTES)
+    this.#buffer.set(frame)
   }
 
   /** Forgets the frame after its response. */
   clear(): void {
     this.imageBefore = undefined
-    if (this.#room.length > KEPT_BYTES_MAX) this.#room = NO_BYTES
+    if (this.#buffer.length > KEPT_BYTES_MAX) this.#buffer = NO_BYTES
   }
 
   /** `wait` calls {@link wake} when it ends, unless it is abandoned. */
@@ -87,7 +87,7 @@ export class Parking {
   }
 
   /** Ends the wait early, with a response. */
-  hurry(): void {
+  finishEarly(): void {
     this.#wait?.finish()
   }
 

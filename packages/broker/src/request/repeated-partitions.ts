@@ -2,7 +2,7 @@
 // has one entry for the partition.
 
 /** Access to the topics and partitions of one type of request. */
-export interface Named<T, P> {
+export interface PartitionAccessors<T, P> {
   readonly topicName: (topic: T) => string
   readonly topicPartitions: (topic: T) => readonly P[]
   readonly partitionIndex: (partition: P) => number
@@ -13,7 +13,7 @@ export interface Named<T, P> {
  * The topics with each partition once: its last entry, at the position of its first. Requests without repetitions are
  * returned unchanged.
  */
-export function lastOfEach<T, P>(topics: readonly T[], named: Named<T, P>): readonly T[] {
+export function dedupePartitions<T, P>(topics: readonly T[], named: PartitionAccessors<T, P>): readonly T[] {
   if (topics.length > 1 && new Set(topics.map(named.topicName)).size < topics.length) return merged(topics, named)
   for (const topic of topics) {
     if (!areIndexesDistinct(named.topicPartitions(topic), named.partitionIndex)) return merged(topics, named)
@@ -22,10 +22,11 @@ export function lastOfEach<T, P>(topics: readonly T[], named: Named<T, P>): read
 }
 
 /**
- * As `lastOfEach`, but the entries of one topic stay apart. A fetch is served in the order of its partitions (KIP-74).
+ * Like `dedupePartitions`, but does not merge a topic's entries, because a fetch is served in the order of its
+ * partitions (KIP-74).
  */
-export function lastOfEachInOrder<T, P>(topics: readonly T[], named: Named<T, P>): readonly T[] {
-  const distinct = lastOfEach(topics, named)
+export function dedupePartitionsInOrder<T, P>(topics: readonly T[], named: PartitionAccessors<T, P>): readonly T[] {
+  const distinct = dedupePartitions(topics, named)
   if (distinct === topics) return topics
 
   const { topicName, topicPartitions, partitionIndex, withPartitions } = named
@@ -45,7 +46,7 @@ export function lastOfEachInOrder<T, P>(topics: readonly T[], named: Named<T, P>
   })
 }
 
-function merged<T, P>(topics: readonly T[], named: Named<T, P>): T[] {
+function merged<T, P>(topics: readonly T[], named: PartitionAccessors<T, P>): T[] {
   const { topicName, topicPartitions, partitionIndex, withPartitions } = named
   const byName = new Map<string, { topic: T; partitions: Map<number, P> }>()
   for (const topic of topics) {

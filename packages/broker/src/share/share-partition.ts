@@ -29,7 +29,7 @@ export interface SharePartitionOptions {
   readonly store: ShareStateStore
   readonly settings: () => ShareSettings
   /** Resolves when the dead letters are written, have failed for good, or are no longer wanted. */
-  readonly bury: (letters: readonly DeadLetter[], isWanted: () => boolean) => Promise<void>
+  readonly writeDeadLetters: (letters: readonly DeadLetter[], isWanted: () => boolean) => Promise<void>
   /** The time at which the worker that opens the partition began to run. */
   readonly workerStartMs?: number | undefined
   /** Gets the time for loading the state. */
@@ -358,7 +358,7 @@ export class SharePartition implements FetchSource {
   async #save(records: SharedRecords, { batches, deadLetters }: Change): Promise<number> {
     if (deadLetters.length > 0) {
       const isWanted = () => !this.#isClosed && this.partition.isLeader
-      await this.#options.bury(deadLetters, isWanted)
+      await this.#options.writeDeadLetters(deadLetters, isWanted)
       if (!isWanted()) return ErrorCode.NOT_LEADER_OR_FOLLOWER
     }
     return this.#store(records, batches)

@@ -64,7 +64,7 @@ export class SharePartitions {
       partition,
       store: this.#store,
       settings: followShareSettings(this.#cluster, groupId),
-      bury: (letters, isWanted) => this.#deadLetters.write(groupId, partition, letters, isWanted),
+      writeDeadLetters: (letters, isWanted) => this.#deadLetters.write(groupId, partition, letters, isWanted),
       workerStartMs,
       loadTimes: this.loadTimes,
       onLost: (lost) => this.#forget(lost)

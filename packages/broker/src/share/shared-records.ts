@@ -105,7 +105,7 @@ export interface Acknowledgement extends OffsetRange {
   readonly isStored?: boolean
 }
 
-const NOBODY = { memberId: '', lockEndMs: 0, spareDeliveries: 0, isWaiting: false, change: undefined, nextState: 0 }
+const UNOWNED = { memberId: '', lockEndMs: 0, spareDeliveries: 0, isWaiting: false, change: undefined, nextState: 0 }
 /** From this number of deliveries on, a record may be the reason why its consumers crash. */
 const SUSPICIOUS_DELIVERIES_MIN = 2
 /** The stored state may have about this many more ranges than the state in memory. */
@@ -532,7 +532,7 @@ export class SharedRecords {
   settle(change: Change, isWritten: boolean): void {
     this.#spans = this.#spans.map((span) => {
       if (span.change !== change) return span
-      return isWritten ? { ...span, ...NOBODY, state: span.nextState } : { ...span, change: undefined }
+      return isWritten ? { ...span, ...UNOWNED, state: span.nextState } : { ...span, change: undefined }
     })
     this.#advance()
   }
@@ -550,7 +550,7 @@ export class SharedRecords {
       const state = stateAfter(span, AcknowledgeType.RELEASE, deliveriesMax + span.spareDeliveries)
       const { firstOffset, lastOffset, deliveryCount } = span
       batches.push({ firstOffset, lastOffset, deliveryState: state, deliveryCount })
-      if (state !== RecordState.ARCHIVED) return { ...span, ...NOBODY, state }
+      if (state !== RecordState.ARCHIVED) return { ...span, ...UNOWNED, state }
       deadLetters.push({ firstOffset, lastOffset, deliveryCount, isRejected: false })
       return { ...span, change, nextState: state }
     })
@@ -571,7 +571,7 @@ export class SharedRecords {
 
   #push(firstOffset: number, lastOffset: number, fields: Pick<Span, 'state' | 'deliveryCount'> & Partial<Span>): void {
     const batchSize = lastOffset - firstOffset + 1
-    this.#spans.push({ ...NOBODY, offer: undefined, firstOffset, lastOffset, batchSize, ...fields })
+    this.#spans.push({ ...UNOWNED, offer: undefined, firstOffset, lastOffset, batchSize, ...fields })
     this.#endOffset = lastOffset + 1
   }
 
@@ -587,7 +587,7 @@ export class SharedRecords {
   #archive(firstOffset: number, lastOffset: number, isMeant: (span: Span) => boolean): void {
     if (lastOffset < firstOffset) return
     this.#eachWithin({ firstOffset, lastOffset }, (span) =>
-      isMeant(span) ? { ...span, ...NOBODY, state: RecordState.ARCHIVED } : span
+      isMeant(span) ? { ...span, ...UNOWNED, state: RecordState.ARCHIVED } : span
     )
   }
 
@@ -664,7 +664,7 @@ function suspiciousFrom({ deliveriesMax }: Pick<Limits, 'deliveriesMax'>): numbe
  * letter.
  */
 function undelivered(span: Span): Span {
-  return { ...span, ...NOBODY, state: RecordState.AVAILABLE, deliveryCount: span.deliveryCount - 1 }
+  return { ...span, ...UNOWNED, state: RecordState.AVAILABLE, deliveryCount: span.deliveryCount - 1 }
 }
 
 function isFree({ state, change }: Span): boolean {

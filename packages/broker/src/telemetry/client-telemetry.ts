@@ -65,7 +65,7 @@ export function matchSubscription(image: MetadataImage, instanceId: Uuid, contex
   const metrics = new Set<string>()
   let intervalMs = INTERVAL_MS
   for (const { type, values } of image.configResources.values()) {
-    if (type !== CONFIG_RESOURCE_CLIENT_METRICS || !isMeant(splitList(values.get('match')), instanceId, context))
+    if (type !== CONFIG_RESOURCE_CLIENT_METRICS || !matchesClient(splitList(values.get('match')), instanceId, context))
       continue
     for (const prefix of splitList(values.get('metrics'))) metrics.add(prefix)
     intervalMs = Math.min(intervalMs, Number(values.get('interval.ms') ?? INTERVAL_MS))
@@ -174,7 +174,7 @@ const splitList = (text: string | undefined): string[] =>
   (text ?? '').split(',').flatMap((part) => (part.trim() === '' ? [] : [part.trim()]))
 
 /** Every pattern `KEY=EXPRESSION` has to match. */
-function isMeant(
+function matchesClient(
   patterns: readonly string[],
   instanceId: Uuid,
   { clientId, clientAddress, clientPort, software }: Context

@@ -22,12 +22,12 @@ import {
   type Access,
   configsCode,
   describesTopics,
+  filterAuthorized,
+  filterGroupsByAssignedTopics,
   forEachItem,
   handleAdmitted,
   inOrder,
   needsCluster,
-  onlyShown,
-  onlyShownTopics,
   unlessCluster
 } from '../../src/access/access.ts'
 import type { AuditEvent, AuditLog } from '../../src/access/audit-log.ts'
@@ -163,7 +163,7 @@ describe('a request for three resources', () => {
   const each = (type: number) =>
     forEachItem<unknown, Names, Names, 'names'>('names', (name, { gate }) => gate.codeFor(READ, type, name))
   const shown = (type: number) =>
-    onlyShown<unknown, Names, Names, 'names'>('names', (name, gate) => gate.shows(READ, type, name))
+    filterAuthorized<unknown, Names, Names, 'names'>('names', (name, gate) => gate.shows(READ, type, name))
   const node = createNode(
     allow(READ, TOPIC, 'a'),
     allow(READ, TOPIC, 'b'),
@@ -220,7 +220,7 @@ describe('a request for three resources', () => {
       { assignment: topics('ac') },
       { assignment: topics('a'), targetAssignment: topics('ac') }
     ].map((member, index) => ({ groupId: `g${index}`, errorCode: 0, members: [{ assignment: topics('a') }, member] }))
-    const response = send(onlyShownTopics(), () => ({ groups })) as { groups: typeof groups }
+    const response = send(filterGroupsByAssignedTopics(), () => ({ groups })) as { groups: typeof groups }
     assert.deepEqual(
       response.groups.map(({ groupId, errorCode, members }) => [groupId, errorCode, members.length]),
       [

@@ -274,7 +274,7 @@ async function truncate(run: Run, partition: Partition, reader: Reader): Promise
   const cut =
     run.below(2) === 0
       ? partition.truncateTo(Math.max(logStartOffset, logEndOffset - 1))
-      : partition.startAnewAt(logEndOffset + 5)
+      : partition.truncateFullyAndStartAt(logEndOffset + 5)
   const fetched = run.wait(reader).then(() => run.endWait(reader))
   await Promise.all([cut, fetched])
 }

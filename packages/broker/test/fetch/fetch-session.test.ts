@@ -7,7 +7,7 @@ import {
   type FetchSessionRequest,
   FINAL_EPOCH,
   INITIAL_EPOCH,
-  noteOutcome
+  recordOutcome
 } from '../../src/fetch/fetch-session.ts'
 import type { FetchPartition } from '../../src/fetch/session-partitions.ts'
 
@@ -196,14 +196,14 @@ describe('fetch sessions', () => {
       sizeInBytes: 0,
       divergingEpoch: undefined
     }
-    assert.equal(noteOutcome(entry, outcome), true)
-    assert.equal(noteOutcome(entry, outcome), false)
-    assert.equal(noteOutcome(entry, { ...outcome, sizeInBytes: 10 }), true)
-    assert.equal(noteOutcome(entry, { ...outcome, highWatermark: 6 }), true)
-    assert.equal(noteOutcome(entry, { ...outcome, highWatermark: 6, logStartOffset: 1 }), true)
+    assert.equal(recordOutcome(entry, outcome), true)
+    assert.equal(recordOutcome(entry, outcome), false)
+    assert.equal(recordOutcome(entry, { ...outcome, sizeInBytes: 10 }), true)
+    assert.equal(recordOutcome(entry, { ...outcome, highWatermark: 6 }), true)
+    assert.equal(recordOutcome(entry, { ...outcome, highWatermark: 6, logStartOffset: 1 }), true)
     const error = { ...outcome, errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER, highWatermark: -1, logStartOffset: -1 }
-    assert.equal(noteOutcome(entry, error), true)
-    assert.equal(noteOutcome(entry, error), true, 'errors are told each time')
+    assert.equal(recordOutcome(entry, error), true)
+    assert.equal(recordOutcome(entry, error), true, 'errors are told each time')
   })
 
   test('move partitions that returned records to the end of the order', () => {

@@ -16,7 +16,7 @@ import {
 import { Identity } from '@odradek/security'
 import { assertFields } from '@odradek/testkit/assert-fields'
 import { partial } from '@odradek/testkit/partial'
-import { onlyShownTopics } from '../../src/access/access.ts'
+import { filterGroupsByAssignedTopics } from '../../src/access/access.ts'
 import type { AuditEvent } from '../../src/access/audit-log.ts'
 import { type Need, nameIn } from '../../src/access/authorizer.ts'
 import { createGate } from '../../src/access/gate.ts'
@@ -432,7 +432,9 @@ test('a group is hidden when one of the topics of its members is', () => {
     members: [{ targetAssignment: { topicPartitions: names.map((topicName) => ({ topicName })) } }]
   })
   const gate = createGate(partial(createBroker(['DESCRIBE a'])), contextFor(ApiKey.CONSUMER_GROUP_DESCRIBE, 0))
-  const shown = onlyShownTopics()({}, partial({ gate }))?.filter?.({ groups: [group('a'), group('a', 'b')] })
+  const shown = filterGroupsByAssignedTopics()({}, partial({ gate }))?.filter?.({
+    groups: [group('a'), group('a', 'b')]
+  })
   assert.deepEqual(shown?.groups?.map(errorCodesIn), [[], [TOPIC_AUTHORIZATION_FAILED]])
 })
 

@@ -328,7 +328,7 @@ test('a log of no replica is deleted only when its topic is known to be deleted,
     partitionRecord({ partitionId: 2 }),
     partitionRecord({ partitionId: 3 })
   )
-  await logs.setStraysAside(node.image)
+  await logs.handleStrays(node.image)
   assert.deepEqual(await folders(), [
     'deleted-0 delete',
     'events-0',
@@ -351,7 +351,7 @@ test('an unassigned log is kept as a stray if it predates a quorum recovery, and
     node.image = new MetadataDelta(node.image).apply({ offset, epoch: 0, timestampMs: 0 })
 
     await apply(partitionRecord({ leader: 2, replicas: [2] }))
-    await logs.setStraysAside(node.image)
+    await logs.handleStrays(node.image)
     assert.deepEqual(await folders(), [folder])
   }
 })
@@ -359,10 +359,10 @@ test('an unassigned log is kept as a stray if it predates a quorum recovery, and
 test('metadata that has never had a topic sets no log aside', async () => {
   const { node, logs, deleted, folders } = await openApplier()
   await node.createLog()
-  await assert.rejects(logs.setStraysAside(MetadataImage.EMPTY), { code: 'STORAGE_METADATA_MISSING' })
+  await assert.rejects(logs.handleStrays(MetadataImage.EMPTY), { code: 'STORAGE_METADATA_MISSING' })
   assert.deepEqual(await folders(), ['events-0'])
   deleted.add(GONE)
-  await logs.setStraysAside(MetadataImage.EMPTY)
+  await logs.handleStrays(MetadataImage.EMPTY)
   assert.deepEqual(await folders(), ['events-0 stray'])
 })
 
@@ -377,7 +377,7 @@ test('a removed tiered replica keeps its log until the copies are checked, which
     await apply(configRecord('remote.storage.enable', 'true'), partitionRecord())
     await apply(removed)
     await apply(removed)
-    await logs.setStraysAside(node.image)
+    await logs.handleStrays(node.image)
     assert.deepEqual(await folders(), ['events-0'])
     assert.equal(seen.leaving.length, 1)
     if (next === undefined) seen.leaving[0].onSecured()
@@ -453,7 +453,7 @@ test('the second log of a partition is kept aside before the start goes on', asy
   const log = await node.createLog()
   node.publish(partitionRecord())
   t.mock.method(node.logs, 'duplicates', () => [log])
-  await logs.setStraysAside(node.image)
+  await logs.handleStrays(node.image)
   assert.deepEqual(await folders(), ['events-0 stray'])
 })
 

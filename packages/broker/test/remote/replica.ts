@@ -98,7 +98,7 @@ function createPartition(log: PartitionLog) {
     takeLateRole() {
       this.events.push('leads')
     },
-    startAnewAt: (offset: number, history?: LogHistory) => log.truncateFullyAndStartAt(offset, history)
+    truncateFullyAndStartAt: (offset: number, history?: LogHistory) => log.truncateFullyAndStartAt(offset, history)
   }
 }
 

@@ -333,7 +333,7 @@ for (const [deleted, expected] of [
     async (replica) => {
       await replica.copyFromPeer('ab|^cx|')
       for (const index of deleted) await replica.setState(index, 'DELETE_SEGMENT_STARTED')
-      before(replica.partition, 'startAnewAt', away)
+      before(replica.partition, 'truncateFullyAndStartAt', away)
       const tiered = replica.start('elected')
       await replica.sleep(300)
       assert.equal(tiered.resumedEpoch, -1)

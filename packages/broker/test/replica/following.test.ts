@@ -13,7 +13,7 @@ import { assertFields } from '@odradek/testkit/assert-fields'
 import { partial } from '@odradek/testkit/partial'
 import { MissedRemovals } from '../../src/replica/missed-removals.ts'
 import type { Partition } from '../../src/replica/partition.ts'
-import type { LeaderLine, TieredLeader } from '../../src/replica/replica-fetcher.ts'
+import type { LeaderConnection, TieredLeader } from '../../src/replica/replica-fetcher.ts'
 import { Replication } from '../../src/replica/replication.ts'
 import { damageBatch, startTorn } from '../support/damage.ts'
 import { appendTo, written } from '../support/partitions.ts'
@@ -73,7 +73,7 @@ async function openFollower(placement: Placement & { records?: number; isTorn?: 
   const connect = ({ host }: { host: string }) => {
     const line = { host, isClosed: false }
     lines.push(line)
-    return partial<LeaderLine>({ request, close: () => Object.assign(line, { isClosed: true }) })
+    return partial<LeaderConnection>({ request, close: () => Object.assign(line, { isClosed: true }) })
   }
   const isrRequests: ({ body: AlterPartitionRequest } & PromiseWithResolvers<object>)[] = []
   const call = (_: string, body: AlterPartitionRequest) =>
@@ -302,8 +302,9 @@ test('an empty log continues after the tiered records only for a tiered topic wh
 
 test('the records that made a log start again are dropped after an election, and a bug of the fetcher halts the broker', async (t) => {
   const { node, world, partition, respond, range } = await openFollower()
-  const startAnewAt = partition.startAnewAt.bind(partition)
-  partition.startAnewAt = (offset) => startAnewAt(offset).then(() => void node.place({ leader: 2, leaderEpoch: 4 }))
+  const truncateFullyAndStartAt = partition.truncateFullyAndStartAt.bind(partition)
+  partition.truncateFullyAndStartAt = (offset) =>
+    truncateFullyAndStartAt(offset).then(() => void node.place({ leader: 2, leaderEpoch: 4 }))
   await respond({ records: batchAt(1, 3, 4), logStartOffset: 2 })
   assert.deepEqual(range(), [1, 1])
   t.mock.method(partition, 'appendFetched', () => assert.fail())
@@ -489,7 +490,7 @@ test('a gap may hide a removal unless the log was recently complete, or is being
       const records = batchAt(log.logEndOffset)
       assert.equal(partition.mayHaveMissedRemovals(records, times), false)
       if (step === 'truncated') await partition.truncateTo(1)
-      else if (step === 'emptied') await partition.startAnewAt(0)
+      else if (step === 'emptied') await partition.truncateFullyAndStartAt(0)
       else if (step === 'elected') node.place({ leader: 3, leaderEpoch: 4 })
       else partition.appendFetched({ records, highWatermark: step === 'behind' ? 99 : 0, logStartOffset: 0 }, times)
     }
@@ -585,7 +586,7 @@ test('the buffer of a response is not reused while one of its partitions still n
   const { node, world, replication, partition, respond, waiting, leader } = await openFollower()
   await node.addReplica({ leader: 2, partitionId: 1 }, replication)
   await respond()
-  partition.startAnewAt = never
+  partition.truncateFullyAndStartAt = never
   const partitions = [{ partitionIndex: 0, records: batchAt(1, 3, 4), logStartOffset: 2 }, { partitionIndex: 1 }]
   waiting[0].resolve(FetchResponse.create({ sessionId: 7, responses: [{ topicId: TOPIC_ID, partitions }] }))
   await world.settle()
@@ -671,7 +672,7 @@ test('the delay doubles also when it is the truncation that fails', async (t) =>
 test("a truncation makes a follower forget the former leader's log start", async () => {
   const { partition, respond, range, node } = await openFollower()
   await respond({ logStartOffset: 2 })
-  await partition.startAnewAt(0)
+  await partition.truncateFullyAndStartAt(0)
   node.place({ replicas: [1], leaderEpoch: 4 })
   await written(partition, appendTo(partition, 'a', 'b'))
   const endOffset = appendTo(partition, 'c')

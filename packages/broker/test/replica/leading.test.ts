@@ -234,7 +234,7 @@ test('an election waits for the last of two truncations, also for one that fails
   const slow = Promise.withResolvers<void>()
   t.mock.method(log, 'truncateFullyAndStartAt', () => slow.promise)
   const onRole = t.mock.method(node.host, 'onRole')
-  const failing = partition.startAnewAt(5)
+  const failing = partition.truncateFullyAndStartAt(5)
   node.place({ leaderEpoch: 4 })
   await partition.truncateTo(1)
   partition.takeLateRole()

@@ -10,14 +10,21 @@ import type { World } from '@odradek/world'
 import { createSimulation } from '@odradek/world/sim'
 import type { Partition } from '../../src/replica/partition.ts'
 import { ReplicaEvents } from '../../src/replica/replica-events.ts'
-import { type LeaderLine, ReplicaFetcher } from '../../src/replica/replica-fetcher.ts'
+import { type LeaderConnection, ReplicaFetcher } from '../../src/replica/replica-fetcher.ts'
 
 const TOPIC_ID = 'AAAAAAAAAAAAAAAAAAAAZQ'
 
 function fetcherOf(world: World, line: object, get = (_setting: string) => 500): ReplicaFetcher {
   const config = partial<BrokerConfig>({ nodeId: 2, get })
   const events = new ReplicaEvents(world)
-  return new ReplicaFetcher({ world, config, events, leaderId: 1, line: line as LeaderLine, brokerEpoch: () => 1 })
+  return new ReplicaFetcher({
+    world,
+    config,
+    events,
+    leaderId: 1,
+    line: line as LeaderConnection,
+    brokerEpoch: () => 1
+  })
 }
 
 test('a follower that truncates its log begins a new session: its leader reports a high watermark only once', async () => {
@@ -281,7 +288,7 @@ for (const { label, logEndOffset, events } of [
       log,
       appendFetched,
       mayHaveMissedRemovals: () => false,
-      async startAnewAt(offset: number) {
+      async truncateFullyAndStartAt(offset: number) {
         log.logEndOffset = offset
       }
     } satisfies Some<Partition>

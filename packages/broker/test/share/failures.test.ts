@@ -73,7 +73,7 @@ async function openPartition({ read = 0 as Outcome, write = 0, startOffset = 0 }
     partition: partition as Partition,
     store: partial<ShareStateStore>(store),
     settings: () => ({ ...shareSettings(cluster, 'g'), canRenew: false }),
-    bury: async () => undefined,
+    writeDeadLetters: async () => undefined,
     onLost: () => seen.losses++
   })
   await world.settle()

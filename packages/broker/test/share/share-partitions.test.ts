@@ -39,7 +39,11 @@ async function openSharing(state: object = {}, settings: Record<string, string> 
   const partition = await node.addReplica({ records: 2, replicas: [1] })
   const calls: string[] = []
   /** The error code of each kind of call. */
-  const outcomes: Record<'read' | 'write' | 'bury', number | Promise<number>> = { read: NONE, write: NONE, bury: NONE }
+  const outcomes: Record<'read' | 'write' | 'writeDeadLetters', number | Promise<number>> = {
+    read: NONE,
+    write: NONE,
+    writeDeadLetters: NONE
+  }
   const note = async (kind: keyof typeof outcomes, text: string) => {
     calls.push(`${kind} ${text}`)
     return { errorCode: await outcomes[kind], state: { stateEpoch: 7, startOffset: 0, batches: [], ...state } }
@@ -54,7 +58,7 @@ async function openSharing(state: object = {}, settings: Record<string, string> 
   } satisfies Some<ShareStateStore>
   const deadLetters = {
     async write(_group: string, _from: Partition, [letter]: readonly DeadLetter[]) {
-      await note('bury', `${letter.firstOffset}-${letter.lastOffset}`)
+      await note('writeDeadLetters', `${letter.firstOffset}-${letter.lastOffset}`)
     }
   }
   const partitions = new SharePartitions({
@@ -157,15 +161,15 @@ test('records are archived only after their dead letter, and not by a partition 
   for (const [state, archive] of rows)
     for (const isClosed of [false, true]) {
       const bench = await openSharing(state)
-      const endBurial = bench.hold('bury')
+      const finishWrite = bench.hold('writeDeadLetters')
       await bench.fetch('a')
       await archive(bench)
       await bench.world.settle()
       const [shared] = bench.partitions.all()
       const before = shared.inFlight.records
-      assert.deepEqual([bench.calls.splice(0), shared.isIdle], [['read epoch 3', 'bury 0-0'], false])
+      assert.deepEqual([bench.calls.splice(0), shared.isIdle], [['read epoch 3', 'writeDeadLetters 0-0'], false])
       if (isClosed) bench.partitions.close()
-      await endBurial()
+      await finishWrite()
       assert.deepEqual(bench.calls, isClosed ? [] : ['write 7/3 from 0 0-0=4'])
       if (!isClosed) assert.equal(shared.inFlight.records, before - 1)
     }
@@ -578,12 +582,12 @@ test('a member that waits for room gets records when the oldest one is archived'
     ]
     const { world, partition, fetch, hold } = await openSharing({ batches })
     await written(partition, appendTo(partition, ...'v'.repeat(1999)))
-    const endBurial = hold('bury')
+    const finishWrite = hold('writeDeadLetters')
     await fetch('a', { maxWaitMs: 500 })
     const waiting = await fetch('b')
     await world.advance(LOCK_MS)
     assert.equal(waiting.isDone, false)
-    await endBurial()
+    await finishWrite()
     assert.deepEqual(waiting.value, ['2000-2000 #1'])
   }
 })

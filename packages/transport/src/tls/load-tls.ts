@@ -154,7 +154,7 @@ async function loadOwn(
   const password = settings['ssl.keystore.password'] ?? undefined
   if (password === undefined) throw storeInvalid(`${prefix}ssl.keystore.password is missing`)
   const { keyEntries } = readStore(bytes, { path: location, prefix }, password, keyPassword ?? password)
-  const entry = keyEntries.toSorted((a, b) => unfitness(a, use) - unfitness(b, use)).at(0)
+  const entry = keyEntries.toSorted((a, b) => rankKey(a, use) - rankKey(b, use)).at(0)
   if (entry === undefined) throw storeInvalid(`${location} holds no private key with its certificate`)
   return { cert: entry.chain.map(toPem).join(''), key: entry.key.export({ format: 'pem', type: 'pkcs8' }) }
 }
@@ -163,7 +163,7 @@ async function loadOwn(
  * Ranks a key, with 0 as the best. As in Java, an expired certificate is preferred over a certificate for the other
  * side, and a DSA key comes last.
  */
-function unfitness({ key, chain }: KeyStore['keyEntries'][number], { side = 'client', clock }: KeyUse): number {
+function rankKey({ key, chain }: KeyStore['keyEntries'][number], { side = 'client', clock }: KeyUse): number {
   if (key.asymmetricKeyType === 'dsa') return 3
   const { keyUsage, validFrom, validTo } = new X509Certificate(chain[0])
   if (keyUsage?.some((purpose) => purpose === PURPOSES[side] || purpose === ANY_PURPOSE) === false) return 2

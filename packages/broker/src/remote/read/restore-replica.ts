@@ -52,7 +52,7 @@ export async function restoreReplica(
   const { segment, epochs, producerSnapshot } = found
 
   if (partition.leaderEpoch !== leaderEpoch || partition.isLeader || log.isClosed) return
-  await partition.startAnewAt(segment.endOffset + 1, { logStartOffset, epochs, producerSnapshot })
+  await partition.truncateFullyAndStartAt(segment.endOffset + 1, { logStartOffset, epochs, producerSnapshot })
   const message = `${log.name} continues at offset ${segment.endOffset + 1}: the records from ${logStartOffset} on are in the remote store`
   world.logger.log('INFO', 'kafka.server.ReplicaFetcherThread', message)
 }

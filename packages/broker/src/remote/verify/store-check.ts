@@ -46,9 +46,9 @@ export class StoreCheck {
   readonly #renewal: RepeatedTask
   #current: { readonly topicId: Uuid; readonly mark: StoreMark } | undefined
   #accessFailure: string | undefined
-  #wrongness: string | undefined
+  #mismatch: string | undefined
   #hasAccess = false
-  #isJudged = false
+  #isVerified = false
   /** True if the store has returned a segment of this cluster, and has kept this broker's mark since. */
   #hasSegments = false
   #isUnused = false
@@ -72,7 +72,7 @@ export class StoreCheck {
 
   /** The reason why the store has not worked since startup, or is the wrong store. */
   get failure(): string | undefined {
-    return this.#accessFailure ?? (this.#wrongness && `${this.#services.storage.location} ${this.#wrongness}`)
+    return this.#accessFailure ?? (this.#mismatch && `${this.#services.storage.location} ${this.#mismatch}`)
   }
 
   onReplica(): void {
@@ -103,7 +103,7 @@ export class StoreCheck {
 
   async checkBeforeCopy(partition: TopicIdPartition): Promise<void> {
     await this.#renew()
-    await this.#judge(partition)
+    await this.#verifyStore(partition)
   }
 
   /** False while the objects may be those of another cluster. Rejects for a wrong store. */
@@ -112,7 +112,7 @@ export class StoreCheck {
     this.#reportAbsent(undecided.filter(({ isFenced }) => isFenced))
 
     if (!(await this.#renew()) || !this.#arePeersOriginal) return false
-    await this.#judge(partition)
+    await this.#verifyStore(partition)
     return await checkGeneration(this.#services, this.#cluster.image(), async () => false)
   }
 
@@ -203,7 +203,7 @@ export class StoreCheck {
 
   #onMarkVanished(): void {
     this.#hasSegments = false
-    this.#isJudged = false
+    this.#isVerified = false
     this.#onEmptied()
   }
 
@@ -247,16 +247,16 @@ export class StoreCheck {
   }
 
   /** Rejects for a wrong store. */
-  async #judge(partition?: TopicIdPartition): Promise<void> {
-    const wrongness = this.#hasSegments ? undefined : await this.#findWrongness(partition)
+  async #verifyStore(partition?: TopicIdPartition): Promise<void> {
+    const mismatch = this.#hasSegments ? undefined : await this.#findMismatch(partition)
     const advice = 'Mount its folder, or correct --tier or rsm.config.* and restart; until then nothing is copied'
-    if (wrongness !== undefined && this.#wrongness === undefined) this.#log('ERROR', `${wrongness}. ${advice}`)
-    this.#wrongness = wrongness
-    this.#isJudged = wrongness === undefined
-    if (wrongness !== undefined) throw new Error(`${this.#services.storage.location} ${wrongness}. ${SAME_STORE}`)
+    if (mismatch !== undefined && this.#mismatch === undefined) this.#log('ERROR', `${mismatch}. ${advice}`)
+    this.#mismatch = mismatch
+    this.#isVerified = mismatch === undefined
+    if (mismatch !== undefined) throw new Error(`${this.#services.storage.location} ${mismatch}. ${SAME_STORE}`)
   }
 
-  async #findWrongness(partition: TopicIdPartition | undefined): Promise<string | undefined> {
+  async #findMismatch(partition: TopicIdPartition | undefined): Promise<string | undefined> {
     const missing = new Set<RemoteSegment>()
     for await (const segment of this.#samples(partition)) {
       if (!missing.has(segment) && (await this.#has(segment))) return undefined
@@ -351,7 +351,7 @@ export class StoreCheck {
 
   async #check(): Promise<void> {
     if (!this.#hasAccess) await this.#checkAccess()
-    if (!this.#isJudged && this.#mark?.seen !== undefined) await this.#judge()
+    if (!this.#isVerified && this.#mark?.seen !== undefined) await this.#verifyStore()
 
     // Gather the evidence for deletions while the other brokers run: the first deletion often follows a failure.
     if (this.#hasReplicas && this.#mark?.isOwner) await this.#confirmPeers()

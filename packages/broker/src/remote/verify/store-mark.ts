@@ -47,7 +47,7 @@ export class StoreMark {
   readonly #services: RemoteServices
   readonly #topicId: Uuid
   readonly #hooks: MarkHooks
-  readonly #looks = new SharedRun(() => this.#look())
+  readonly #checks = new SharedRun(() => this.#check())
   #ownMarks: string[] | undefined
   #claim: { readonly mark: string; readonly validFromMs: number } | undefined
   /** Failed writes repeat their mark, so that they do not push the earlier ones out of the file. */
@@ -83,7 +83,7 @@ export class StoreMark {
 
   /** Resolves to false while the disk fails, so that the elders are unknown. */
   async loadElders(): Promise<boolean> {
-    if (this.#ownMarks === undefined) await this.#looks.run()
+    if (this.#ownMarks === undefined) await this.#checks.run()
     return this.#ownMarks !== undefined
   }
 
@@ -99,14 +99,14 @@ export class StoreMark {
 
   /** Resolves to whether this broker may delete objects. */
   async renew(): Promise<boolean> {
-    await this.#looks.run()
+    await this.#checks.run()
     return this.isOwner
   }
 
   /** For a cluster that has nothing in the store. */
   async remove(): Promise<void> {
     const { storage, config, closing } = this.#services
-    await this.#looks.run()
+    await this.#checks.run()
     if (!this.isCloned) await storage.writeMark(this.objectName(config.nodeId), undefined, closing)
     this.seen = undefined
     this.isCloned = false
@@ -121,14 +121,14 @@ export class StoreMark {
     return `odradek-owner-${this.#topicId}-${nodeId}`
   }
 
-  async #look(): Promise<void> {
+  async #check(): Promise<void> {
     const { world, config } = this.#services
     this.#ownMarks ??= await this.#load()
     const own = this.#ownMarks
     this.addElders(this.#hooks.peerIds())
     if (own?.length && this.#eldersLine !== this.#savedEldersLine) await this.#save(own)
 
-    const lookedMs = world.clock.monotonicMs()
+    const checkedMs = world.clock.monotonicMs()
     // Without s3:ListBucket, a missing object returns the same error as a forbidden one.
     const found = await this.read(config.nodeId).catch((error: unknown) => {
       if (own?.length !== 0) throw error
@@ -139,10 +139,10 @@ export class StoreMark {
     if (own === undefined) return
     // A new disk has no marks to compare, and an owner that has been running all along is not a clone.
     this.isCloned = found !== undefined && own.length > 0 && !own.includes(found) && !this.#isOwner
-    if (this.#claim !== undefined && found === this.#claim.mark) this.#isOwner = lookedMs >= this.#claim.validFromMs
+    if (this.#claim !== undefined && found === this.#claim.mark) this.#isOwner = checkedMs >= this.#claim.validFromMs
     else if (this.isCloned) return
     else if (found !== undefined && world.clock.now() < (this.#movedMs ?? -Infinity) + MOVED_WAIT_MS)
-      await this.#noteMove(own)
+      await this.#recordMove(own)
     else if (own.length === 0 && this.seen !== undefined) await this.#takeOver()
     else await this.#replace(own, found === undefined)
   }
@@ -160,10 +160,11 @@ export class StoreMark {
     return randomUuid((size) => this.#services.world.random.bytes(size))
   }
 
-  async #noteMove(own: string[]): Promise<void> {
+  async #recordMove(own: string[]): Promise<void> {
     if (this.#isMoveSaved) return
     this.#isMoveSaved = await this.#save(own)
-    const what = 'This broker is on a different host or runs on copied files, so it may be a clone and deletes no remote segment for a day'
+    const what =
+      'This broker is on a different host or runs on copied files, so it may be a clone and deletes no remote segment for a day'
     const advice = `If it has only moved, deleting the object ${this.objectName(this.#services.config.nodeId)} ends the wait`
     this.#services.log.log('WARN', 'moved', `${what}. ${advice}`)
   }
