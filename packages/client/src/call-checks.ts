@@ -1,5 +1,5 @@
-// Checks that a compiler would do, for programs in JavaScript: an unknown option, or another value in place of a list,
-// is refused with a suggestion.
+// Runtime argument checks for JavaScript callers, who have no compiler. An unknown option, or a non-array where an
+// array is expected, is rejected with a suggestion.
 import { closest } from '@odradek/base'
 import { describeType, invalidConfig, quoted } from './options.ts'
 
@@ -67,7 +67,7 @@ export function checkCalls<C extends object>(
   }
 }
 
-/** `hints` maps names of other libraries to the names used here. */
+/** Throws INVALID_CONFIG for an unknown name. `hints` maps the names of other libraries to ours. */
 export function requireNames(
   what: string,
   given: unknown,
@@ -105,7 +105,8 @@ export function withTimeouts<O extends object>(what: string, options: O, names =
 }
 
 /**
- * Another value of these options would silently select the default, which finishes records early or shows aborted ones.
+ * The allowed values of these options. A typo would otherwise select the default silently, which finishes records too
+ * early or returns aborted records.
  */
 const choices = { ack: ['auto', 'manual'], isolationLevel: ['read_uncommitted', 'read_committed'] }
 
@@ -134,7 +135,7 @@ const numbers: ReadonlyMap<string, number> = new Map([
   ['totalCount', INT32_MAX]
 ])
 
-/** Refuses numbers that brokers would misunderstand or that cannot be sent. */
+/** Rejects numbers that brokers would misinterpret or that the protocol cannot encode. */
 export function requireNumbers(method: string, entry: object): void {
   // This runs for each record of `sendBatch`, where Object.entries would take a tenth of the time.
   for (const name in entry) {

@@ -1,5 +1,5 @@
-// The methods of each client and the names of their options; the compiler compares them with the methods. Other methods
-// are not checked: `send`, because it is called for every record, and methods without options.
+// Tables of each client's methods and option names, for call-checks.ts. The compiler checks the tables against the
+// method signatures. `send` is omitted because it is called for every record, as are methods without options.
 import { Admin } from './admin/admin.ts'
 import { KeyedResult } from './admin/keyed-result.ts'
 import { type Calls, checkCalls } from './call-checks.ts'

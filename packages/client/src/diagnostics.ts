@@ -8,7 +8,7 @@ const events = [
   'connection:close',
   'connection:error',
   'connection:authenticate',
-  /** A request was sent, was answered, or has timed out. */
+  /** A request was sent, has received its response, or has timed out. */
   'network:request',
   'network:response',
   'network:timeout',

@@ -1,6 +1,6 @@
-// The errors of clients. `code` and `name` are Kafka's name of the error (TOPIC_ALREADY_EXISTS), `errorCode` its
-// number. Failures without a number in Kafka (PROTOCOL_VIOLATION, NO_RESOLVABLE_BOOTSTRAP, …) have that of
-// UNKNOWN_SERVER_ERROR and their own name.
+// Client errors. `code` and `name` are Kafka's error name (TOPIC_ALREADY_EXISTS), and `errorCode` is its number. A
+// failure that has no number in Kafka (PROTOCOL_VIOLATION, NO_RESOLVABLE_BOOTSTRAP, …) has its own name, and the number
+// of UNKNOWN_SERVER_ERROR.
 import { copyReason, isError, OdradekError, type ReasonOptions } from '@odradek/base'
 import { ErrorCode, errorByCode } from '@odradek/protocol'
 
@@ -104,7 +104,7 @@ export function closedError(): KafkaError {
   })
 }
 
-/** A call that the state of the client does not allow. */
+/** Creates the error for a call that is not allowed in the client's current state. */
 export function illegalState(message: string): KafkaError {
   return new KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, { code: 'ILLEGAL_STATE', message })
 }

@@ -1,5 +1,5 @@
-// The entry point: one object for a cluster, which creates the clients that share its settings. Nothing connects before
-// it is used.
+// The entry point. A `Kafka` object represents one cluster, and creates clients that share its settings. Clients
+// connect on first use.
 
 import { randomUuid } from '@odradek/base'
 import {
@@ -63,18 +63,18 @@ export interface KafkaOptions extends ClientOptions<Omit<AdminSettings, 'bootstr
   readonly bootstrapServers?: string | readonly string[]
   readonly 'bootstrap.servers'?: string | readonly string[]
   /**
-   * `console`, a logger of pino or winston, or any object with some of `debug`, `info`, `warn` and `error`. Default:
-   * warnings and errors, to standard error.
+   * Where to log: `console`, a pino or winston logger, or any object with some of the methods `debug`, `info`, `warn`
+   * and `error`. Default: warnings and errors go to standard error.
    */
   readonly logger?: Logger | LogMethods
-  /** Returns the addresses that replace `brokers`. It is called again whenever no broker responds. */
+  /** Returns bootstrap addresses to use instead of `brokers`. It is called again whenever no broker responds. */
   readonly findBrokers?: FindBrokers
   /**
    * Opens each connection, including TLS, for example through a proxy:
    * `({ host, port, onConnect }) => net.connect(port, host, onConnect)`. This disables the background heartbeat thread.
    */
   readonly socketFactory?: SocketFactory
-  /** Clock, timers, network and random numbers. Default: the real ones. */
+  /** The clock, timers, network and random source, which tests can replace. Default: the real ones. */
   readonly world?: World
 }
 
@@ -94,7 +94,7 @@ const transactionOptions: NamesOf<ConsumeTransactionOptions> = {
 }
 
 /**
- * The minimum time that producers wait for a response in a close without a timeout, even if consumers were slow to
+ * In a `close` without a timeout, producers wait at least this long for a response, even if consumers were slow to
  * close.
  */
 const IDLE_MS_MIN = 800
@@ -180,7 +180,7 @@ export class Kafka implements AsyncDisposable {
 
   /** @deprecated JSON stores a Date as a string, and a Map or Set as `{}`. Use JSON types, or pass a serde as `value`. */
   queue<V = unknown>(name: IfNotJson<V, string>): Queue<V>
-  /** Creates the client of a job queue, with `add` and `work`. All queues of this object share their connections. */
+  /** Creates a job queue client, with `add` and `work`. All queues of this `Kafka` object share their connections. */
   queue<V = unknown, In = V>(name: string, options?: QueueOptions<V, In>): Queue<V, In>
   queue<V, In>(name: string, options: QueueOptions<V, In> = {}): Queue<V, In> {
     const openCluster = (): Cluster => {
@@ -277,7 +277,7 @@ export class Kafka implements AsyncDisposable {
     this.#clients.clear()
   }
 
-  /** Lets a running `transaction` of the consumer finish first, within the same time. */
+  /** Closes a consumer after its running `transaction` has finished. Both share one timeout. */
   async #closeReader(reader: Consumer | ShareConsumer, timeoutMs: number | undefined): Promise<void> {
     const work = this.#works.get(reader)
     if (work === undefined) return reader.close({ timeoutMs })
@@ -293,7 +293,7 @@ export class Kafka implements AsyncDisposable {
     return this.close()
   }
 
-  /** The settings of a new client, which override those of this object. For other modules of this package. */
+  /** Resolves a new client's settings, which override this object's settings. For use within this package. */
   protected resolve<S>(
     what: string,
     definitions: Definitions,
@@ -321,7 +321,7 @@ export class Kafka implements AsyncDisposable {
     return client
   }
 
-  /** The name of a client without client.id, as in Java: producer-1. */
+  /** Generates the default client.id as Java does, for example `producer-1`. */
   protected nextClientId(kind: string): string {
     this.#made += 1
     return `${kind}-${this.#made}`

@@ -28,7 +28,7 @@ export function toLogger(given: Logger | LogMethods = standardError): Logger {
   if (isLogger(given)) return given
   return {
     isEnabled: (level) => given[methods[level]] !== undefined,
-    // The error is also in the text, because some loggers only log text.
+    // The error's message is appended too, because some loggers ignore the second argument.
     log(level, logger, message, error) {
       const details = isError(error) && given !== standardError ? `${message}: ${error.message}` : message
       given[methods[level]]?.(`${details} (${logger})`, error)

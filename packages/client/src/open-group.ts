@@ -1,5 +1,5 @@
-// `@odradek/client/group`: members of groups that distribute other work than partitions, as the workers of Kafka
-// Connect do.
+// `@odradek/client/group`: membership in groups that distribute work other than partitions, as Kafka Connect's workers
+// do.
 import { type AdminSettings, adminConfigDefinitions } from '@odradek/config'
 import type { World } from '@odradek/world'
 import { GroupMember, type GroupMemberOptions } from './group/group-member.ts'

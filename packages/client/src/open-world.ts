@@ -1,4 +1,4 @@
-// `@odradek/client/world`: the world and the helpers of a client, for packages that work beside it
+// `@odradek/client/world`: the `World` and other client internals, for packages that build on the client
 // (`@odradek/streams`).
 import type { World } from '@odradek/world'
 import { createNodeWorld } from '@odradek/world/node'
@@ -15,7 +15,7 @@ export { jsonDetails, serializeValue } from './serdes/json.ts'
 export { builtInKind, contents, isFields, isPlainJson, isSameValue, parseBuffer } from './serdes/json-values.ts'
 export { readBack, UNREADABLE } from './serdes/schema-reader.ts'
 
-/** The given clock, timers, random numbers, disk and network, or the real ones. */
+/** Returns the given `world`, or creates one with the real clock, timers, random source, disk and network. */
 export function worldOf({ world, logger }: Pick<KafkaOptions, 'world' | 'logger'>): World {
   if (world !== undefined && logger !== undefined)
     throw invalidConfig('Give world or logger, not both: a world has a logger')

@@ -1,5 +1,6 @@
-// The settings of a client: every setting of the Java client by its own name ('session.timeout.ms') or in camelCase
-// (sessionTimeoutMs), with Java's defaults and checks. An unknown name is an error with a suggestion.
+// Resolves a client's settings. Every setting of the Java client is accepted under its dotted name
+// ('session.timeout.ms') or in camelCase (sessionTimeoutMs), with Java's defaults and validation. An unknown name is an
+// error with a suggestion.
 import { copyReason, editDistance, OdradekError, type ReasonOptions } from '@odradek/base'
 import {
   type ConfigDefinition,
@@ -18,8 +19,8 @@ export type CamelCase<S extends string> = S extends `${infer Head}.${infer Tail}
   : S
 
 /**
- * The settings of `S` under both names. A number may be written as a string, and a list as a comma-separated string, as
- * in properties files.
+ * The settings of `S`, under both their dotted and camelCase names. As in properties files, a number may be a string,
+ * and a list may be a comma-separated string.
  */
 export type ClientOptions<S> = Pick<
   ClientSettings,
@@ -31,7 +32,7 @@ const JMX_REPORTER = 'org.apache.kafka.common.metrics.JmxReporter'
 export type Definitions = ReadonlyMap<string, ConfigDefinition>
 
 export interface ResolvedOptions<S> {
-  /** Every setting by its name with dots, with the given value or the default. */
+  /** Every setting under its dotted name, with the given value or the default. */
   readonly settings: S
   /** The names of the explicitly set settings. */
   readonly given: ReadonlySet<string>
@@ -42,8 +43,9 @@ export function camelCase(name: string): string {
 }
 
 /**
- * `own` are names of options that are not settings (a partitioner, serializers) and are not checked. Throws
- * INVALID_CONFIG. A function or an object for a setting with Java classes remains unchanged.
+ * Validates options and applies the defaults, or throws INVALID_CONFIG. `own` lists options that are not Kafka
+ * settings, which are not checked. A function or object that is given for a Java class setting is passed through
+ * unchanged.
  */
 export function resolveOptions<S>(
   what: string,
@@ -92,7 +94,7 @@ export function mergeOptions(definitions: Definitions, under: object, over: obje
   return { ...result, ...Object.fromEntries(defined) }
 }
 
-/** Refuses settings that are not implemented and would be unsafe to ignore. */
+/** Rejects settings that are not implemented and would be unsafe to ignore. */
 function rejectUnsupported(name: string, value: unknown): void {
   const classes = (Array.isArray(value) ? value : []).filter((each) => each !== JMX_REPORTER)
   if (name === 'config.providers' && classes.length > 0)

@@ -11,7 +11,7 @@ export function requirePartitions(partitions: readonly TopicPartition[]): void {
   }
 }
 
-/** Validates offsets that name the next record to read. */
+/** Validates offsets that refer to the next record to read. */
 export function requireOffsets(offsets: readonly (TopicPartition & { readonly offset: number })[]): void {
   requirePartitions(offsets)
   for (const { offset } of offsets) requireOffset(offset)

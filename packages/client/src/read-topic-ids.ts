@@ -3,10 +3,10 @@
 import type { Uuid } from '@odradek/base'
 import type { TopicPartition } from './types.ts'
 
-/** By the result of a consumer's `groupMetadata`. */
+/** Keyed by the object that a consumer's `groupMetadata()` returns. */
 export const readTopicIds = new WeakMap<object, (partition: TopicPartition) => Uuid | undefined>()
 
-/** By name. Empty for metadata that a program has made or copied. */
+/** Returns the topic ids by topic name. Empty if the application has created or copied the group metadata itself. */
 export function findReadTopicIds(group: object, partitions: readonly TopicPartition[]): Map<string, Uuid> {
   const ids = new Map<string, Uuid>()
   for (const partition of partitions) {

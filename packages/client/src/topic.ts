@@ -1,5 +1,5 @@
-// One object for everything that the producers and consumers of a topic must agree on: its name, types, serdes and
-// settings.
+// Typed topics. A `Topic` holds everything that a topic's producers and consumers must agree on: its name, types,
+// serdes and settings.
 
 import { warnOfNames } from '@odradek/world'
 import { requireNames } from './call-checks.ts'
@@ -18,7 +18,7 @@ export interface Topic<K = Buffer, V = Buffer, KeyIn = K, ValueIn = V> {
 export interface TopicCreation {
   readonly numPartitions?: number
   readonly replicationFactor?: number
-  /** Settings by Kafka's names: `{ 'cleanup.policy': 'compact' }`. */
+  /** Topic settings under Kafka's names, for example `{ 'cleanup.policy': 'compact' }`. */
   readonly configs?: TopicConfigs
 }
 
@@ -36,7 +36,7 @@ export interface TopicOptions<K, V, KeyIn, ValueIn> {
 /** The types of a key or value without a serde. */
 export type Raw = Uint8Array | string
 
-/** Writes text as UTF-8 and bytes unchanged; reads bytes. */
+/** The default serde. It writes strings as UTF-8 and bytes unchanged, and reads bytes. */
 export const raw: Serializer<Raw> & Deserializer<Buffer> = {
   serialize(value) {
     if (typeof value === 'string' || value instanceof Uint8Array) return value
@@ -56,7 +56,10 @@ const hints = {
   configs: 'config: { configs }'
 }
 
-/** Throws INVALID_CONFIG for a name that no topic can have, and for invalid options. */
+/**
+ * Defines a typed topic, which producers, consumers and admin calls accept in place of a name. Throws INVALID_CONFIG
+ * for an invalid name or invalid options.
+ */
 export function topic<K = Buffer, V = Buffer, KeyIn = Buffer extends K ? Raw : K, ValueIn = Buffer extends V ? Raw : V>(
   name: string,
   options: TopicOptions<K, V, KeyIn, ValueIn> = {}
@@ -79,7 +82,9 @@ export function topic<K = Buffer, V = Buffer, KeyIn = Buffer extends K ? Raw : K
 
 export const creationNames = ['numPartitions', 'replicationFactor', 'replicasAssignments', 'configs']
 
-/** Also takes the forms of `startKafka`'s topics: `partitions`, and Kafka's settings without `configs` around them. */
+/**
+ * Also accepts the topic format of `startKafka`: `partitions`, and Kafka settings that are not nested under `configs`.
+ */
 function readCreation(config: TopicCreation & { readonly partitions?: number }): TopicCreation {
   const { partitions, ...given } = flatten(config)
   const isSetting = ([name]: [string, unknown]): boolean => name.includes('.') || name === 'preallocate'

@@ -10,7 +10,7 @@ export interface NamedTopic {
   readonly name: string
 }
 
-/** A topic in the arguments of calls. */
+/** A topic as a call argument: its name, or the result of `topic()`. */
 export type TopicName = string | NamedTopic
 
 /** A partition or offset as an argument: its topic is a name or the result of `topic()`. */
@@ -31,8 +31,8 @@ export { partitionKey } from '@odradek/base'
 /** Common options of all calls. */
 export interface CallOptions {
   /**
-   * The call rejects with the signal's reason. A request that the broker has received, or a record in a batch, may
-   * still take effect.
+   * Aborting this signal rejects the call with the signal's reason. A request that the broker has already received, or
+   * a record that is already in a batch, may still take effect.
    */
   readonly signal?: AbortSignal
   /**

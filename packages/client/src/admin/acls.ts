@@ -30,7 +30,7 @@ export interface AclBinding {
   readonly resourceName: string
   /** Default LITERAL. */
   readonly patternType?: PatternTypeName
-  /** `User:alice` */
+  /** The principal, for example `User:alice`. */
   readonly principal: string
   /** Default `*`. */
   readonly host?: string
@@ -39,7 +39,7 @@ export interface AclBinding {
   readonly permission?: AclPermissionName
 }
 
-/** Missing fields match everything. */
+/** Selects ACLs. An omitted field matches any value. */
 export interface AclBindingFilter {
   readonly resourceType?: ResourceTypeName
   readonly resourceName?: string
@@ -50,7 +50,7 @@ export interface AclBindingFilter {
   readonly permission?: AclPermissionName
 }
 
-/** The key of an ACL in results: all its fields, joined. */
+/** Returns the key that identifies an ACL in results, which is all of its fields joined. */
 export function aclKey(acl: AclBinding | AclBindingFilter): string {
   const { resourceType, patternType, resourceName, principal, host, operation, permission } = acl
   return [resourceType, patternType, resourceName, principal, host, operation, permission]
@@ -65,7 +65,7 @@ const complete = ({
   ...acl
 }: AclBinding): Required<AclBinding> => ({ ...acl, patternType, host, permission })
 
-/** Keys are `aclKey`s of the bindings. */
+/** Results are keyed by the `aclKey` of each binding. */
 export function createAcls(
   cluster: Cluster,
   acls: readonly AclBinding[],
@@ -110,7 +110,7 @@ export function createAcls(
 
 const notController: ReadonlySet<number> = new Set([ErrorCode.NOT_CONTROLLER])
 
-/** Responses without keys are in the order of the request. */
+/** Pairs keys with results by index, for responses that list their results in request order without keys. */
 function inOrder<R, O>(keys: readonly string[], results: readonly R[], outcome: (result: R) => O): [string, O][] {
   return results.slice(0, keys.length).map((result, index) => [keys[index], outcome(result)])
 }
@@ -184,7 +184,7 @@ const filterNames: NamesOf<AclBindingFilter> = {
   operation: true,
   permission: true
 }
-/** The names in kafkajs. */
+/** Maps kafkajs field names to ours, for error suggestions. */
 const filterHints = { resourcePatternType: 'patternType', permissionType: 'permission' }
 
 /** Rejects DENY or PREFIXED in a misnamed field. Ignoring the field would create a different or opposite rule. */
@@ -193,7 +193,10 @@ function refuseLostRestriction(acl: AclBinding): void {
   requireNames('An entry of createAcls()', Object.fromEntries(restrictions), filterNames, filterHints)
 }
 
-/** `aclKey` writes a missing field as `*`, but a filter with `*` matches only that text. */
+/**
+ * Gives each filter a unique key. `aclKey` writes an omitted field as `*`, but an explicit `*` matches only that
+ * string.
+ */
 function keyFilters(filters: readonly AclBindingFilter[]): Map<string, AclBindingFilter> {
   const keyed = new Map<string, AclBindingFilter>()
   const seen = new Set<string>()
@@ -205,7 +208,10 @@ function keyFilters(filters: readonly AclBindingFilter[]): Map<string, AclBindin
   return keyed
 }
 
-/** Keys are `aclKey`s of the filters. A filter whose key belongs to another one gets its index appended: ` #1`. */
+/**
+ * Results are keyed by the `aclKey` of each filter. If two filters have the same key, the later one gets its index
+ * appended: ` #1`.
+ */
 export function deleteAcls(
   cluster: Cluster,
   filters: readonly AclBindingFilter[],

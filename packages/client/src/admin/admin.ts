@@ -1,6 +1,6 @@
-// Kafka's Admin interface: the methods have Java's names, and each family of them has a file in this folder. A call
-// about many items gives a KeyedResult: `await` it for all values or one PartialFailureError, or take its `outcomes()`.
-// Nothing connects before the first call.
+// Kafka's Admin interface. The methods have the same names as in Java, and each group of methods is implemented in one
+// file in this folder. A call for several items returns a KeyedResult: `await` it to get all values or a
+// PartialFailureError, or call its `outcomes()`. The client connects on the first call.
 import { MeasuredClient } from '../metrics/measured-client.ts'
 import type { Cluster } from '../network/cluster.ts'
 import type { CallOptions } from '../types.ts'
@@ -21,7 +21,7 @@ import * as topics from './topics.ts'
 import * as transactions from './transactions.ts'
 
 type Family = (cluster: Cluster, ...rest: never[]) => unknown
-/** The arguments of a family's function, without the cluster. */
+/** The arguments of an implementing function, without the leading `cluster`. */
 type Rest<F extends Family> = F extends (cluster: Cluster, ...rest: infer Arguments) => unknown ? Arguments : never
 
 export class Admin extends MeasuredClient implements AsyncDisposable {
@@ -32,7 +32,7 @@ export class Admin extends MeasuredClient implements AsyncDisposable {
     this.#cluster = cluster
   }
 
-  /** Idempotent. Running calls are rejected. */
+  /** Closes the connections, and rejects calls that are still in progress. Safe to call more than once. */
   async close(): Promise<void> {
     this.#cluster.close()
   }
@@ -44,8 +44,8 @@ export class Admin extends MeasuredClient implements AsyncDisposable {
   // ---- topics
 
   /**
-   * Creates topics from names, settings or `topic()` objects, and waits until the brokers know them. `ifNotExists`
-   * accepts existing topics.
+   * Creates topics from names, topic definitions or `topic()` objects, and waits until the brokers have their metadata.
+   * With `ifNotExists`, an existing topic is not an error.
    */
   createTopics(...args: Rest<typeof topics.createTopics>): ReturnType<typeof topics.createTopics> {
     return topics.createTopics(this.#cluster, ...args)
@@ -79,8 +79,8 @@ export class Admin extends MeasuredClient implements AsyncDisposable {
   // ---- configs
 
   /**
-   * Returns the settings of topics, brokers and other resources with their sources, by `configResourceKey`. The option
-   * `names` selects settings.
+   * Returns the settings of topics, brokers and other resources, with the source of each value. Results are keyed by
+   * `configResourceKey`. Pass `names` to return only those settings.
    */
   describeConfigs(...args: Rest<typeof configs.describeConfigs>): ReturnType<typeof configs.describeConfigs> {
     return configs.describeConfigs(this.#cluster, ...args)
@@ -93,7 +93,10 @@ export class Admin extends MeasuredClient implements AsyncDisposable {
     return configs.incrementalAlterConfigs(this.#cluster, ...args)
   }
 
-  /** Lists the resources of these types that can have settings. Needs Kafka 4.1, or 3.7 for client metrics alone. */
+  /**
+   * Lists the configurable resources of the given types. Needs Kafka 4.1, or 3.7 to list only client metrics
+   * subscriptions.
+   */
   listConfigResources(
     ...args: Rest<typeof configs.listConfigResources>
   ): ReturnType<typeof configs.listConfigResources> {
@@ -112,8 +115,8 @@ export class Admin extends MeasuredClient implements AsyncDisposable {
   // ---- offsets
 
   /**
-   * Looks up offsets of partitions: the first, the next to be written, or the first at or after a time. Unlike in Java,
-   * an unknown topic is retried for 5 s.
+   * Looks up an offset in each partition: the earliest, the latest (the next to be written), or the first at or after a
+   * timestamp. Unlike in Java, an unknown topic is retried for 5 s.
    */
   listOffsets(...args: Rest<typeof offsets.listOffsets>): ReturnType<typeof offsets.listOffsets> {
     return offsets.listOffsets(this.#cluster, ...args)
@@ -156,7 +159,9 @@ export class Admin extends MeasuredClient implements AsyncDisposable {
     return groups.describeClassicGroups(this.#cluster, ...args)
   }
 
-  /** Removes members from a group: all, or static ones by their `group.instance.id`. Needs Kafka 2.4. */
+  /**
+   * Removes all members from a group, or only the static members with the given `group.instance.id`s. Needs Kafka 2.4.
+   */
   removeMembersFromConsumerGroup(
     ...args: Rest<typeof groups.removeMembersFromConsumerGroup>
   ): ReturnType<typeof groups.removeMembersFromConsumerGroup> {
@@ -187,14 +192,17 @@ export class Admin extends MeasuredClient implements AsyncDisposable {
     return groupOffsets.listConsumerGroupOffsets(this.#cluster, ...args)
   }
 
-  /** Sets the committed offsets of a group without members. */
+  /** Sets the committed offsets of a group. The group must have no members. */
   alterConsumerGroupOffsets(
     ...args: Rest<typeof groupOffsets.alterConsumerGroupOffsets>
   ): ReturnType<typeof groupOffsets.alterConsumerGroupOffsets> {
     return groupOffsets.alterConsumerGroupOffsets(this.#cluster, ...args)
   }
 
-  /** Deletes committed offsets of a group for partitions that it does not currently read. Needs Kafka 2.4. */
+  /**
+   * Deletes a group's committed offsets for the given partitions. The group must not be subscribed to their topics.
+   * Needs Kafka 2.4.
+   */
   deleteConsumerGroupOffsets(
     ...args: Rest<typeof groupOffsets.deleteConsumerGroupOffsets>
   ): ReturnType<typeof groupOffsets.deleteConsumerGroupOffsets> {
@@ -208,7 +216,7 @@ export class Admin extends MeasuredClient implements AsyncDisposable {
     return groupOffsets.listConsumerGroupOffsets(this.#cluster, ...args)
   }
 
-  /** Sets the committed offsets of a Kafka Streams group without members. */
+  /** Sets the committed offsets of a Kafka Streams group. The group must have no members. */
   alterStreamsGroupOffsets(
     ...args: Rest<typeof groupOffsets.alterConsumerGroupOffsets>
   ): ReturnType<typeof groupOffsets.alterConsumerGroupOffsets> {
@@ -224,7 +232,7 @@ export class Admin extends MeasuredClient implements AsyncDisposable {
 
   // ---- share groups
 
-  /** Describes state and members of share groups. */
+  /** Describes the state and members of share groups. */
   describeShareGroups(
     ...args: Rest<typeof shareGroups.describeShareGroups>
   ): ReturnType<typeof shareGroups.describeShareGroups> {
@@ -239,13 +247,14 @@ export class Admin extends MeasuredClient implements AsyncDisposable {
   }
 
   /**
-   * Counts and lists the delayed records of a topic, and those that a share group has not finished. Only on Odradek.
+   * Counts and lists a topic's delayed records, and the records that a share group has not finished. Needs Odradek
+   * brokers.
    */
   describeBacklog(...args: Rest<typeof backlog.describeBacklog>): ReturnType<typeof backlog.describeBacklog> {
     return backlog.describeBacklog(this.#cluster, ...args)
   }
 
-  /** Sets the start offsets of a share group without members. */
+  /** Sets the start offsets of a share group. The group must have no members. */
   alterShareGroupOffsets(
     ...args: Rest<typeof shareGroups.alterShareGroupOffsets>
   ): ReturnType<typeof shareGroups.alterShareGroupOffsets> {
@@ -275,21 +284,21 @@ export class Admin extends MeasuredClient implements AsyncDisposable {
     return clusterInfo.describeCluster(this.#cluster, ...args)
   }
 
-  /** Removes the registration of a controller that will not return. */
+  /** Unregisters a controller that has been permanently removed from the cluster. */
   unregisterController(
     ...args: Rest<typeof clusterInfo.unregisterController>
   ): ReturnType<typeof clusterInfo.unregisterController> {
     return clusterInfo.unregisterController(this.#cluster, ...args)
   }
 
-  /** Removes the registration of a broker that will not return. */
+  /** Unregisters a broker that has been permanently removed from the cluster. */
   unregisterBroker(
     ...args: Rest<typeof clusterInfo.unregisterBroker>
   ): ReturnType<typeof clusterInfo.unregisterBroker> {
     return clusterInfo.unregisterBroker(this.#cluster, ...args)
   }
 
-  /** Describes leader, voters and observers of the metadata quorum, with the log end offset of each. */
+  /** Describes the leader, voters and observers of the metadata quorum, with the log end offset of each. */
   describeMetadataQuorum(
     ...args: Rest<typeof clusterInfo.describeMetadataQuorum>
   ): ReturnType<typeof clusterInfo.describeMetadataQuorum> {
@@ -306,7 +315,7 @@ export class Admin extends MeasuredClient implements AsyncDisposable {
     return clusterInfo.removeRaftVoter(this.#cluster, ...args)
   }
 
-  /** Returns the requests and versions that brokers support, by broker id. */
+  /** Returns the APIs and versions that each of the given brokers supports, keyed by broker id. */
   describeApiVersions(
     ...args: Rest<typeof clusterInfo.describeApiVersions>
   ): ReturnType<typeof clusterInfo.describeApiVersions> {
@@ -320,38 +329,38 @@ export class Admin extends MeasuredClient implements AsyncDisposable {
     return clusterInfo.describeFeatures(this.#cluster, ...args)
   }
 
-  /** Raises or lowers the levels of features. */
+  /** Upgrades or downgrades feature levels. */
   updateFeatures(...args: Rest<typeof clusterInfo.updateFeatures>): ReturnType<typeof clusterInfo.updateFeatures> {
     return clusterInfo.updateFeatures(this.#cluster, ...args)
   }
 
   // ---- acls
 
-  /** Creates ACLs, which allow or deny operations on resources. Results are by `aclKey`. */
+  /** Creates ACLs, which allow or deny operations on resources. Results are keyed by `aclKey`. */
   createAcls(...args: Rest<typeof acls.createAcls>): ReturnType<typeof acls.createAcls> {
     return acls.createAcls(this.#cluster, ...args)
   }
 
-  /** Lists the ACLs that match a filter, or all. */
+  /** Lists the ACLs that match a filter. Without a filter, lists all ACLs. */
   describeAcls(...args: Rest<typeof acls.describeAcls>): ReturnType<typeof acls.describeAcls> {
     return acls.describeAcls(this.#cluster, ...args)
   }
 
-  /** Deletes the ACLs that match any of the filters. A field that a filter leaves out matches everything. */
+  /** Deletes the ACLs that match any of the filters. An omitted filter field matches any value. */
   deleteAcls(...args: Rest<typeof acls.deleteAcls>): ReturnType<typeof acls.deleteAcls> {
     return acls.deleteAcls(this.#cluster, ...args)
   }
 
   // ---- quotas
 
-  /** Returns the quotas of users, clients and addresses that match a filter. Needs Kafka 2.6. */
+  /** Returns the quotas of the users, client ids and IP addresses that match a filter. Needs Kafka 2.6. */
   describeClientQuotas(
     ...args: Rest<typeof quotas.describeClientQuotas>
   ): ReturnType<typeof quotas.describeClientQuotas> {
     return quotas.describeClientQuotas(this.#cluster, ...args)
   }
 
-  /** Sets or removes quotas of users, clients and addresses. Needs Kafka 2.6. */
+  /** Sets or removes quotas of users, client ids and IP addresses. Needs Kafka 2.6. */
   alterClientQuotas(...args: Rest<typeof quotas.alterClientQuotas>): ReturnType<typeof quotas.alterClientQuotas> {
     return quotas.alterClientQuotas(this.#cluster, ...args)
   }
@@ -374,7 +383,7 @@ export class Admin extends MeasuredClient implements AsyncDisposable {
 
   // ---- tokens
 
-  /** Creates a token with which a client can act as a user. */
+  /** Creates a delegation token, which lets a client authenticate as the token's owner. */
   createDelegationToken(
     ...args: Rest<typeof tokens.createDelegationToken>
   ): ReturnType<typeof tokens.createDelegationToken> {
@@ -398,7 +407,7 @@ export class Admin extends MeasuredClient implements AsyncDisposable {
     return tokens.expireDelegationToken(this.#cluster, ...args)
   }
 
-  /** Lists the delegation tokens that this client may see. */
+  /** Lists the delegation tokens that this client is authorized to describe. */
   describeDelegationToken(
     ...args: Rest<typeof tokens.describeDelegationToken>
   ): ReturnType<typeof tokens.describeDelegationToken> {
@@ -414,7 +423,7 @@ export class Admin extends MeasuredClient implements AsyncDisposable {
     return transactions.listTransactions(this.#cluster, ...args)
   }
 
-  /** Describes state and partitions of transactions, by `transactional.id`. Needs Kafka 3.0. */
+  /** Describes the state and partitions of transactions, keyed by `transactional.id`. Needs Kafka 3.0. */
   describeTransactions(
     ...args: Rest<typeof transactions.describeTransactions>
   ): ReturnType<typeof transactions.describeTransactions> {
@@ -433,7 +442,7 @@ export class Admin extends MeasuredClient implements AsyncDisposable {
     return transactions.fenceProducers(this.#cluster, ...args)
   }
 
-  /** Aborts the transaction of a `transactional.id`, whichever producer has it. */
+  /** Aborts the open transaction of a `transactional.id` by fencing its current producer. */
   forceTerminateTransaction(
     ...args: Rest<typeof transactions.forceTerminateTransaction>
   ): ReturnType<typeof transactions.forceTerminateTransaction> {
@@ -454,14 +463,14 @@ export class Admin extends MeasuredClient implements AsyncDisposable {
     return replicas.describeLogDirs(this.#cluster, ...args)
   }
 
-  /** Returns the current and future log directories of replicas, by `replicaKey`. */
+  /** Returns the current and future log directories of replicas, keyed by `replicaKey`. */
   describeReplicaLogDirs(
     ...args: Rest<typeof replicas.describeReplicaLogDirs>
   ): ReturnType<typeof replicas.describeReplicaLogDirs> {
     return replicas.describeReplicaLogDirs(this.#cluster, ...args)
   }
 
-  /** Moves replicas to other log directories of their broker. */
+  /** Moves replicas to different log directories on the same broker. */
   alterReplicaLogDirs(
     ...args: Rest<typeof replicas.alterReplicaLogDirs>
   ): ReturnType<typeof replicas.alterReplicaLogDirs> {
@@ -483,8 +492,8 @@ export class Admin extends MeasuredClient implements AsyncDisposable {
   }
 
   /**
-   * Elects the preferred leaders, or, for partitions without a live in-sync replica, any live replica. Needs Kafka 2.2,
-   * or 2.4 for the latter.
+   * Triggers a leader election. A `PREFERRED` election chooses the preferred replica, and needs Kafka 2.2. An `UNCLEAN`
+   * election chooses any live replica for a partition without a live in-sync replica, and needs Kafka 2.4.
    */
   electLeaders(...args: Rest<typeof replicas.electLeaders>): ReturnType<typeof replicas.electLeaders> {
     return replicas.electLeaders(this.#cluster, ...args)

@@ -1,5 +1,5 @@
-// Counts and lists the records that wait in a topic: for their `deliverAt`, or for a share group. The leaders report
-// them in a tagged field of ListOffsets, which Apache Kafka does not have.
+// Counts and lists a topic's pending records: those whose `deliverAt` is in the future, and those that a share group
+// has not finished. Leaders report them in a tagged field of ListOffsets, which Apache Kafka does not support.
 import {
   BACKLOG_LIMIT_MAX,
   BacklogQuery,
@@ -21,7 +21,7 @@ import { groupByTopic, keyed } from './partitions.ts'
 import { describeTopics } from './topics.ts'
 
 export interface DescribeBacklogOptions extends CallOptions {
-  /** A share group. Without one, only delayed records are reported. */
+  /** The id of a share group. If omitted, only delayed records are reported. */
   readonly groupId?: string | undefined
   /** The maximum number of records to list of each kind, up to 10,000. Default 0. */
   readonly limit?: number | undefined
@@ -33,11 +33,11 @@ export interface DescribeBacklogOptions extends CallOptions {
 }
 
 interface BacklogCounts {
-  /** Records that wait for their `deliverAt`. */
+  /** The number of records whose `deliverAt` is still in the future. */
   readonly delayed: number
-  /** Records that wait for a member of the group. */
+  /** The number of records that are available to the group's members. */
   readonly waiting: number
-  /** Records that a member holds. */
+  /** The number of records that members have locked. */
   readonly acquired: number
 }
 
@@ -66,18 +66,23 @@ export interface PartitionBacklog extends BacklogCounts {
   readonly startOffset: number
   /** Whether the group has also finished a record after `startOffset`. Not reported with `isQueue`. */
   readonly hasFinishedLater?: boolean
-  /** With `isQueue`: the size of the delayed records that deleting the log before `startOffset` has to copy. */
+  /**
+   * With `isQueue`: the size of the delayed records that the broker must copy if the log is deleted up to
+   * `startOffset`.
+   */
   readonly bytesToMove?: number
   /** The size of the log before `startOffset`, if `bytesToMove` is positive. */
   readonly bytesBeforeStart?: number
-  /** With `isQueue`, for a failed-jobs topic, if the leader has an exact count. */
+  /**
+   * The number of failed jobs. Reported only with `isQueue`, for a failed-jobs topic whose leader has an exact count.
+   */
   readonly failedJobs?: number
 }
 
 export interface Backlog extends BacklogCounts {
-  /** The soonest first. */
+  /** The delayed records, sorted by delivery time, earliest first. */
   readonly delayedRecords: readonly DelayedRecord[]
-  /** The first waiting and acquired records of the partitions, the oldest first. */
+  /** The first waiting and acquired records of each partition, oldest first. */
   readonly unfinishedRecords: readonly UnfinishedRecord[]
   /**
    * The effective limit of each list. It is below `limit` when the records are too large: a broker lists about 16 MB of

@@ -1,4 +1,4 @@
-// The cluster: brokers, the metadata quorum with its voters, features.
+// Admin calls for the cluster as a whole: its brokers, the metadata quorum, and feature levels.
 
 import type { Uuid } from '@odradek/base'
 import { METADATA_TOPIC, VERSION } from '@odradek/base'
@@ -36,8 +36,8 @@ import { type AclOperationName, authorizedOperations } from './names.ts'
 export interface ClusterDescription {
   readonly clusterId: string
   /**
-   * undefined when the cluster reports none. Brokers return one of themselves, which forwards requests to the
-   * controller.
+   * Undefined if the cluster reports no controller. Brokers report the id of a broker here, which forwards requests to
+   * the actual controller.
    */
   readonly controller: Node | undefined
   readonly nodes: readonly (Node & { readonly isFenced: boolean })[]
@@ -92,7 +92,7 @@ export async function describeCluster(
   }
 }
 
-/** For brokers before 2.8, which only report this in their metadata. */
+/** The fallback for brokers before 2.8, which lack DescribeCluster and report the same data in Metadata. */
 async function describeByMetadata(
   cluster: Cluster,
   options: CallOptions & { readonly includeAuthorizedOperations?: boolean }
@@ -115,7 +115,7 @@ async function describeByMetadata(
   }
 }
 
-/** Removes the registration of a broker that will not return. */
+/** Unregisters a broker that has been permanently removed. */
 export async function unregisterBroker(cluster: Cluster, brokerId: number, options: CallOptions = {}): Promise<void> {
   await cluster.call(
     any,
@@ -126,7 +126,7 @@ export async function unregisterBroker(cluster: Cluster, brokerId: number, optio
   )
 }
 
-/** Removes the registration of a controller that will not return. Needs metadata.version 4.4-IV2. */
+/** Unregisters a controller that has been permanently removed. Needs metadata.version 4.4-IV2. */
 export async function unregisterController(
   cluster: Cluster,
   controllerId: number,
@@ -145,7 +145,7 @@ export interface QuorumReplicaState {
   readonly replicaId: number
   readonly replicaDirectoryId: Uuid
   readonly logEndOffset: number
-  /** ms; undefined: not known. */
+  /** In ms since the epoch. Undefined if unknown. */
   readonly lastFetchTimestamp: number | undefined
   readonly lastCaughtUpTimestamp: number | undefined
 }
@@ -232,7 +232,7 @@ export interface FeatureMetadata {
     string,
     { readonly minVersionLevel: number; readonly maxVersionLevel: number }
   >
-  /** undefined: there are no finalized features. */
+  /** Undefined if there are no finalized features. */
   readonly finalizedFeaturesEpoch: number | undefined
   readonly supportedFeatures: ReadonlyMap<string, { readonly minVersion: number; readonly maxVersion: number }>
 }
@@ -246,8 +246,8 @@ export interface SupportedApiVersions {
 }
 
 /**
- * Asks each node for its API versions. Keys are node ids as strings. Kafka's Admin has no such method; its tool has a
- * client of its own.
+ * Requests the API versions of each node. Results are keyed by node id, as a string. Java's Admin has no such method,
+ * because its command-line tool uses a separate client.
  */
 export function describeApiVersions(
   cluster: Cluster,
@@ -294,7 +294,7 @@ export async function describeFeatures(
 }
 
 export interface FeatureUpdate {
-  /** 0 removes the feature. */
+  /** The new feature level. 0 disables the feature. */
   readonly maxVersionLevel: number
   /** Default UPGRADE. */
   readonly upgradeType?: 'UPGRADE' | 'SAFE_DOWNGRADE' | 'UNSAFE_DOWNGRADE'

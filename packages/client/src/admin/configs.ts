@@ -24,7 +24,7 @@ import {
   configTypes
 } from './names.ts'
 
-/** The name of a broker is its id as a string; '' selects the cluster-wide defaults. */
+/** A configurable resource. For a broker, `name` is its id as a string, or '' for the cluster-wide defaults. */
 export interface ConfigResource {
   readonly type: ConfigResourceTypeName
   readonly name: string
@@ -32,14 +32,14 @@ export interface ConfigResource {
 
 export interface ConfigEntry {
   readonly name: string
-  /** null: not set, or not to be shown (isSensitive). */
+  /** Null if the setting has no value, or if the broker hides it (`isSensitive`). */
   readonly value: string | null
   readonly source: ConfigSourceName
   readonly isDefault: boolean
   readonly isReadOnly: boolean
   readonly isSensitive: boolean
   readonly type: ConfigTypeName
-  /** The possible sources of the value, the one with the highest precedence first. Empty unless requested. */
+  /** The possible sources of the value, highest precedence first. Empty unless requested with `includeSynonyms`. */
   readonly synonyms: readonly {
     readonly name: string
     readonly value: string | null
@@ -61,7 +61,7 @@ export interface AlterConfigs extends ConfigResource {
   }[]
 }
 
-/** Keys of results about configurations: `TOPIC:orders`, `BROKER:1`. */
+/** Returns the key that identifies a resource in config results, for example `TOPIC:orders` or `BROKER:1`. */
 export function configResourceKey({ type, name }: ConfigResource): string {
   return `${type}:${name}`
 }
@@ -69,7 +69,7 @@ export function configResourceKey({ type, name }: ConfigResource): string {
 const byKey = <R extends ConfigResource>(resources: readonly R[]): Map<string, R> =>
   new Map(resources.map((resource) => [configResourceKey(resource), resource]))
 
-/** Settings that only one broker knows are requested from that broker, all others from any. */
+/** Routes a broker-specific resource to that broker, and all other resources to any broker. */
 function toOwners(resources: ReadonlyMap<string, ConfigResource>): Router {
   return (keys) => {
     const batches = new Map<string, { target: Target; keys: string[] }>()
@@ -161,7 +161,10 @@ export function incrementalAlterConfigs(
   changes: readonly AlterConfigs[],
   options: CallOptions & {
     readonly validateOnly?: boolean
-    /** For a broker that is down. Only Odradek accepts it, and only to set `cordoned.log.dirs` to `*`. */
+    /**
+     * Sends the change through another broker, for a broker that is down. Only Odradek accepts this, and only to set
+     * `cordoned.log.dirs` to `*`.
+     */
     readonly throughAnyBroker?: boolean
   } = {}
 ): KeyedResult<void> {
@@ -201,7 +204,10 @@ export function incrementalAlterConfigs(
   )
 }
 
-/** A request may name a resource and a setting only once, so the last change of a setting applies. */
+/**
+ * Merges the changes to one resource. A request may contain each resource and setting only once, so the last change to
+ * a setting wins.
+ */
 function alterResource(changes: readonly AlterConfigs[]) {
   const [{ type, name }] = changes
   const byName = new Map(changes.flatMap((change) => [...Map.groupBy(change.ops, (op) => op.name)]))
@@ -214,7 +220,7 @@ function alterResource(changes: readonly AlterConfigs[]) {
   return { resourceType: configResourceTypes.number(type), resourceName: name, configs }
 }
 
-/** Resources with configurations of their own; brokers before 4.1 only know client metrics. */
+/** Lists the configurable resources. Brokers before 4.1 list only client metrics subscriptions. */
 export async function listConfigResources(
   cluster: Cluster,
   types: readonly ConfigResourceTypeName[] = [],
@@ -242,7 +248,7 @@ export async function listConfigResources(
 
 export const DELAY_SETTING = 'odradek.deliver.at.enable'
 
-/** Returns the reason why a topic ignores the header deliverAt; undefined when it delays records. */
+/** Returns the reason why a topic ignores the `deliverAt` header, or undefined if the topic delays records. */
 export async function findDelayObstacle(
   cluster: Cluster,
   topic: string,

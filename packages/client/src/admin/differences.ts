@@ -1,9 +1,9 @@
-// Compares what a cluster should have with what it has. `odradek apply`, a restore and the set-up of a queue plan their
-// changes from this.
+// Compares a cluster's desired state with its current state. `odradek apply`, restores and queue setup use the
+// differences to plan their changes.
 import { type AclBinding, aclKey } from './acls.ts'
 import type { ConfigEntry, ResourceConfig } from './configs.ts'
 
-/** A value of a setting or a quota. Without a type only the same value is equal. */
+/** The current value of a setting or quota. Without a `type`, values are compared exactly. */
 export interface PresentValue<V> {
   readonly value: V | null
   readonly type?: ConfigEntry['type']
@@ -22,7 +22,9 @@ export function findDifferences<V extends string | number | null>(
   return Object.fromEntries(Object.entries(wanted).filter(differs))
 }
 
-/** A broker returns values in a normalized form. Before Kafka 2.6 it reports no type. */
+/**
+ * Normalizes a value for comparison, as a broker does before it returns one. Brokers before Kafka 2.6 report no type.
+ */
 function toComparable(text: string, type: string = 'STRING'): string | number {
   if (type === 'STRING') return text
 
@@ -38,7 +40,7 @@ export function ownSettings({ type, name, entries }: ResourceConfig): Map<string
   return new Map([...entries].filter(([, { source }]) => source === own))
 }
 
-/** For values without types, such as quotas. */
+/** Wraps values that have no type, such as quotas, for `findDifferences`. */
 export function toPresent<V>(values: Readonly<Record<string, V>> = {}): Map<string, PresentValue<V>> {
   return new Map(Object.entries(values).map(([name, value]) => [name, { value }]))
 }

@@ -1,5 +1,6 @@
-// Common code of all calls about several items: finds the broker of each item, sends one request to each broker, splits
-// the responses, and retries temporary errors (a coordinator that moves, a new leader, a quota) until the deadline.
+// The shared implementation of admin calls for several items. It routes each item to its broker, sends one request per
+// broker, splits the responses by item, and retries transient errors (a coordinator or leader change, an exceeded
+// quota) until the deadline.
 import { OdradekError } from '@odradek/base'
 import { ErrorCode } from '@odradek/protocol'
 import { KafkaError, timedOut, toKafkaError } from '../errors.ts'
@@ -28,11 +29,11 @@ export interface Plan<V> {
   readonly route: Router
   /** Sends one request. The result has a value or an error for every key of the batch; a missing key is an error. */
   send(batch: Batch, signal: AbortSignal): Promise<KeyOutcomes<V>>
-  /** Retried errors of an item. Connection failures are always retried. */
+  /** The error codes after which an item is retried. Connection failures are always retried. */
   readonly retryOn?: ReadonlySet<number>
-  /** Called before an item is tried again, to drop outdated information. */
+  /** Called before an item is retried, to invalidate stale metadata. */
   onRetry?(key: string, error: KafkaError): void
-  /** A new topic may be unknown to some brokers: requests for it are retried for this time, ms. */
+  /** How long to retry an unknown topic, in ms, because a new topic takes time to reach all brokers. */
   readonly unknownTopicMs?: number
 }
 
@@ -40,7 +41,7 @@ export function drive<V>(cluster: Cluster, plan: Plan<V>, options: CallOptions =
   return new KeyedResult(new Driver(cluster, plan, options).run())
 }
 
-/** For a call with several steps: each step gets the time that is left. */
+/** Shares one deadline between the steps of a call. The returned function gives options with the remaining time. */
 export function sharedDeadline(cluster: Cluster, { signal, timeoutMs }: CallOptions): () => CallOptions {
   const { clock } = cluster.world
   const deadlineMs = clock.monotonicMs() + (timeoutMs ?? cluster.apiTimeoutMs)
@@ -180,7 +181,7 @@ export function toCoordinators(cluster: Cluster, type: CoordinatorKind): Router 
   }
 }
 
-/** `partitions` gives the partition of each key. */
+/** Routes each key to its partition's leader. `partitions` maps keys to partitions. */
 export function toLeaders(cluster: Cluster, partitions: ReadonlyMap<string, TopicPartition>): Router {
   return async (keys, signal) => {
     const topics = new Set(keys.map((key) => (partitions.get(key) as TopicPartition).topic))

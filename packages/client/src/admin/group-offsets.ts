@@ -19,7 +19,7 @@ import { byTopic, groupByTopic, keyed } from './partitions.ts'
 
 export interface CommittedOffset extends TopicPartition {
   readonly offset: number
-  /** undefined: not known. */
+  /** Undefined if unknown. */
   readonly leaderEpoch: number | undefined
   readonly metadata: string
 }
@@ -32,12 +32,14 @@ export interface GroupOffsetsSpec {
 
 export interface GroupOffsets {
   readonly groupId: string
-  /** By partition (`orders-0`); null when a requested partition has no committed offset. */
+  /** Keyed by partition (`orders-0`). The value is null if a requested partition has no committed offset. */
   readonly offsets: ReadonlyMap<string, CommittedOffset | null>
 }
 
 const fetchRetries: ReadonlySet<number> = new Set([...coordinatorRetries, ErrorCode.UNSTABLE_OFFSET_COMMIT])
-/** The last version that names topics; from 10 on they have ids, which a group may keep longer than the topic lives. */
+/**
+ * The last version that identifies topics by name. Names are used because a group may keep offsets of a deleted topic.
+ */
 const BY_NAME = 9
 /** The first version with several groups in one request (Kafka 3.0). */
 const MANY_GROUPS = 8
@@ -196,7 +198,7 @@ type PartitionErrors = readonly {
   partitions: readonly { partitionIndex: number; errorCode: number; errorMessage?: string | null }[]
 }[]
 
-/** Results by partition: an error, or nothing for success. */
+/** Returns each partition's key with its error, or with undefined on success. */
 export function partitionErrors(topics: PartitionErrors): [string, KafkaError | undefined][] {
   return topics.flatMap(({ name, partitions }) =>
     partitions.map(({ partitionIndex, errorCode, errorMessage }): [string, KafkaError | undefined] => [

@@ -1,4 +1,4 @@
-// Listing and deleting groups of every kind, and describing the classic and the consumer ones.
+// Lists and deletes groups of every type, and describes classic and consumer groups.
 
 import { OdradekError } from '@odradek/base'
 import {
@@ -25,12 +25,12 @@ import { type AclOperationName, authorizedOperations } from './names.ts'
 
 export interface GroupListing {
   readonly groupId: string
-  /** consumer, connect, …; empty for a group with only offsets. */
+  /** The protocol type, such as `consumer` or `connect`. Empty for a group that only stores offsets. */
   readonly protocol: string
   /** classic, consumer, share or streams; undefined when the broker does not report it. */
   readonly type: string | undefined
   readonly groupState: string | undefined
-  /** True for a group with only offsets, from a client that assigns partitions itself. */
+  /** True for a group that only stores offsets, because its clients assign partitions manually. */
   readonly isSimpleConsumerGroup: boolean
 }
 
@@ -38,7 +38,7 @@ export interface ListGroupsOptions extends CallOptions {
   readonly states?: readonly string[]
   readonly types?: readonly string[]
   readonly protocolTypes?: readonly string[]
-  /** Asks only these brokers, so that the call succeeds while others are down. Default: all. */
+  /** Queries only these brokers, so that the call succeeds while others are down. Default: all brokers. */
   readonly brokerIds?: readonly number[]
 }
 
@@ -52,7 +52,7 @@ export interface MemberDescription {
   /** KIP-848 only. */
   readonly targetAssignment: readonly TopicPartition[] | undefined
   readonly memberEpoch: number | undefined
-  /** The member uses the consumer protocol; undefined when the broker does not report it. */
+  /** True if the member uses the consumer protocol (KIP-848). Undefined if the broker does not report it. */
   readonly isUpgraded: boolean | undefined
 }
 
@@ -77,10 +77,7 @@ export interface ClassicGroupDescription {
   readonly isSimpleConsumerGroup: boolean
   readonly coordinator: Node | undefined
   readonly members: readonly MemberDescription[]
-  /**
-   * The bytes that each member has joined with and was assigned, in the format of the group's protocol, by
-   * `consumerId`.
-   */
+  /** Each member's raw join metadata and assignment, in the format of the group's protocol, keyed by `consumerId`. */
   readonly memberData: ReadonlyMap<string, { readonly metadata: Buffer; readonly assignment: Buffer }>
   readonly authorizedOperations: readonly AclOperationName[] | undefined
 }
@@ -112,8 +109,8 @@ async function listGroupsOnNode(
 ): Promise<GroupListing[]> {
   const { states = [], types = [] } = options
   const kinds = types.map((type) => type.toLowerCase())
-  // Brokers before 3.8 have only classic groups, so a filter that accepts them can be left out. They would ignore other
-  // filters.
+  // Brokers before 3.8 have only classic groups, so a type filter that includes `classic` can be omitted. Any other
+  // type filter needs version 5, because older brokers would ignore it.
   const needsTypes = kinds.length > 0 && !kinds.includes('classic')
   const body = (version: number) => ({ statesFilter: states, typesFilter: version >= 5 ? types : [] })
   const minVersion = needsTypes ? 5 : states.length > 0 ? 4 : undefined
@@ -144,7 +141,7 @@ const forgetGroup =
     if (error.errorCode !== ErrorCode.COORDINATOR_LOAD_IN_PROGRESS) cluster.forgetCoordinator('group', key)
   }
 
-/** The common part of calls about groups by id. */
+/** The shared `Plan` fields of calls whose items are groups. */
 export function groupPlan(cluster: Cluster, what: string, groupIds: readonly string[]) {
   return {
     what,
@@ -155,7 +152,7 @@ export function groupPlan(cluster: Cluster, what: string, groupIds: readonly str
   }
 }
 
-/** The common part of calls for several items of one group. */
+/** The shared `Plan` fields of calls whose items all belong to one group. */
 export function oneGroupPlan(cluster: Cluster, what: string, groupId: string, keys: readonly string[]) {
   return {
     what,
@@ -214,7 +211,7 @@ export async function findCoordinator(
   return found instanceof KafkaError ? undefined : found
 }
 
-/** For a group of neither kind: the first error, about consumer groups, explains more than the second. */
+/** If a group is neither a consumer nor a classic group, prefers the first error, which is more informative. */
 const notFound = (error: KafkaError, first: KafkaError | undefined): KafkaError =>
   error.errorCode === ErrorCode.GROUP_ID_NOT_FOUND && first !== undefined ? first : error
 
@@ -367,7 +364,7 @@ function classicGroup(
   }
 }
 
-/** An assignment written by the group's leader; invalid data counts as no partitions. */
+/** Decodes an assignment that the group's leader wrote. Invalid data counts as no partitions. */
 function classicAssignment(bytes: Buffer): TopicPartition[] {
   if (bytes.length === 0) return []
   try {
@@ -408,7 +405,7 @@ export function deleteGroups(
 }
 
 export interface RemoveMembersOptions extends CallOptions {
-  /** Members by group.instance.id. Without a list every member is removed. */
+  /** The static members to remove, by `group.instance.id`. Default: all members. */
   readonly members?: readonly { readonly groupInstanceId: string }[]
   readonly reason?: string
 }

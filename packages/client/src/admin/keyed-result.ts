@@ -7,8 +7,9 @@ export interface Outcomes<V> {
 }
 
 /**
- * The result of a call for several items. `await result` gives all values by key, or throws a PartialFailureError with
- * the values and the errors. `await result.outcomes()` never throws because of an item: it returns both maps.
+ * The result of a call for several items. `await result` returns all values by key, or throws a PartialFailureError
+ * that contains the values and the errors. `await result.outcomes()` returns both maps, and does not throw if an item
+ * fails.
  */
 export class KeyedResult<V> implements Promise<ReadonlyMap<string, V>> {
   readonly [Symbol.toStringTag] = 'KeyedResult'
@@ -38,7 +39,7 @@ export class KeyedResult<V> implements Promise<ReadonlyMap<string, V>> {
     return this.#all().finally(onFinally)
   }
 
-  /** The same result with converted values: `change` converts each one. */
+  /** Returns a result with the same keys and errors, in which `change` has converted each value. */
   map<W>(change: (value: V, key: string) => W): KeyedResult<W> {
     return new KeyedResult(
       this.#outcomes.then(({ values, errors }) => ({

@@ -33,7 +33,7 @@ class Names<T extends Table> {
     throw unknownName(this.#what, name, Object.keys(this.#numbers))
   }
 
-  /** A number of a newer release is UNKNOWN. */
+  /** Returns UNKNOWN for a number that a newer Kafka release has introduced. */
   name(number: number): (keyof T & string) | 'UNKNOWN' {
     return this.#names.get(number) ?? 'UNKNOWN'
   }
@@ -100,7 +100,7 @@ export function scramMechanismNumber(name: ScramMechanismName): number {
   return scramMechanisms.number(String(name).toUpperCase() as ScramMechanismName)
 }
 
-/** undefined: the broker was not asked. */
+/** Decodes the bit field. Returns undefined if the request did not ask for authorized operations. */
 export function authorizedOperations(bits: number): readonly AclOperationName[] | undefined {
   if (bits === Sentinel.AUTHORIZED_OPERATIONS_OMITTED) return undefined
   return Object.entries(AclOperation)

@@ -21,7 +21,7 @@ import type { KeyedResult } from './keyed-result.ts'
 import { unknownName } from './names.ts'
 import { groupByTopic, keyed } from './partitions.ts'
 
-/** An offset specification: a name, or the first record at or after a time (ms). */
+/** The offset to look up: a named position such as `earliest`, or the first record at or after a timestamp in ms. */
 export type OffsetSpec =
   | 'earliest'
   | 'latest'
@@ -67,7 +67,7 @@ function encodeOffsetSpec(spec: OffsetSpec): { timestamp: number; minVersion: nu
   throw unknownName('offset specification', spec, Object.keys(specs))
 }
 
-/** Drops an outdated leader. */
+/** Returns an `onRetry` callback that invalidates the partition's cached leader. */
 function forget(cluster: Cluster, partitions: ReadonlyMap<string, TopicPartition>) {
   return (key: string, error: KafkaError): void => {
     cluster.invalidate((partitions.get(key) as TopicPartition).topic)
@@ -75,7 +75,7 @@ function forget(cluster: Cluster, partitions: ReadonlyMap<string, TopicPartition
   }
 }
 
-/** Queries that an older broker does not support are sent separately, so that the others are answered. */
+/** Sends queries that need a newer request version separately, so that an old broker can still serve the others. */
 function toLeadersByVersion(cluster: Cluster, wanted: ReadonlyMap<string, OffsetQuery>): Router {
   const route = toLeaders(cluster, wanted)
   const requiredVersion = (key: string): number => encodeOffsetSpec((wanted.get(key) as OffsetQuery).spec).minVersion
@@ -90,14 +90,15 @@ function toLeadersByVersion(cluster: Cluster, wanted: ReadonlyMap<string, Offset
   }
 }
 
-/** Keys have Kafka's format for partitions: `orders-0`. */
+/** Results are keyed by partition, in Kafka's format: `orders-0`. */
 export function listOffsets(
   cluster: Cluster,
   queries: readonly Named<OffsetQuery>[],
   options: CallOptions & {
     readonly isolationLevel?: 'read_uncommitted' | 'read_committed'
     /**
-     * Looks up to the log end offset, beyond the high watermark. A broker that has just lost leadership responds too.
+     * Searches up to the log end offset instead of the high watermark. A broker that has just lost leadership also
+     * responds.
      */
     readonly includeUnreplicated?: boolean
   } = {}
@@ -157,7 +158,7 @@ export function listOffsets(
   )
 }
 
-/** Deletes the records before `offset`; -1 deletes all existing ones. */
+/** Selects a partition's records before `beforeOffset` for deletion. -1 selects all existing records. */
 export interface RecordsToDelete extends TopicPartition {
   readonly beforeOffset: number
 }
@@ -169,8 +170,8 @@ export interface DeletedRecords extends TopicPartition {
 
 export interface DeleteRecordsOptions extends CallOptions {
   /**
-   * Whether to delete records that still wait for their `deliverAt`. If this is not set they are kept, with a warning
-   * when a partition is deleted to its end.
+   * Whether to also delete records whose `deliverAt` is still in the future. If omitted, they are kept, and a warning
+   * is logged when a partition is deleted up to its end.
    */
   readonly cancelDelayed?: boolean
 }
@@ -184,8 +185,9 @@ export function deleteRecords(
 }
 
 /**
- * Deletes only from the topic with `topicId`. Apache Kafka ignores the id, so the leader is asked for it on the same
- * connection before each request. Only a request that is delayed in transit can then affect a recreated topic.
+ * Deletes records only if the topic still has the id `topicId`. Apache Kafka ignores the id, so before each request
+ * this checks it with the leader on the same connection. Only a request that is delayed in transit can then affect a
+ * recreated topic.
  */
 export function deleteRecordsChecked(
   cluster: Cluster,

@@ -6,7 +6,7 @@ export function byTopic<P extends TopicPartition>(partitions: Iterable<P>): Map<
   return Map.groupBy(partitions, ({ topic }) => topic)
 }
 
-/** By key (`orders-0`); the last of several equal partitions applies. */
+/** Indexes partitions by key (`orders-0`). If a partition appears more than once, the last entry wins. */
 export function keyed<P extends TopicPartition>(partitions: readonly Named<P>[]): Map<string, P> {
   return new Map(withNames<P>(partitions).map((each) => [partitionKey(each.topic, each.partition), each]))
 }

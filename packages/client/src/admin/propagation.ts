@@ -1,5 +1,5 @@
-// The controller responds when it has made a change, and brokers learn of it later. A client that asked one of them in
-// between would find no topic, and could not tell that from a topic that does not exist.
+// Waits for a change to propagate from the controller to the brokers. The controller responds first, so a client that
+// queried a broker immediately could not distinguish a new topic from a missing one.
 import { OdradekError, type Uuid, ZERO_UUID } from '@odradek/base'
 import {
   DescribeConfigsRequest,
@@ -60,7 +60,7 @@ export async function untilBrokersKnow(
   }
 }
 
-/** Resolves when all brokers that respond have the settings. Rejects if one of them stays behind. */
+/** Resolves when all responsive brokers have the settings. Rejects if one of them does not catch up in time. */
 export async function untilBrokersHaveSettings(
   cluster: Cluster,
   { type, name }: ConfigResource,

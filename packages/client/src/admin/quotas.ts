@@ -14,29 +14,29 @@ import { drive, toAnyNode } from './driver.ts'
 import type { KeyedResult } from './keyed-result.ts'
 
 export type QuotaEntityType = 'user' | 'client-id' | 'ip'
-/** Name by type; null is the default of the type. */
+/** The entity that a quota applies to, as a name for each entity type. null selects that type's default. */
 export type QuotaEntity = { readonly [T in QuotaEntityType]?: string | null }
 
 export interface ClientQuota {
   readonly entity: QuotaEntity
-  /** `producer_byte_rate`, … */
+  /** The quota values by name, such as `producer_byte_rate`. */
   readonly quotas: Readonly<Record<string, number>>
 }
 
 export interface ClientQuotaAlteration {
   readonly entity: QuotaEntity
-  /** null removes the quota. */
+  /** The new quota values by name. null removes a quota. */
   readonly ops: Readonly<Record<string, number | null>>
 }
 
 /** Filters by entity type: a name, null for the default of the type, or `any` for every entity with that type. */
 export interface ClientQuotaFilter {
   readonly components: { readonly [T in QuotaEntityType]?: string | null | { readonly any: true } }
-  /** Excludes entities that have further types. Default false. */
+  /** Excludes entities that have types other than those in `components`. Default false. */
   readonly strict?: boolean
 }
 
-/** Keys of results: `user=alice,client-id=<default>`. */
+/** Returns the key that identifies an entity in results, for example `user=alice,client-id=<default>`. */
 export function quotaEntityKey(entity: QuotaEntity): string {
   return definedEntries(entity)
     .map(([type, name]) => `${type}=${name ?? '<default>'}`)

@@ -25,7 +25,7 @@ import { byTopic, groupByTopic, keyed } from './partitions.ts'
 export interface ReplicaInfo extends TopicPartition {
   readonly size: number
   readonly offsetLag: number
-  /** A copy that replaces the replica when it has caught up. */
+  /** True for a future replica: a copy in another log directory, which replaces the replica once it has caught up. */
   readonly isFuture: boolean
 }
 
@@ -65,7 +65,7 @@ export function describeLogDirs(
           { topics },
           { signal }
         )
-        // Brokers before 3.2 refuse with an empty list instead of an error.
+        // Brokers before 3.2 deny access with an empty list instead of an error.
         const isRefused = response.errorCode === ErrorCode.NONE && response.results.length === 0
         const error = errorForCode(isRefused ? ErrorCode.CLUSTER_AUTHORIZATION_FAILED : response.errorCode)
         return [[keys[0], error ?? response.results.map(logDir)]]
@@ -101,13 +101,13 @@ export interface TopicPartitionReplica extends TopicPartition {
   readonly brokerId: number
 }
 
-/** Keys of results about replicas: `orders-0@1`. */
+/** Returns the key that identifies a replica in results, for example `orders-0@1`. */
 export function replicaKey({ topic, partition, brokerId }: TopicPartitionReplica): string {
   return `${partitionKey(topic, partition)}@${brokerId}`
 }
 
 export interface ReplicaLogDirInfo extends TopicPartitionReplica {
-  /** undefined: the replica is not on that broker. */
+  /** Undefined if that broker does not host the replica. */
   readonly currentReplicaLogDir: string | undefined
   readonly currentReplicaOffsetLag: number
   readonly futureReplicaLogDir: string | undefined
@@ -257,7 +257,7 @@ export interface PartitionReassignment extends TopicPartition {
 
 const controller: Target = { controller: true }
 
-/** Running reassignments of these partitions, or of all, by partition. */
+/** Lists the reassignments in progress for the given partitions, or for all partitions. Keyed by partition. */
 export async function listPartitionReassignments(
   cluster: Cluster,
   partitions?: readonly TopicPartition[],
@@ -303,7 +303,7 @@ export function electLeaders(
   partitions?: readonly TopicPartition[],
   options: CallOptions = {}
 ): KeyedResult<void> {
-  // The protocol would take any other name for a preferred election.
+  // Any other name would silently be sent as a preferred election.
   const name = String(electionType || 'PREFERRED').toUpperCase()
   if (name !== 'PREFERRED' && name !== 'UNCLEAN')
     throw invalidConfig(`electLeaders(): the type must be PREFERRED or UNCLEAN, not ${electionType}`)

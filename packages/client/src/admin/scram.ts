@@ -20,13 +20,13 @@ export interface ScramCredentialInfo {
   readonly iterations: number
 }
 
-/** Without `upsert` the credential of the mechanism is deleted. The password never leaves this process. */
+/** Sets a user's credential, or deletes it if `upsert` is omitted. The password never leaves this process. */
 export interface UserScramCredentialAlteration {
   readonly user: string
   readonly mechanism: ScramMechanismName
   readonly upsert?: {
     readonly password: string | Buffer
-    /** 4096 to 16384. Default 4096. Other values, and an empty password, are an UNACCEPTABLE_CREDENTIAL. */
+    /** From 4096 to 16384. Default 4096. Other values, and an empty password, fail with UNACCEPTABLE_CREDENTIAL. */
     readonly iterations?: number
     /** Default: 24 random bytes. */
     readonly salt?: Buffer
@@ -76,7 +76,7 @@ export function alterUserScramCredentials(
   alterations: readonly UserScramCredentialAlteration[],
   options: CallOptions = {}
 ): KeyedResult<void> {
-  // An entry without `upsert` deletes the credential, so a misplaced password must not pass.
+  // An entry without `upsert` deletes the credential, so a password in the wrong place must be rejected.
   for (const entry of alterations) {
     const hasPassword = [entry, ...Object.values(entry)].some((part) => 'password' in Object(part))
     if (entry.upsert === undefined && hasPassword) {

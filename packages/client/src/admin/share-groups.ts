@@ -182,7 +182,7 @@ export function alterShareGroupOffsets(
   )
 }
 
-/** Deletes the offsets of whole topics, which are the keys. */
+/** Deletes the offsets of entire topics. Results are keyed by topic. */
 export function deleteShareGroupOffsets(
   cluster: Cluster,
   groupId: string,

@@ -1,4 +1,4 @@
-// Delegation tokens (KIP-48). The broker refuses them on connections that are not authenticated.
+// Delegation tokens (KIP-48). Brokers reject these requests on unauthenticated connections.
 import {
   CreateDelegationTokenRequest,
   CreateDelegationTokenResponse,
@@ -16,7 +16,7 @@ import type { CallOptions } from '../types.ts'
 export interface DelegationToken {
   readonly tokenId: string
   readonly hmac: Buffer
-  /** `User:alice` */
+  /** The principal, for example `User:alice`. */
   readonly owner: string
   readonly requester: string
   readonly renewers: readonly string[]

@@ -33,9 +33,9 @@ export interface NewTopic {
   readonly numPartitions?: number
   /** Default: the broker's default.replication.factor. */
   readonly replicationFactor?: number
-  /** The brokers of each partition, instead of the two numbers. */
+  /** The replica broker ids of each partition. Use it instead of `numPartitions` and `replicationFactor`. */
   readonly replicasAssignments?: Readonly<Record<number, readonly number[]>>
-  /** Settings by Kafka's names: `{ 'cleanup.policy': 'compact' }`. */
+  /** Topic settings under Kafka's names, for example `{ 'cleanup.policy': 'compact' }`. */
   readonly configs?: TopicConfigs
 }
 
@@ -98,13 +98,13 @@ export interface TopicDescription extends TopicListing {
 
 export interface DescribeTopicsOptions extends CallOptions {
   readonly includeAuthorizedOperations?: boolean
-  /** The number of partitions in one response. Default 2000. */
+  /** The maximum number of partitions per response. Default 2000. */
   readonly partitionSizeLimitPerResponse?: number
 }
 
 export interface NewPartitions {
   readonly totalCount: number
-  /** Brokers of each new partition. */
+  /** The replica broker ids of each new partition. */
   readonly assignments?: readonly (readonly number[])[]
 }
 
@@ -115,7 +115,7 @@ const newTopicNames: NamesOf<NewTopic> = {
   replicasAssignments: true,
   configs: true
 }
-/** Names for the same options in startKafka, kafkajs and Java. */
+/** Maps the option names of startKafka, kafkajs and Java to ours, for error suggestions. */
 const newTopicHints = {
   partitions: 'numPartitions',
   topic: 'name',
@@ -165,7 +165,7 @@ export function createTopics(
   return new KeyedResult(makeTopics(cluster, wanted, options).outcomes().then(finish))
 }
 
-/** Warns when an existing topic lacks the delays that its creator expects. */
+/** Warns if the caller asked for delayed delivery, but the existing topic does not support it. */
 async function warnOfMissingDelay(cluster: Cluster, { name, configs }: NewTopic, options: CallOptions): Promise<void> {
   if (String(configs?.[DELAY_SETTING]) !== 'true') return
 
@@ -419,7 +419,7 @@ export function describeTopics(
         if (byId) return describeByMetadata(cluster, keys, true, options, signal)
         const found: [string, TopicDescription | KafkaError][] = []
         try {
-          // The response has pages, and a topic may continue on the next page.
+          // The response is paginated, and a topic may continue on the next page.
           const pages = new Map<string, DescribedTopic>()
           let cursor: DescribeTopicPartitionsResponse['nextCursor'] = null
           const names = [...keys].sort()
@@ -458,7 +458,7 @@ function addPage(pages: Map<string, DescribedTopic>, topic: DescribedTopic): voi
   else before.partitions.push(...topic.partitions)
 }
 
-/** Ends the requests when a broker returns the same cursor again. */
+/** Throws if a broker returns the same cursor again, which would otherwise loop forever. */
 function requireProgress(
   before: DescribeTopicPartitionsResponse['nextCursor'],
   next: DescribeTopicPartitionsResponse['nextCursor']

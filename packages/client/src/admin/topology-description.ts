@@ -52,7 +52,7 @@ export function readTopologyDescription(group: Described): DescribedTopology | K
 const unreadable = (problem: string): KafkaError =>
   errorForCode(ErrorCode.UNKNOWN_SERVER_ERROR, `The topology description ${problem}.`) as KafkaError
 
-/** The wire has only the successors of each node. */
+/** Adds each node's predecessors. The response contains only the successors. */
 function linkNodes(nodes: readonly DescribedNode[]): TopologyNode[] {
   const edges = nodes.flatMap(({ name: from, successors }) => successors.map((to) => ({ from, to })))
   const incoming = Map.groupBy(edges, ({ to }) => to)

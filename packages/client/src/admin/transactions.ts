@@ -21,7 +21,7 @@ import { groupByTopic, keyed } from './partitions.ts'
 export interface TransactionListing {
   readonly transactionalId: string
   readonly producerId: number
-  /** Ongoing, CompleteCommit, … */
+  /** The transaction state, such as `Ongoing` or `CompleteCommit`. */
   readonly state: string
   /** The coordinator of the transaction. */
   readonly coordinatorId: number
@@ -30,11 +30,11 @@ export interface TransactionListing {
 export interface ListTransactionsOptions extends CallOptions {
   readonly states?: readonly string[]
   readonly producerIds?: readonly number[]
-  /** Only transactions that have been open for longer than this, ms. */
+  /** Lists only transactions that have been open for longer than this many ms. */
   readonly durationMs?: number
-  /** RE2 on the whole transactional id; matched by the broker. */
+  /** An RE2 pattern, which the broker matches against the entire transactional id. */
   readonly transactionalIdPattern?: string
-  /** Asks only these brokers, so that the call succeeds while others are down. Default: all. */
+  /** Queries only these brokers, so that the call succeeds while others are down. Default: all brokers. */
   readonly brokerIds?: readonly number[]
 }
 
@@ -158,7 +158,7 @@ function description(
   }
 }
 
-/** Keys are partitions. `brokerId` selects a replica; otherwise the leader is asked. */
+/** Results are keyed by partition. `brokerId` selects the replica to query. Default: the leader. */
 export function describeProducers(
   cluster: Cluster,
   partitions: readonly Named<TopicPartition>[],

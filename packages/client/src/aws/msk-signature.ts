@@ -1,5 +1,5 @@
-// The proof of an identity for Amazon MSK: a request for the action kafka-cluster:Connect that is signed in its query
-// (Signature Version 4) and never sent. The broker has AWS verify it.
+// Builds the credential for Amazon MSK: a presigned request (Signature Version 4) for the action kafka-cluster:Connect.
+// The client never sends this request itself. The broker has AWS verify it.
 import { hash } from 'node:crypto'
 import { type AwsCredentials, AwsSigner, encodeQuery, SIGNATURE_ALGORITHM } from '@odradek/aws'
 

@@ -1,5 +1,5 @@
-// Amazon MSK with IAM, configured as for AWS's library for Java: the mechanism AWS_MSK_IAM, or OAUTHBEARER with AWS's
-// callback handler. Each authentication has a new signature, so only the credentials are cached.
+// IAM authentication for Amazon MSK, with the same settings as AWS's Java library: the mechanism AWS_MSK_IAM, or
+// OAUTHBEARER with AWS's callback handler. Each authentication is signed anew, so only the credentials are cached.
 
 import { type AwsCredentials, type AwsCredentialsOptions, AwsCredentialsSource } from '@odradek/aws'
 import { OdradekError, parseJsonFields } from '@odradek/base'
@@ -85,7 +85,8 @@ function isAcceptance(challenge: Buffer): boolean {
 }
 
 /**
- * As in AWS's library, the first source that has credentials applies: the profile, the role, then AWS's usual search.
+ * Uses the first source that has credentials, as AWS's library does: the profile, the role, then the default credential
+ * chain.
  */
 class Login {
   readonly #world: World
@@ -157,7 +158,7 @@ function roleSource(arn: string, options: Options): AwsCredentialsOptions {
         : { accessKeyId, secretAccessKey, sessionToken: options.awsRoleSessionToken },
     role: {
       arn,
-      // Trust policies may demand the name that AWS's library uses.
+      // Trust policies may require the session name that AWS's library uses.
       sessionName: options.awsRoleSessionName ?? 'aws-msk-iam-auth',
       externalId: options.awsRoleExternalId,
       stsRegion: options.awsStsRegion ?? 'aws-global',
@@ -168,7 +169,7 @@ function roleSource(arn: string, options: Options): AwsCredentialsOptions {
 
 const REGION = /\b(?:eusc-)?[a-z]{2}(?:-gov|-iso[a-z]?)?-(?:central|north|south|(?:north|south)?(?:east|west))-\d\b/g
 
-/** The name of a cluster comes first in a host name and may look like a region, so the last match applies. */
+/** Uses the last match, because a host name starts with the cluster name, which may also look like a region. */
 function regionInHost(host: string): string | undefined {
   return host.match(REGION)?.at(-1)
 }

@@ -61,7 +61,7 @@ export class Assignment {
     this.add(partitions)
   }
 
-  /** The offsets without records that positions have passed since the last call. */
+  /** Returns the offset ranges without deliverable records that the positions have passed since the last call. */
   takeSkipped(): SkippedOffsets[] {
     const skipped: SkippedOffsets[] = []
     for (const state of this.#states.values()) {
@@ -72,7 +72,9 @@ export class Assignment {
     return skipped
   }
 
-  /** The offsets of all delivered records with `isPoll`, otherwise only of finished ones. */
+  /**
+   * Returns the offsets to commit: after all delivered records if `isPoll`, and otherwise after the finished records.
+   */
   consumed(isPoll: boolean): TopicPartitionOffset[] {
     const offsets: TopicPartitionOffset[] = []
     for (const state of this.#states.values()) {
@@ -94,8 +96,9 @@ export class Assignment {
   }
 
   /**
-   * Marks the records before a manually committed offset as finished, so that automatic commits do not go back.
-   * `isPoll`: the offset covers a whole poll.
+   * Marks the records before a manually committed offset as finished, so that an auto-commit cannot move the offset
+   * backwards. With `isPoll`, only the start of each range is tracked, so the offset becomes the first unfinished
+   * record.
    */
   finishBefore(offsets: readonly TopicPartitionOffset[], isPoll: boolean): void {
     for (const { topic, partition, offset } of offsets) {

@@ -39,7 +39,7 @@ export class ConsumerMetrics {
     this.#followGroup(network)
   }
 
-  /** `partitions` returns the currently assigned ones. */
+  /** Registers the gauges of the assigned partitions, which `partitions` returns. */
   watch(partitions: () => readonly PartitionLag[]): void {
     this.#metrics.gauge(COORDINATOR_GROUP, 'assigned-partitions', () => partitions().length)
     this.#metrics.gauge(FETCH_GROUP, 'records-lag-max', () => {

@@ -1,12 +1,12 @@
-// The records of one poll. The iteration tells the consumer which records are finished: each one when the next is
-// requested, and all of them when the iteration ends by itself; a break or an error leaves the current record
-// unfinished. Records that are not iterated are finished by the next poll.
+// The records of one poll. Iterating over them marks them as finished: each record when the next one is requested, and
+// all of them when the iteration completes. A `break` or an error leaves the current record unfinished. Records that
+// are never iterated are finished by the next poll.
 import { partitionKey, type TopicPartition } from '../types.ts'
 import type { PartitionState } from './fetch/partition-state.ts'
 import type { ConsumerRecord } from './record.ts'
 import type { SkippedOffsets } from './types.ts'
 
-/** A range of one partition's records in the array of a poll: the indexes from `from` up to, but without, `to`. */
+/** A range of one partition's records in a poll's array, from index `from` (inclusive) to `to` (exclusive). */
 export interface Taken {
   readonly state: PartitionState
   readonly from: number
@@ -30,7 +30,7 @@ export function keepRecords<R>(
 }
 
 export class ConsumerRecords<K = Buffer, V = Buffer> implements Iterable<ConsumerRecord<K, V>> {
-  /** The offsets that this poll has passed without records: markers of transactions, and aborted records. */
+  /** The offset ranges that this poll skipped because they contain only transaction markers or aborted records. */
   readonly skipped: readonly SkippedOffsets[]
   readonly #records: readonly ConsumerRecord<K, V>[]
   readonly #taken: readonly Taken[]
@@ -81,7 +81,7 @@ export class ConsumerRecords<K = Buffer, V = Buffer> implements Iterable<Consume
     }
   }
 
-  /** The record at `at` is the first that is not finished. */
+  /** Marks the records before index `at` as finished. */
   #finish(at: number): void {
     this.#taken.forEach(({ state, from, to }, index) => {
       if (from >= at || state.version !== this.#versions[index]) return

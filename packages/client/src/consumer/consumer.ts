@@ -1,7 +1,7 @@
-// The public consumer. It owns the assignment and the loop of `poll`. Its parts are fetcher.ts (data), positions.ts
-// (start offsets), commits.ts (commits) and the membership (group). Everything runs in one event loop; records are
-// delivered and listeners called only inside `poll`. One poll at a time. Commits never skip unfinished records, which
-// `unfinished` of each partition lists.
+// The public consumer. It owns the assignment and the poll loop, and delegates to fetcher.ts (records), positions.ts
+// (start offsets), commits.ts (commits) and a Membership (the group protocol). Everything runs on one event loop.
+// Records are delivered and listeners are called only inside `poll`, and only one poll runs at a time. A commit never
+// skips an unfinished record, which each partition tracks in `unfinished`.
 import type { ConsumerSettings } from '@odradek/config'
 import type { World } from '@odradek/world'
 import { listConsumerGroupOffsets } from '../admin/group-offsets.ts'
@@ -75,7 +75,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
   readonly #commits: Commits
   readonly #membership: Membership | undefined
   readonly #subscriber: Subscriber
-  /** enable.auto.commit, in a group. */
+  /** True if the consumer has a group and `enable.auto.commit` is on. */
   readonly commitsAutomatically: boolean
   readonly #interceptors: ConsumerInterceptors
   readonly #deserializers: TopicDeserializers<K, V>
@@ -93,7 +93,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
   readonly #pollTimer: PollTimer
   readonly #closing: Closing
   #unsubscribing: Promise<void> | undefined
-  /** While the consumer leaves its group: commits of listeners have the same deadline. */
+  /** Set while the consumer leaves its group, so that commits from rebalance listeners share the shutdown deadline. */
   #ending: Ending | undefined
 
   constructor(init: ConsumerInit) {
@@ -214,8 +214,8 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
   }
 
   /**
-   * Drops the assignment. A member first commits finished records (with automatic commits) and leaves its group. Await
-   * it before `subscribe`.
+   * Drops the subscription and the assignment. A group member first commits its finished records, if auto-commit is on,
+   * and leaves the group. Await this call before you subscribe again.
    */
   async unsubscribe({ timeoutMs = END_TIMEOUT_MS, signal }: CallOptions = {}): Promise<void> {
     const ending = new Ending(this.#cluster, 'Leaving the group', timeoutMs)
@@ -240,12 +240,14 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
 
   // ---- reading
 
-  /** Returns available records, or the first ones that arrive within `timeoutMs`; at most max.poll.records. */
+  /**
+   * Returns up to `max.poll.records` records. If none are buffered, waits up to `timeoutMs` for the first to arrive.
+   */
   async poll(options: PollOptions | number = {}): Promise<ConsumerRecords<K, V>> {
     const { timeoutMs = POLL_TIMEOUT_MS, signal } = typeof options === 'number' ? { timeoutMs: options } : options
     this.#beginPoll()
     try {
-      // A poll finishes the records of the last one.
+      // Each poll marks the records of the previous poll as finished.
       for (const state of this.#assignment.states()) state.unfinished.clear()
 
       const records: ConsumerRecord<K, V>[] = []
@@ -278,7 +280,8 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
   }
 
   /**
-   * Calls `handler` for each record, until the signal aborts or a record fails with no retry or dead letter topic left.
+   * Calls `handler` for each record. Resolves when the signal aborts. Rejects if a record fails after all retries and
+   * there is no dead letter topic.
    */
   async run<SK = K, SV = V>(
     to: Topic<SK, SV, never, never> | SubscribeTo | undefined,
@@ -302,9 +305,9 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
   }
 
   /**
-   * Interrupts a waiting poll, or else a `position`, `commitSync`, `committed`, `beginningOffsets`, `endOffsets` or
-   * `offsetsForTimes`, with the error WAKEUP. When none is waiting, the next one is interrupted. Can be called at any
-   * time.
+   * Makes a waiting `poll` reject with WAKEUP. If no poll is waiting, interrupts a waiting `position`, `commitSync`,
+   * `committed`, `beginningOffsets`, `endOffsets` or `offsetsForTimes` instead. If none of these is waiting, the next
+   * such call is interrupted. Can be called at any time.
    */
   wakeup(): void {
     this.#wait.wakeup()
@@ -337,7 +340,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
     this.#resetTo(partitions, 'latest')
   }
 
-  /** The offset of the next record that poll returns; waits until it is known. */
+  /** Returns the offset of the next record that `poll` will return. Waits until that offset is known. */
   async position(target: Named<TopicPartition>, options: CallOptions = {}): Promise<number> {
     const state = this.#assignment.require(target)
     await this.#wakeable(options, (own) =>
@@ -371,14 +374,17 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
       .map(({ topic, partition }) => ({ topic, partition }))
   }
 
-  /** The number of records between the position and the readable end; undefined while it is unknown. */
+  /**
+   * Returns the number of offsets between the position and the end of the partition, or undefined if that is not known
+   * yet. With `read_committed`, the end is the last stable offset.
+   */
   currentLag(target: Named<TopicPartition>): number | undefined {
     return this.#assignment.require(target).lag(this.#isolation)
   }
 
   /**
-   * The time in ms since a broker last confirmed that the consumer had reached the end of the partition. Infinity if
-   * there are, or may be, more records.
+   * Returns the time in ms since a broker last confirmed that the consumer had reached the end of the partition.
+   * Returns Infinity if there are, or may be, more records.
    */
   caughtUpAgoMs(target: Named<TopicPartition>, isolation: Isolation = this.#isolation): number {
     const state = this.#assignment.require(target)
@@ -421,8 +427,8 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
   // ---- commits
 
   /**
-   * Commits the given offsets. By default it commits all delivered records, or the finished ones in `stream` and `run`.
-   * Rejects if the group has rebalanced.
+   * Commits the given offsets. Without offsets, it commits all delivered records, or only the finished records during
+   * `stream` and `run`. Rejects if the group has rebalanced.
    */
   async commitSync(offsets?: readonly Named<TopicPartitionOffset>[], options: CallOptions = {}): Promise<void> {
     const given = this.#commits.prepare(offsets)
@@ -431,8 +437,8 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
   }
 
   /**
-   * Commits once in the background, without retries. `callback` gets the error when the response arrives, and must not
-   * throw.
+   * Commits in the background, without retries. `callback` is called with the error, if any, when the response arrives,
+   * and must not throw.
    */
   commitAsync(offsets?: readonly Named<TopicPartitionOffset>[] | CommitCallback, callback?: CommitCallback): void {
     if (typeof offsets === 'function') this.#commits.inBackground(this.#commits.prepare(), offsets)
@@ -447,7 +453,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
     return this.#wakeable(options, (own) => this.#commits.store.fetch(withNames(partitions), own))
   }
 
-  /** The identity of this member in its group, which `sendOffsetsToTransaction` needs. */
+  /** Returns this member's group id, member id and generation, to pass to `sendOffsetsToTransaction`. */
   groupMetadata(): ConsumerGroupMetadata {
     if (this.#membership === undefined) throw invalidConfig('This consumer has no group.id')
 
@@ -456,12 +462,15 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
     return metadata
   }
 
-  /** The id of the topic that the position is in. */
+  /** Returns the id of the topic that the partition's position refers to. */
   #findTopicId(partition: TopicPartition): string | undefined {
     return this.#assignment.pick([partition])[0]?.topicId
   }
 
-  /** The offsets that a transaction may commit now: those of delivered and, in stream and run, finished records. */
+  /**
+   * Returns the offsets that a transaction can commit now. They cover all delivered records, or only the finished
+   * records during `stream` and `run`.
+   */
   consumedOffsets(): TopicPartitionOffset[] {
     return this.#commits.consumed()
   }
@@ -472,8 +481,8 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
   }
 
   /**
-   * The partitions of a topic, with `leader`, `replicas`, `inSyncReplicas` and `offlineReplicas`. Empty for a missing
-   * topic.
+   * Returns the partitions of a topic, with `leader`, `replicas`, `inSyncReplicas` and `offlineReplicas`. The list is
+   * empty if the topic does not exist.
    */
   async partitionsFor(topic: TopicName, options: CallOptions = {}): Promise<PartitionInfo[]> {
     const allowAutoTopicCreation = this.#settings['allow.auto.create.topics']
@@ -481,13 +490,13 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
     return (await fetchPartitionInfos(this.#cluster, name, { ...options, allowAutoTopicCreation })).get(name) ?? []
   }
 
-  /** All topics that this client is authorized to describe, by name. */
+  /** Returns the partitions of every topic that this client is authorized to describe, keyed by topic name. */
   listTopics(options: CallOptions = {}): Promise<Map<string, PartitionInfo[]>> {
     return fetchPartitionInfos(this.#cluster, undefined, options)
   }
 
   /**
-   * Commits finished records (with automatic commits), leaves the group and closes the connections. Safe to call more
+   * Commits the finished records if auto-commit is on, leaves the group, and closes the connections. Safe to call more
    * than once.
    */
   close(options: CloseOptions = {}): Promise<void> {
@@ -540,7 +549,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
     })
   }
 
-  /** For stream and run: polls without tracking finished records. */
+  /** Creates the interface through which `stream` and `run` poll. They track finished records themselves. */
   #engine<SK, SV>(): ConsumerEngine<SK, SV> {
     return {
       world: this.#world,
@@ -595,7 +604,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
       this.#positions.update(true)
       this.#wait.throwPending()
 
-      // Take what has arrived, and fetch more while the program works on it.
+      // Collect the buffered records, and prefetch more while the application processes them.
       let found = max > 0 ? this.#fetcher.collect(max, findDeserializers, records, options.maxOf) : []
       this.#fetcher.pump()
 
@@ -650,7 +659,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
     return { world: this.#world, wait: this.#wait, timeoutMs: this.#cluster.requestTimeoutMs, signal, isClosed }
   }
 
-  /** Throws unless this is the only poll of an open consumer with something to read. */
+  /** Throws if the consumer is closed, is already polling, or has neither a subscription nor an assignment. */
   #beginPoll(): void {
     this.#ensureOpen()
     if (this.#isPolling) throw illegalState('Another poll (or stream, or run) of this consumer is running')
@@ -699,8 +708,8 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
   }
 
   /**
-   * Waits for brokers until wakeup() interrupts it. During a poll (in listeners and handlers) wakeup() interrupts that
-   * poll instead.
+   * Runs a broker call that `wakeup()` can interrupt. If the call comes from a listener or handler during a poll,
+   * `wakeup()` interrupts that poll instead.
    */
   async #wakeable<T>(options: CallOptions, call: (options: CallOptions) => Promise<T>): Promise<T> {
     if (this.#cluster.isClosed) throw closedError()
@@ -733,7 +742,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
     })
   }
 
-  /** max.poll.interval.ms: a consumer that does not poll loses its partitions. */
+  /** Enforces `max.poll.interval.ms`: a consumer that stops polling loses its partitions. */
   #armPollTimer(): void {
     if (this.#membership !== undefined && this.#subscriber.isAutomatic) this.#pollTimer.restart()
   }
@@ -774,7 +783,8 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
   }
 
   async #end(ending: Ending, leaves: boolean | undefined): Promise<void> {
-    // Without a broker the signal has aborted already, but handlers must still finish and heartbeats stop.
+    // If no broker is reachable, the signal has already aborted, but handlers must still finish and heartbeats must
+    // stop.
     await unlessAborted(this.#unsubscribing ?? Promise.resolve(), ending.signal).catch(() => {})
 
     if (this.#subscriber.isAutomatic) {

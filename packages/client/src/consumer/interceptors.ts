@@ -8,9 +8,7 @@ import type { TopicPartitionOffset } from './types.ts'
 type AnyRecord = ConsumerRecord<unknown, unknown>
 
 export interface ConsumerInterceptor {
-  /**
-   * Called before records are delivered. The returned records are delivered instead: some of the given ones, in order.
-   */
+  /** Called before records are delivered. To filter them, return a subset of the given records in the same order. */
   onConsume?(records: readonly AnyRecord[]): readonly AnyRecord[] | undefined
   /** Called after a successful commit. */
   onCommit?(offsets: readonly TopicPartitionOffset[]): void
@@ -21,7 +19,7 @@ export class ConsumerInterceptors {
   readonly #interceptors: readonly ConsumerInterceptor[]
   readonly #logger: Logger
 
-  /** Kafka's setting contains class names; here it is a list of objects. */
+  /** In Java this setting lists class names. Here it lists objects. */
   constructor(given: unknown, logger: Logger) {
     const list: readonly unknown[] = Array.isArray(given) ? given : []
     for (const each of list) {
@@ -70,7 +68,7 @@ export class ConsumerInterceptors {
   }
 }
 
-/** Moves the positions back before the records, so that no commit passes them. */
+/** Rewinds the positions to these records, so that no commit skips them. */
 function putBack(records: AnyRecord[], taken: readonly Taken[]): void {
   for (const { state, from } of taken) {
     state.loadingFrom ??= { offset: records[from].offset, epoch: records[from].leaderEpoch ?? -1 }

@@ -1,4 +1,5 @@
-// The options of a consumer: all settings of Kafka, and better forms for some that are class names in Java.
+// The options of a consumer: all of Kafka's settings, with objects in place of the settings that are class names in
+// Java.
 
 import type { ConsumerSettings } from '@odradek/config'
 import type { DeadLetterSender } from '../failures/copies.ts'
@@ -23,18 +24,18 @@ type Replaced =
 type Strategy = string | readonly (string | ConsumerAssignor)[]
 
 export interface ConsumerOptions<K = Buffer, V = Buffer> extends Omit<ClientOptions<ConsumerSettings>, Replaced> {
-  /** For untyped topics. Default: bytes. */
+  /** The key deserializer for topics that are given by name instead of by `topic()`. Default: raw bytes. */
   readonly keyDeserializer?: Deserializer<K>
   readonly 'key.deserializer'?: Deserializer<K>
   readonly valueDeserializer?: Deserializer<V>
   readonly 'value.deserializer'?: Deserializer<V>
   /**
-   * `range`, `roundrobin`, `sticky`, `cooperative-sticky`, Kafka's class names, or objects with `name` and `assign`. It
-   * implies the classic protocol.
+   * The partition assignors: `range`, `roundrobin`, `sticky`, `cooperative-sticky`, Kafka's class names, or objects
+   * with `name` and `assign`. Setting this option selects the classic group protocol.
    */
   readonly partitionAssignmentStrategy?: Strategy
   readonly 'partition.assignment.strategy'?: Strategy
-  /** Objects with `onConsume` and `onCommit`. */
+  /** Consumer interceptors: objects with `onConsume` and `onCommit` methods. */
   readonly interceptorClasses?: readonly ConsumerInterceptor[]
   readonly 'interceptor.classes'?: readonly ConsumerInterceptor[]
   /**

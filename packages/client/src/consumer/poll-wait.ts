@@ -1,4 +1,4 @@
-// The waiting of a poll, which ends with new data, with wakeup(), or with an error that poll throws.
+// Lets a poll wait until new data arrives, `wakeup()` is called, or an error occurs that the poll must throw.
 import { ErrorCode } from '@odradek/protocol'
 import type { World } from '@odradek/world'
 import { KafkaError } from '../errors.ts'
@@ -32,7 +32,7 @@ export class PollWait {
     this.wake()
   }
 
-  /** Makes the next poll throw the error; the first of several errors counts. */
+  /** Makes the next poll throw the error. If there are several errors, the first one wins. */
   fail(error: KafkaError): void {
     this.#error ??= error
     this.wake()
@@ -49,7 +49,7 @@ export class PollWait {
     if (error !== undefined) throw error
   }
 
-  /** Waits for a call; wakeup() ends the wait, but not the call. */
+  /** Awaits a call. `wakeup()` interrupts the wait, but does not cancel the call. */
   async unlessWokenUp<T>(signal: AbortSignal | undefined, call: (signal: AbortSignal) => Promise<T>): Promise<T> {
     signal?.throwIfAborted()
     this.#throwWakeup('call')

@@ -1,6 +1,6 @@
-// One record as the consumer returns it. Key, value and headers are read from the fetched data on access, so that a
-// record is one small object. The data stays in memory as long as one of its records does: to keep a few of many
-// records for long, keep a copy of their values (`Buffer.from(record.rawValue)`), not the records.
+// A record that the consumer returns. The key, value and headers are read lazily from the fetched buffer, so each
+// record is one small object. That buffer stays in memory as long as any of its records does. To retain a few records
+// for a long time, copy their values (`Buffer.from(record.rawValue)`) instead of keeping the records.
 import { inspect } from 'node:util'
 import { type KafkaRecord, type RecordHeader, RecordReader, type TimestampType } from '@odradek/protocol'
 import type { Deserializer } from '../serdes/serde.ts'
@@ -32,7 +32,7 @@ const noBytes = Buffer.alloc(0)
 export class ConsumerRecord<K = Buffer, V = Buffer> {
   // `declare` avoids initializing each field to undefined before the constructor sets it.
   declare readonly offset: number
-  /** ms since the epoch. */
+  /** In ms since the epoch. */
   declare readonly timestamp: number
   // These fields are not #private, because `assert.deepEqual` would then treat records with different values as equal.
   declare private readonly source: RecordSource<K, V>
@@ -41,7 +41,9 @@ export class ConsumerRecord<K = Buffer, V = Buffer> {
   declare private readonly keyLength: number
   declare private readonly valueStart: number
   declare private readonly valueLength: number
-  /** The position of the number of headers; records of old formats have the headers themselves. */
+  /**
+   * The buffer position of the header count. Records in legacy formats have their parsed headers in `given` instead.
+   */
   declare private readonly headersStart: number
   declare private readonly headerCount: number
   declare private readonly given: readonly RecordHeader[] | undefined
@@ -71,7 +73,8 @@ export class ConsumerRecord<K = Buffer, V = Buffer> {
   }
 
   /**
-   * Changes when the topic is deleted and created again. Undefined in share groups, and with brokers before Kafka 2.8.
+   * The topic id, which changes when the topic is recreated. Undefined in share groups, and with brokers before Kafka
+   * 2.8.
    */
   get topicId(): string | undefined {
     return this.source.topicId
@@ -86,7 +89,10 @@ export class ConsumerRecord<K = Buffer, V = Buffer> {
     return this.source.leaderEpoch < 0 ? undefined : this.source.leaderEpoch
   }
 
-  /** Starts at 1; only for records of share groups. In a run it also counts the retries. */
+  /**
+   * The number of times that a share group has delivered this record, starting at 1. During `run` it includes retries.
+   * Undefined outside share groups.
+   */
   get deliveryCount(): number | undefined {
     return this.source.deliveryCountOf?.(this.offset)
   }
@@ -95,22 +101,22 @@ export class ConsumerRecord<K = Buffer, V = Buffer> {
     return this.source.timestampType
   }
 
-  /** Whether the record was written in a transaction, whose marker takes an offset of its own. */
+  /** True if the record was written in a transaction. The transaction's marker occupies an additional offset. */
   get isTransactional(): boolean {
     return this.source.isTransactional === true
   }
 
-  /** -1 for a producer without idempotence. */
+  /** The id of the producer that wrote the record, or -1 if that producer was not idempotent. */
   get producerId(): number {
     return this.source.producerId ?? -1
   }
 
-  /** A view into the response of the broker. */
+  /** The key's bytes, as a view into the broker's response. null if the record has no key. */
   get rawKey(): Buffer | null {
     return this.keyLength < 0 ? null : this.buffer.subarray(this.keyStart, this.keyStart + this.keyLength)
   }
 
-  /** A view into the response of the broker. null: a tombstone. */
+  /** The value's bytes, as a view into the broker's response. null for a tombstone. */
   get rawValue(): Buffer | null {
     return this.valueLength < 0 ? null : this.buffer.subarray(this.valueStart, this.valueStart + this.valueLength)
   }
@@ -131,18 +137,18 @@ export class ConsumerRecord<K = Buffer, V = Buffer> {
     return value.deserialize(value.withHeaders?.(bytes, this.headers, 'value') ?? bytes, topic)
   }
 
-  /** Headers in the order of the record; names may repeat. */
+  /** The headers, in their original order. Names may repeat. */
   get headers(): readonly RecordHeader[] {
     if (this.given !== undefined) return this.given
     return this.headerCount === 0 ? noHeaders : readHeaders(this.buffer, this.headersStart, this.headerCount)
   }
 
-  /** The value of the last header with the name; undefined when there is none. */
+  /** Returns the value of the last header with this name, or undefined if there is none. */
   header(name: string): Buffer | null | undefined {
     return this.headers.findLast(({ key }) => key === name)?.value
   }
 
-  /** In bytes; -1 for null. */
+  /** The size of the key in bytes, or -1 if it is null. */
   get serializedKeySize(): number {
     return Math.max(-1, this.keyLength)
   }
@@ -173,7 +179,7 @@ export class ConsumerRecord<K = Buffer, V = Buffer> {
   }
 }
 
-/** A view of the record with other values in some fields. */
+/** Returns a view of the record in which the given fields are overridden. */
 export function overrideFields<K, V>(
   record: ConsumerRecord<K, V>,
   fields: { readonly timestamp?: number; readonly deliveryCount?: number }
@@ -189,7 +195,7 @@ export function copyRecord<K, V>(record: ConsumerRecord<K, V>): ConsumerRecord<K
     value: header.value && Buffer.from(header.value)
   }))
 
-  // One copy takes the key and the value, which follows it closely.
+  // The value follows the key closely, so a single copy covers both.
   const start = at.keyLength < 0 ? at.valueStart : at.keyStart
   const end = at.valueLength < 0 ? start + Math.max(0, at.keyLength) : at.valueStart + at.valueLength
   const buffer = Buffer.allocUnsafe(end - start)

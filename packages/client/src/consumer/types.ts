@@ -23,14 +23,15 @@ export interface PartitionLag extends TopicPartition {
 export interface TopicPartitionOffset extends TopicPartition, OffsetAndMetadata {}
 
 /**
- * The rebalance waits until the promise settles. A listener that throws fails the current poll, and the rebalance
- * continues. Called inside `poll` (or `stream`, `run`, `close`), so that no records are delivered at the same time.
+ * Callbacks for partition changes. The rebalance waits for each returned promise. A callback that throws fails the
+ * current poll, and the rebalance continues. Callbacks run inside `poll` (or `stream`, `run` or `close`), so no records
+ * are delivered while they run.
  */
 export interface RebalanceListener {
   onAssigned?(partitions: readonly TopicPartition[]): void | Promise<void>
   /** Called before the partitions are revoked: commits are still accepted here. */
   onRevoked?(partitions: readonly TopicPartition[]): void | Promise<void>
-  /** The partitions are already lost; other members may have them. Default: onRevoked. */
+  /** Called when the partitions have been lost, so that other members may already own them. Default: `onRevoked`. */
   onLost?(partitions: readonly TopicPartition[]): void | Promise<void>
 }
 
@@ -42,15 +43,15 @@ export interface ConsumerGroupMetadata {
 }
 
 export interface PollOptions {
-  /** Default 1000. 0 returns only records that have already arrived. */
+  /** The maximum wait for records, in ms. Default 1000. With 0, only buffered records are returned. */
   readonly timeoutMs?: number
   readonly signal?: AbortSignal
 }
 
 export interface CloseOptions extends CallOptions {
   /**
-   * False keeps a member without group.instance.id in the group until its session times out. Default: leave, unless
-   * static.
+   * Whether to leave the group. If false, the member stays in the group until its session times out. Default: true,
+   * except for a static member (one with `group.instance.id`).
    */
   readonly leaveGroup?: boolean
 }

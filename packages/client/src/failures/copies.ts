@@ -1,6 +1,6 @@
 // Writes copies of failed records to retry and dead letter topics.
 //
-// A copy is stamped with the time of its failure, so that retention counts from then. Only the broker limits its size.
+// A copy's timestamp is the time of the failure, so that retention counts from then. Only the broker limits its size.
 import { inspect } from 'node:util'
 import { errorText, isError } from '@odradek/base'
 import { ErrorCode } from '@odradek/protocol'
@@ -68,6 +68,6 @@ function readMessage(error: unknown): string {
   if (hasOwnText) return String(error)
   if ('message' in error && typeof error.message === 'string') return error.message
 
-  // Nested objects are left out, because they may hold a whole request with its credentials.
+  // Nested objects are omitted, because they may contain an entire request with its credentials.
   return inspect(error, { depth: 0, breakLength: Infinity })
 }

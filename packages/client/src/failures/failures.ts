@@ -139,7 +139,8 @@ export class Failures {
   }
 
   /**
-   * For a record that is too large to take more headers: writes it unchanged, followed by a separate failure report.
+   * Handles a record that is too large for additional headers: writes it unchanged, followed by a separate failure
+   * report.
    */
   async #sendWithSeparateReport(record: AnyRecord, copy: DeadLetter, report: DeadLetter['headers']): Promise<void> {
     const { topic } = copy
@@ -150,7 +151,7 @@ export class Failures {
       })
     }
 
-    // The report has a key of its own, so that compaction keeps both records.
+    // The report has a different key, so that compaction keeps both records.
     await this.send({
       topic,
       partition: 0,

@@ -1,8 +1,8 @@
-// Sends a member's heartbeats while synchronous code blocks the event loop. The member hands its next heartbeat to the
-// world's background thread, which sends it on a connection of its own, until max.poll.interval.ms after the last poll.
-// A frozen process sends none. Without SASL the thread connects when it is needed. Logins may call functions of the
-// application, so with SASL the event loop logs in beforehand, through a connection of the thread. If the thread fails,
-// the member still sends heartbeats from the event loop.
+// Sends a member's heartbeats while synchronous code blocks the event loop. The member passes its next heartbeat to the
+// world's heartbeat thread, which sends it on a separate connection until max.poll.interval.ms after the last poll. A
+// frozen process sends no heartbeats. Without SASL, the thread connects on demand. A SASL login may call application
+// code, so the event loop authenticates the thread's connection in advance. If the thread fails, the member still sends
+// heartbeats from the event loop.
 import { decodeResponseHeader, encodeRequestFrame, type Input, type MessageCodec } from '@odradek/protocol'
 import { ClientConnection } from '@odradek/transport'
 import type { ConnectOptions, LoginSocket, StandIn } from '@odradek/world'
@@ -15,20 +15,20 @@ export interface BackgroundHeartbeatOptions<R> {
   readonly groupId: string
   readonly maxPollIntervalMs: number
   readonly response: MessageCodec<R>
-  /** Gets undefined for a heartbeat that the coordinator may have applied, but whose response is lost. */
+  /** Called with undefined if the response was lost, in which case the coordinator may have applied the heartbeat. */
   readonly onResponse: (response: R | undefined) => void
 }
 
 interface Coordinator extends Endpoint {
-  /** The address at which the event loop has reached it. Another address of its name may be unreachable. */
+  /** The IP address at which the event loop reached the coordinator. The host's other addresses may be unreachable. */
   readonly remoteAddress: string
   readonly version: number
 }
 
-/** Brokers close a connection that is idle for ten minutes, and files of certificates change. */
+/** The connection is renewed, because brokers close it after ten idle minutes, and certificate files can change. */
 const RENEWAL_MS = 240_000
 const RETRY_MS = 30_000
-/** The first records wait this long for the first login. */
+/** The maximum time for which the first records are held back until the thread's first login. */
 const FIRST_LOGIN_MS = 3000
 
 export class BackgroundHeartbeat<R> {
@@ -47,7 +47,7 @@ export class BackgroundHeartbeat<R> {
     this.#options = options
   }
 
-  /** A heartbeat of the thread has no response yet. */
+  /** True while the thread has a heartbeat in flight. */
   get isSending(): boolean {
     return this.#thread?.isSending === true
   }
@@ -57,7 +57,7 @@ export class BackgroundHeartbeat<R> {
     return this.#firstPreparation
   }
 
-  /** With `memberEpoch` in the body, the thread follows the epochs of its responses. */
+  /** Sets the thread's next heartbeat. If the body has `memberEpoch`, the thread updates it from its responses. */
   update<Q>(request: MessageCodec<Q>, body: Input<Q> & object, intervalMs: number): void {
     const { cluster, groupId } = this.#options
     const thread = this.#thread ?? this.#open()
@@ -72,7 +72,7 @@ export class BackgroundHeartbeat<R> {
     const header = { apiVersion: this.#coordinator.version, correlationId: 0, clientId }
     const encode = (input: Input<Q>): Buffer => Buffer.concat(encodeRequestFrame(request, header, input))
     const frame = encode(body)
-    // The first byte of the epoch is the first one that differs from a negative epoch.
+    // Find the epoch's position in the frame: it is the first byte that changes when the epoch is encoded as -1.
     const other = 'memberEpoch' in body ? encode({ ...body, memberEpoch: -1 }) : undefined
     const epochAt = other && frame.findIndex((byte, at) => byte !== other[at])
     this.#prepareWhenDue(thread, this.#coordinator)
@@ -88,7 +88,7 @@ export class BackgroundHeartbeat<R> {
     this.#thread?.allowFor(this.#options.maxPollIntervalMs)
   }
 
-  /** Passes on the responses that have arrived, which would otherwise wait for their turn of the event loop. */
+  /** Delivers the thread's pending responses now, instead of in a later event loop iteration. */
   receive(): void {
     this.#thread?.receive()
   }
@@ -186,7 +186,7 @@ export class BackgroundHeartbeat<R> {
     const connection = await ClientConnection.connect({ ...options, host, port, world, signal })
     socket?.keep()
     connection.close()
-    // The rest of the login's lifetime is left for a blocked event loop.
+    // Renewing early leaves the rest of the session's lifetime for a blocked event loop.
     this.#renewAtMs = this.#now() + Math.min(RENEWAL_MS, connection.authenticatedForMs / 4)
   }
 

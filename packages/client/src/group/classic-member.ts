@@ -1,7 +1,7 @@
-// The state of one member of a classic group: its identity, its next request, and the meaning of responses.
-// Synchronous; classic-session.ts sends the requests and reports the responses.
+// The state machine of one member of a classic group: its identity, its next request, and how it reacts to responses.
+// This code is synchronous. classic-session.ts sends the requests and reports the responses.
 //
-// unjoined → joining → syncing → stable; a response that shows a newer generation leads back to unjoined.
+// unjoined → joining → syncing → stable. A response that reveals a newer generation leads back to unjoined.
 import { ErrorCode } from '@odradek/protocol'
 import { KafkaError } from '../errors.ts'
 
@@ -31,8 +31,8 @@ export class ClassicMember {
   }
 
   /**
-   * The identity for commits of delivered records. Until poll has reported a loss it is the previous one, which the
-   * coordinator refuses.
+   * The identity with which delivered records are committed. Until `poll` has reported lost partitions, it is the old
+   * identity, so that the coordinator rejects the commit.
    */
   get committer(): { readonly memberId: string; readonly generationId: number } {
     const { memberId, generationId } = this.hasLostPartitions ? this.#lost : this
@@ -44,7 +44,7 @@ export class ClassicMember {
     this.phase = 'unjoined'
   }
 
-  /** The group does not know this member: it has to join again. */
+  /** Called when the group no longer recognizes this member, which must then rejoin. */
   reset(reason: string, keepsId = false): void {
     if (this.isMember) {
       this.hasLostPartitions = true

@@ -1,5 +1,5 @@
-// The requests of one member of a classic group, for any protocol type: join, sync, heartbeats and leave.
-// classic-member.ts has the state and the meaning of responses. The owner supplies the bytes of its protocol, and
+// Sends the requests of one member of a classic group, for any protocol type: join, sync, heartbeat and leave.
+// classic-member.ts holds the state and interprets the responses. The owner supplies the protocol's payloads, and
 // decides what a lost session means for its work.
 
 import { assert } from '@odradek/base'
@@ -34,17 +34,19 @@ export interface ClassicSessionOptions {
   readonly sessionTimeoutMs: number
   readonly rebalanceTimeoutMs: number
   readonly heartbeatIntervalMs: number
-  /** A thread sends the heartbeats of a blocked event loop, for this time after a poll. */
+  /** How long after a poll the heartbeat thread keeps sending heartbeats for a blocked event loop. */
   readonly maxPollIntervalMs?: number
-  /** A longer session than `sessionTimeoutMs` for the next join. */
+  /** Requests a session timeout above `sessionTimeoutMs` for the next join. */
   wantedSessionMs?(): number
-  /** The signal that ends heartbeats in flight. */
+  /** Returns the signal that aborts heartbeats in flight. */
   closing(): AbortSignal
   /** Called after a heartbeat while the member is not stable. */
   wake(): void
   /** The coordinator has rejected a heartbeat with a non-retriable error. */
   onRefused(error: KafkaError): void
-  /** The coordinator has not responded for a whole session, so it gives the member's work to others. */
+  /**
+   * Called when the coordinator has not responded for a session timeout, after which it reassigns the member's work.
+   */
   onSilence(): void
 }
 
@@ -52,7 +54,7 @@ export type Assignments = readonly { readonly memberId: string; readonly assignm
 
 /** The owner's part of joining. */
 export interface JoinSteps<T> {
-  /** Called before each attempt. True ends the joining, because the owner has to give up its work first. */
+  /** Called before each attempt. Returning true cancels the join, because the owner must give up its work first. */
   hasLostWork(): boolean
   protocols(): readonly { readonly name: string; readonly metadata: Buffer }[]
   /** Called for every member; only the leader returns assignments. */
@@ -75,9 +77,9 @@ export class ClassicSession {
   #isHeartbeating = false
   #failures = 0
   #lastResponseMs = 0
-  /** The session of the last join. */
+  /** The session timeout of the last join. */
   #sessionMs: number
-  /** Lowered when the coordinator refuses a longer session. */
+  /** Lowered when the coordinator rejects a longer session timeout. */
   #sessionMsMax: number
 
   constructor(options: ClassicSessionOptions) {
@@ -87,7 +89,7 @@ export class ClassicSession {
     this.target = { coordinator: options.groupId, type: 'group' }
     const { cluster, groupId, maxPollIntervalMs } = options
     if (maxPollIntervalMs === undefined) return
-    // The member's next own heartbeat gets the same error again.
+    // Errors can be ignored here, because the event loop's next heartbeat gets the same error.
     const onResponse = (response: HeartbeatResponse | undefined): void => {
       if (response?.errorCode === ErrorCode.NONE || response?.errorCode === ErrorCode.REBALANCE_IN_PROGRESS)
         this.#onResponse()
@@ -107,8 +109,8 @@ export class ClassicSession {
   }
 
   /**
-   * Tries until the group has an assignment for this member; undefined after `hasLostWork`. Rejects when the group
-   * refuses the member.
+   * Retries until the group has an assignment for this member. Resolves to undefined if `hasLostWork` returns true, and
+   * rejects if the coordinator rejects the member.
    */
   async join<T>(steps: JoinSteps<T>, signal: AbortSignal): Promise<T | undefined> {
     const { cluster } = this.#options
@@ -146,7 +148,7 @@ export class ClassicSession {
 
   #warnOfSlowJoin(): void {
     const { cluster, groupId, sessionTimeoutMs } = this.#options
-    // A broker that cannot be reached has a warning of its own.
+    // An unreachable broker is reported by a separate warning.
     if (cluster.obstacle !== undefined) return
 
     const message = `The group ${groupId} waits for another member to rejoin. A member that ended without close() is awaited until its session times out (session.timeout.ms, here ${sessionTimeoutMs})`
@@ -182,7 +184,7 @@ export class ClassicSession {
       .attempt(target, JoinGroupRequest, JoinGroupResponse, join, bounds)
       .finally(() => slow.cancel())
 
-    // The coordinator refuses the longer session that was wanted, so the next join asks for less.
+    // The coordinator rejects the longer session timeout, so the next join requests a shorter one.
     if (joined.errorCode === ErrorCode.INVALID_SESSION_TIMEOUT && this.#sessionMs > sessionTimeoutMs) {
       this.#sessionMsMax = this.#sessionMs * 0.75
       return { kind: 'retry', isSoon: true }
@@ -196,7 +198,7 @@ export class ClassicSession {
     this.#armHeartbeat(this.#options.heartbeatIntervalMs)
     this.#updateBackgroundHeartbeat()
 
-    // The leader of the group computes the assignments, and SyncGroup gives each member its own.
+    // The group's leader computes all assignments, and SyncGroup distributes them to the members.
     const { generationId, memberId, protocolName } = joined
     const assignments = await steps.assign(joined)
     const sync = { groupId, generationId, memberId, groupInstanceId, protocolType, protocolName, assignments }

@@ -1,6 +1,6 @@
-// A member of a classic group of any protocol type, for programs that distribute other work than partitions
-// (`@odradek/client/group`). The program calls `join` whenever `needsJoin` is true, and interprets the assignment.
-// Heartbeats run in the background and call `wake` when the member has to join again.
+// A member of a classic group with any protocol type, for applications that distribute work other than partitions
+// (`@odradek/client/group`). The application calls `join` whenever `needsJoin` is true, and interprets the assignment.
+// Heartbeats run in the background, and call `wake` when the member must rejoin.
 import type { JoinGroupResponse } from '@odradek/protocol'
 import type { Cluster } from '../network/cluster.ts'
 import type { CallOptions } from '../types.ts'
@@ -8,7 +8,7 @@ import { ClassicSession } from './classic-session.ts'
 
 export interface GroupRound {
   readonly generationId: number
-  /** The protocol that all members have. */
+  /** The protocol that the coordinator has selected, which all members support. */
   readonly protocol: string
   readonly memberId: string
 }
@@ -21,11 +21,11 @@ export interface GroupMemberOptions {
   readonly rebalanceTimeoutMs: number
   readonly heartbeatIntervalMs: number
   /**
-   * The protocols of this member with its metadata, the preferred one first. Called at the start of each attempt to
-   * join.
+   * Returns the protocols that this member supports, each with its metadata, in order of preference. Called before each
+   * join attempt.
    */
   protocols(): readonly { readonly name: string; readonly metadata: Buffer }[]
-  /** Called when this member leads the group: the metadata of the members becomes their assignments. */
+  /** Called when this member is the group's leader. Computes each member's assignment from the members' metadata. */
   assign(round: GroupRound, members: ReadonlyMap<string, Buffer>): ReadonlyMap<string, Buffer>
   /** Called when `needsJoin` became true. */
   wake(): void
@@ -55,7 +55,7 @@ export class GroupMember {
       groupInstanceId: null,
       closing: () => this.#closing.signal,
       wake: () => options.wake(),
-      // The next join reports why the group refuses this member.
+      // The next join reports why the coordinator rejects this member.
       onRefused: (error) => this.#session.member.requestRejoin(error.message),
       onSilence: () => this.#session.member.requestRejoin('the coordinator does not respond')
     })
@@ -103,8 +103,8 @@ export class GroupMember {
   }
 
   /**
-   * Lets others take over the work without waiting for the end of the session. Resolves even if the coordinator cannot
-   * be reached.
+   * Leaves the group, so that other members take over the work before the session expires. Resolves even if the
+   * coordinator is unreachable.
    */
   async leave(reason: string, options: CallOptions = {}): Promise<void> {
     const { memberId } = this.#session.member
@@ -122,7 +122,7 @@ export class GroupMember {
     })
   }
 
-  /** Without leaving first, the group waits until the session is over. */
+  /** Closes the connections. Call `leave` first, or the group waits for this member's session to expire. */
   close(): void {
     this.#session.stopHeartbeats()
     this.#closing.abort()

@@ -1,5 +1,5 @@
-// The metrics of one client, under Kafka's names and groups. Hot paths only add numbers; everything else is computed on
-// request.
+// The metrics of one client, under Kafka's names and groups. Hot paths only increment counters, and everything else is
+// computed on demand.
 import { invalidConfig } from '../options.ts'
 import { Sensor, type SensorOptions } from './sensor.ts'
 
@@ -8,7 +8,7 @@ export interface ClientMetric {
   readonly name: string
   /** For example `producer-metrics`. */
   readonly group: string
-  /** client-id, and topic, partition or node-id for metrics with these. */
+  /** The `client-id` tag, and `topic`, `partition` or `node-id` where they apply. */
   readonly tags: Readonly<Record<string, string>>
   /** NaN when there is no value. */
   readonly value: number
@@ -54,11 +54,11 @@ interface Definition {
   readonly read: () => number
 }
 
-/** Metrics whose number changes, such as those of partitions. */
+/** Lists a changing set of metrics, such as per-partition metrics. */
 type Lister = () => Iterable<Omit<ClientMetric, 'isCounter'>>
 
 export interface MetricsOptions {
-  /** The beginning of the group names: producer, consumer, admin-client. */
+  /** The prefix of the metric group names: producer, consumer or admin-client. */
   readonly kind: string
   readonly clientId: string
   readonly sensors?: SensorOptions
@@ -121,7 +121,9 @@ export class ClientMetrics {
     this.#listers.push(lister)
   }
 
-  /** The earlier result of `make` for the key, or a new one; undefined when there are too many. */
+  /**
+   * Returns the cached result of `make` for the key, and creates it if needed. Returns undefined above KEYED_MAX keys.
+   */
   keyed<T>(key: string, make: () => T): T | undefined {
     const known = this.#keyed.get(key)
     if (known !== undefined) return known.made as T

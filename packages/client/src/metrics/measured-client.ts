@@ -1,4 +1,4 @@
-// The common part of all clients: their metrics, and the id under which these are pushed.
+// The base class of all clients. It provides their metrics, and the id under which those are pushed to brokers.
 import type { Cluster } from '../network/cluster.ts'
 import { clientInstanceId } from '../telemetry/instance-id.ts'
 import type { CallOptions } from '../types.ts'
@@ -12,25 +12,25 @@ export abstract class MeasuredClient {
   }
 
   /**
-   * Returns a snapshot of the metrics, named as in the Java client. Iterate over it, or call `get(name, tags)`. Brokers
-   * that subscribe to them (KIP-714) get them from producers and consumers unless `enableMetricsPush` is false, and
-   * from an admin only if it is true.
+   * Returns a snapshot of the metrics, named as in the Java client. Iterate over it, or call `get(name, tags)`.
+   * Producers and consumers push metrics to brokers that subscribe to them (KIP-714) unless `enableMetricsPush` is
+   * false. An admin client pushes them only if it is true.
    */
   metrics(): MetricsSnapshot {
     return this.#cluster.metrics.snapshot()
   }
 
-  /** Registers a metric of the application, which the cluster can subscribe to. */
+  /** Registers an application metric, which the cluster can then subscribe to. */
   registerMetricForSubscription(metric: ApplicationMetric): void {
     this.#cluster.metrics.register(metric)
   }
 
-  /** Removes a metric of the application. */
+  /** Unregisters an application metric. */
   unregisterMetricFromSubscription(metric: Pick<ApplicationMetric, 'name' | 'group' | 'tags'>): void {
     this.#cluster.metrics.unregister(metric)
   }
 
-  /** The id under which this client pushes its metrics. */
+  /** Returns the broker-assigned id under which this client pushes its metrics. */
   clientInstanceId(options: CallOptions = {}): ReturnType<typeof clientInstanceId> {
     return clientInstanceId(this.#cluster, options)
   }

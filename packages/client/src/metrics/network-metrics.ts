@@ -1,5 +1,5 @@
-// The metrics that every client has of its connections and requests (`producer-metrics`, `producer-node-metrics`, …),
-// and the events of connections for node:diagnostics_channel.
+// The connection and request metrics that every client has (`producer-metrics`, `producer-node-metrics`, …), and the
+// connection events for node:diagnostics_channel.
 import type { ClientConnection, ConnectionObserver } from '@odradek/transport'
 import { publish } from '../diagnostics.ts'
 import type { ClientMetrics } from './client-metrics.ts'
@@ -123,7 +123,7 @@ export class NetworkMetrics {
     this.#metrics.forget(`node ${address}`)
   }
 
-  /** Java tags metrics by node id; the id of a bootstrap server is unknown. */
+  /** Tags node metrics by address. Java uses the node id, but a bootstrap server's id is unknown. */
   #nodeSensors(address: string): { sent: Sensor; received: Sensor; latency: Sensor } {
     const metrics = this.#metrics
     const group = `${metrics.kind}-node-metrics`

@@ -1,5 +1,5 @@
-// Values over time, as in Kafka's metrics: recorded values go into samples of a window. Rates, averages and maxima
-// cover the last few samples, totals everything.
+// Windowed statistics, as in Kafka's metrics. Each recorded value goes into the current sample window. Rates, averages
+// and maxima cover the last few windows, and totals cover all values.
 
 export interface SensorOptions {
   /** metrics.num.samples */
@@ -65,7 +65,7 @@ export class Sensor {
     return max
   }
 
-  /** As in Java, the time counts as at least all windows except the current one. */
+  /** As in Java, the elapsed time is at least the length of all windows except the current one. */
   #perSecond(of: (sample: Sample) => number): number {
     const recent = this.#recent()
     if (recent.length === 0) return 0

@@ -1,5 +1,5 @@
-// The one deadline of a consumer's close. It is `timeoutMs` of the call, else `endTimeoutMs` of the run, else 9 s.
-// It also replaces the deadline of a run that was ending already, because its signal had aborted.
+// The single deadline of a consumer's `close`: the call's `timeoutMs`, or else the run's `endTimeoutMs`, or else 9 s.
+// It also replaces the deadline of a run that was already stopping because its signal had aborted.
 
 import { AsyncLocalStorage } from 'node:async_hooks'
 import type { Cluster } from './cluster.ts'
@@ -9,17 +9,19 @@ import { Turn } from './turn.ts'
 
 /** The wait for a handler or loop that has called close() itself, and may be awaiting it. */
 const OWN_WORK_MS = 100
-/** The default wait for a loop. Some readers take a single record and never return. */
+/** The default wait for a stream's loop. Some readers take a single record and never return. */
 const LOOP_MS = 3_000
 
-/** The closing of the consumer whose handler is running. Before Node 24 it would slow down every promise. */
+/**
+ * Identifies the consumer whose handler is running. Disabled before Node 24, where it would slow down every promise.
+ */
 const handlers = Number.parseInt(process.versions.node, 10) >= 24 ? new AsyncLocalStorage<Closing>() : undefined
 
 export class Closing {
   readonly #cluster: Cluster
-  /** The wait for work in a close without a deadline. That work may itself be awaiting the close. */
+  /** How long a `close` without a deadline waits for handlers, which may themselves be awaiting that `close`. */
   readonly #endlessWorkMs: number
-  /** The turn of the event loop in which a loop has received or acknowledged its current record. */
+  /** Tracks the event loop iteration in which a stream's loop received or acknowledged its current record. */
   readonly #loopTurn: Turn
   #isLoopRecordAcknowledged = false
   #onBegin: (() => void) | undefined
@@ -42,7 +44,7 @@ export class Closing {
     this.#loopTurn.mark()
   }
 
-  /** Begins a loop of handlers, so that a close can tell whether one of them has called it. */
+  /** Starts a handler loop in an async context that lets `close` detect a call from one of its handlers. */
   runHandlers(loop: () => Promise<void>): void {
     void (handlers === undefined ? loop() : handlers.run(this, loop))
   }
@@ -53,17 +55,19 @@ export class Closing {
       ? Math.max(this.#endlessWorkMs, this.runTimeoutMs ?? 0)
       : workBudgetMs(timeoutMs ?? this.runTimeoutMs ?? END_TIMEOUT_MS)
 
-    // A handler that has called this may be awaiting it. Then it cannot end, so the call does not extend its time.
+    // A handler that has called `close` may be awaiting it, and so can never finish. Its call therefore cannot extend
+    // the wait.
     const ownMs =
       this.runTimeoutMs === Infinity ? this.#endlessWorkMs : workBudgetMs(this.runTimeoutMs ?? END_TIMEOUT_MS)
     const workMs = handlers?.getStore() === this ? Math.min(askedMs, ownMs) : askedMs
     this.#workDeadlineMs = this.#cluster.world.clock.monotonicMs() + workMs
     this.#onBegin?.()
 
-    // A short limit of the run shortens the wait for its handlers, but not that for the last commit.
+    // A short `endTimeoutMs` shortens the wait for the run's handlers, but not the wait for the final commit.
     const ending = new Ending(this.#cluster, what, timeoutMs ?? Math.max(END_TIMEOUT_MS, this.runTimeoutMs ?? 0))
 
-    // A loop that is active in this turn may be the caller. An explicit timeout still protects an unfinished record.
+    // A loop that is active in this event loop iteration may be the caller. An explicit timeout still protects an
+    // unfinished record.
     const mayBeInLoop = this.#loopTurn.isNow
     if (mayBeInLoop && this.#isLoopRecordAcknowledged) {
       ending.workMsMax = workMs
@@ -77,12 +81,12 @@ export class Closing {
     return ending
   }
 
-  /** How long to wait for the current record of a loop: `limitMs` at most, unless close() was given a time. */
+  /** Returns how long to wait for a loop's current record: at most `limitMs`, unless `close` was given a timeout. */
   loopMs(limitMs: number): number {
     return this.#loopMs ?? Math.min(LOOP_MS, limitMs)
   }
 
-  /** Waits for the handlers of an ending run: for `runMs`, or as long as a close allows. False if they still run. */
+  /** Waits for the handlers of a stopping run, for `runMs` or as long as `close` allows. Returns false on timeout. */
   async awaitHandlers(ended: Promise<unknown>, runMs: number): Promise<boolean> {
     const { world } = this.#cluster
 

@@ -34,7 +34,7 @@ export type NetworkSettings = Pick<
   Partial<Pick<AdminSettings, 'bootstrap.controllers' | 'default.api.timeout.ms' | 'retries'>> &
   Partial<Pick<ProducerSettings, 'metadata.max.idle.ms'>>
 
-/** The data of a client beside its settings. */
+/** What a Cluster needs to know about its client besides the settings. */
 export interface ClusterIdentity extends TypedSecurity {
   readonly kind: 'producer' | 'consumer' | 'admin-client'
   /** Used when client.id is not given. */

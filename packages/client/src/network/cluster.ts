@@ -1,9 +1,8 @@
-// A Kafka cluster from the view of one client: bootstrap, metadata, connections, coordinators, and requests that find
-// their broker.
+// One client's view of a Kafka cluster: bootstrapping, metadata, connections, coordinators, and request routing.
 //
-// Nothing is opened before it is needed. Every wait ends by a deadline or a signal. Data from brokers is validated
-// (metadata.ts, client-connection.ts). `call` retries temporary errors and throws a KafkaError. Hot paths use
-// `findLeader` and `peek`, which return plain values, and send on the connection themselves.
+// Connections are opened lazily, and every wait is bounded by a deadline or a signal. Data from brokers is validated
+// (metadata.ts, client-connection.ts). `call` retries transient errors, and throws a KafkaError. Hot paths use the
+// synchronous `findLeader` and `peek`, and send on the connection directly.
 import type { Uuid } from '@odradek/base'
 import { ErrorCode, type Input, type MessageCodec } from '@odradek/protocol'
 import type { ClientConnection, ClientSecurity, SendOptions } from '@odradek/transport'
@@ -34,14 +33,14 @@ export interface ClusterOptions {
   readonly world: World
   /** bootstrap.servers */
   readonly brokers: string | readonly string[]
-  /** The clients of one `Kafka` share it. */
+  /** Shared by all clients of one `Kafka` object. */
   readonly generation?: KnownGeneration
   readonly findBrokers?: FindBrokers
   /** client.dns.lookup=resolve_canonical_bootstrap_servers_only */
   readonly usesCanonicalNames?: boolean
   /** The addresses belong to controllers (bootstrap.controllers), so only requests that controllers support work. */
   readonly usesControllers?: boolean
-  /** The object that created the client, which events of connections contain. */
+  /** The `Kafka` object that created the client, which is included in connection events. */
   readonly kafka?: object
   readonly clientId?: string | null
   readonly security?: ClientSecurity
@@ -65,7 +64,7 @@ export interface ClusterOptions {
   readonly topicIdleMs?: number
   /** metadata.recovery.rebootstrap.trigger.ms */
   readonly rebootstrapTriggerMs?: number
-  /** The beginning of the group names of metrics: producer, consumer. Default: admin-client. */
+  /** The prefix of the metric group names, such as producer or consumer. Default: admin-client. */
   readonly kind?: string
   readonly sensors?: SensorOptions
   /** metadata.recovery.strategy is not none. */
@@ -90,17 +89,17 @@ export interface AttemptOptions
 }
 
 export interface RequestOptions<R> extends AttemptOptions, CallOptions {
-  /** The error of the whole response, if it has one: a retriable one is retried inside, another one thrown. */
+  /** Extracts the response's top-level error, if any. A retriable error is retried, and any other is thrown. */
   readonly findError?: (response: R) => KafkaError | undefined
 }
 
 export interface MetadataOptions extends CallOptions {
   readonly allowAutoTopicCreation?: boolean
-  /** Sends a request even when the response is already known. */
+  /** Sends a request even if the metadata is cached. */
   readonly refresh?: boolean
   /**
-   * A request for all topics does not start their periodic refresh, and does not share a request that was sent before
-   * the call.
+   * Makes a request for all topics a one-off: it does not start their periodic refresh, and does not reuse a request
+   * that was sent before this call.
    */
   readonly isOnce?: boolean
 }
@@ -145,7 +144,10 @@ export class Cluster {
   readonly #staleTopics = new Set<string>()
   readonly #listeners = new Set<(metadata: ClusterMetadata) => void>()
   readonly #silenceListeners = new Set<() => void>()
-  /** The last request for each topic by name, monotonic ms; listed topics are refreshed while there are listeners. */
+  /**
+   * The monotonic time in ms at which each topic was last requested. These topics are refreshed while there are
+   * listeners.
+   */
   readonly #tracked = new Map<string, number>()
   /** The topics that callers are waiting for. */
   readonly #awaited = new Set<MetadataQuery>()
@@ -248,9 +250,9 @@ export class Cluster {
   // ---- metadata
 
   /**
-   * The metadata of these topics, or of all topics without a list; an empty list gives only the brokers. A missing
-   * topic is included with its `errorCode`: it causes no exception, and the next call requests it again. Rejects when
-   * no broker responds.
+   * Returns the metadata of the given topics, or of all topics if there is no list. An empty list returns only the
+   * brokers. A missing topic does not throw: it is included with its `errorCode`, and the next call requests it again.
+   * Rejects if no broker responds.
    */
   async metadata(topics?: readonly string[], options: MetadataOptions = {}): Promise<ClusterMetadata> {
     const { signal, refresh = false, allowAutoTopicCreation = false } = options
@@ -321,7 +323,7 @@ export class Cluster {
     return this.#names.get(id)
   }
 
-  /** The known metadata of the topic (or of the brokers) is outdated: the next use requests it again. */
+  /** Marks the cached metadata of a topic, or of the brokers, as stale, so that the next use requests it again. */
   invalidate(topic?: string): void {
     if (topic === undefined) this.#areNodesStale = true
     else this.#staleTopics.add(topic)
@@ -446,7 +448,7 @@ export class Cluster {
     }
   }
 
-  /** The version that the target would get of this request. Rejects like `attempt`. */
+  /** Returns the request version that would be sent to the target. Rejects like `attempt`. */
   async versionAt<Q>(target: Target, request: MessageCodec<Q>, signal?: AbortSignal): Promise<number> {
     return (await this.#connect(target, signal)).versionFor(request)
   }
@@ -459,22 +461,25 @@ export class Cluster {
     } else if (metadataErrors.has(errorCode) || (this.usesControllers && leaderErrors.has(errorCode))) this.invalidate()
   }
 
-  /** Runs `attempt` under the rules of this client: back-off, deadline, signal. */
+  /** Retries `attempt` with this client's backoff, until the deadline passes or the signal aborts. */
   retry<T>(what: string, options: CallOptions, attempt: (signal: AbortSignal) => Promise<T>): Promise<T> {
     return this.#retry(what, options, attempt)
   }
 
-  /** One deadline for several calls. */
+  /** Runs `work`, which may make several calls, under one deadline and without retries. */
   within<T>(what: string, options: CallOptions, work: (signal: AbortSignal) => Promise<T>): Promise<T> {
     return this.#retry(what, options, work, 0)
   }
 
-  /** The reason why no broker responds, if that is the case. */
+  /** The last failure of the metadata loader while no broker is reachable, and otherwise undefined. */
   get obstacle(): KafkaError | undefined {
     return this.#loader.lastFailure
   }
 
-  /** The time since a broker last responded; undefined when the last request was answered, or none is waiting. */
+  /**
+   * How long metadata requests have gone without any response, in ms. Undefined unless the current load has failed a
+   * round.
+   */
   get silentMs(): number | undefined {
     return this.#loader.silentMs
   }
@@ -485,7 +490,10 @@ export class Cluster {
     return () => this.#silenceListeners.delete(listener)
   }
 
-  /** Rejects waiting calls. Safe to call more than once. `isOverdue`: the brokers get no time to close their side. */
+  /**
+   * Rejects pending calls. Safe to call more than once. With `isOverdue`, it does not wait for brokers to close their
+   * side.
+   */
   close({ isOverdue = false } = {}): void {
     if (this.isClosed) return
     this.onClosing?.(this.#pool.anyOpen())
@@ -522,7 +530,7 @@ export class Cluster {
     }
     await this.#knowNodes(signal)
     const nodes = [...this.#metadata.nodes.values()]
-    // Only the active controller can answer these requests.
+    // Only the active controller can serve these requests.
     if ('controller' in target || this.usesControllers) {
       const controller = this.#metadata.nodes.get(this.#metadata.controllerId)
       if (controller === undefined) {
@@ -625,7 +633,7 @@ export class Cluster {
       if (askedAtMs <= oldest && !holds(name)) this.#tracked.delete(name)
     }
     if (idle.size === 0) return metadata
-    // A caller reads its result from the known metadata, where a forgotten topic would look like a deleted one.
+    // Callers read their results from the cached metadata, where an evicted topic would look like a deleted one.
     const awaited = [...this.#awaited]
     if (awaited.some(({ isAll }) => isAll)) return metadata
     const awaitedIds = new Set<Uuid | undefined>(awaited.flatMap(({ ids }) => [...ids]))

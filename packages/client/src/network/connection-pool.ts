@@ -1,6 +1,6 @@
-// The connections of one client, by address and purpose. Each is shared by all callers and opened on first use; after a
-// failure it is opened again with an increasing delay. A coordinator gets its own connection: a broker answers the
-// requests of a connection one at a time, and a heartbeat must not wait behind a long fetch.
+// The connections of one client, keyed by address and purpose. Each is shared by all callers, is opened on first use,
+// and is reopened with exponential backoff after a failure. A coordinator has a separate connection, because a broker
+// processes a connection's requests one at a time, and a heartbeat must not wait behind a long fetch.
 // In Apache Kafka: NetworkClient.
 import { ApiKey, ErrorCode } from '@odradek/protocol'
 import { ClientConnection, type ClientConnectionOptions } from '@odradek/transport'
@@ -31,9 +31,9 @@ export interface PoolOptions {
   readonly generation: KnownGeneration
   /** The cluster that a broker must belong to (KIP-1242); undefined when it is unknown or not checked. */
   readonly clusterId: () => string | undefined
-  /** A connection that could not be opened, or that closed unexpectedly. */
+  /** Called when a connection could not be opened, or has closed unexpectedly. */
   readonly onFailure: () => void
-  /** A broker becomes silent at this monotonic time, unless it responds first. */
+  /** Called with the monotonic time at which a broker becomes silent, unless it responds first. */
   readonly onAwaiting: (silentAtMs: number) => void
 }
 
@@ -52,7 +52,7 @@ interface Slot {
   nodeId?: number | undefined
 }
 
-/** The first version of ApiVersions that names the expected broker. */
+/** The first version of ApiVersions in which the client can state which broker it expects. */
 const CHECKING_VERSION = 5
 /** A broker is silent once a response is overdue by this long. */
 const RESPONSE_GRACE_MS = 500
@@ -63,7 +63,9 @@ export class ConnectionPool {
   readonly #options: PoolOptions
   readonly #slots = new Map<string, Slot>()
   readonly #closing = new AbortController()
-  /** The last broker was able to check its identity. Asking an older one would cost a round trip. */
+  /**
+   * True if the last broker supported the identity check. Trying the check on an older broker would cost a round trip.
+   */
   #canCheck = false
 
   constructor(options: PoolOptions) {
@@ -105,8 +107,8 @@ export class ConnectionPool {
   }
 
   /**
-   * Lower is better: first open connections by their requests in flight, then those that can be opened, then those that
-   * have to wait. Silent brokers come after all others.
+   * Ranks a broker for a request, where lower is better. Open connections come first, by their number of requests in
+   * flight, then connections that can be opened now, then those in backoff. Silent brokers come last.
    */
   rank(endpoint: Endpoint, purpose: Purpose = 'data'): number {
     const penalty = MONITORED_PURPOSES.some((each) => this.isSilent(endpoint, each)) ? 3e6 : 0
@@ -180,7 +182,7 @@ export class ConnectionPool {
     return this.#canCheck && clusterId !== undefined && nodeId !== undefined ? { clusterId, nodeId } : undefined
   }
 
-  /** Rejects for a broker from before a recovery. Otherwise the connections to other generations end. */
+  /** Rejects if the broker has missed a quorum recovery. Otherwise, closes the connections to other generations. */
   async #changeGeneration(connection: ClientConnection, signal: AbortSignal): Promise<void> {
     await this.#options.generation.adopt(connection, signal)
 

@@ -1,5 +1,5 @@
-// The coordinators of groups, transactions and share partitions. They are requested when needed, and cached until a
-// response shows that they are wrong.
+// A cache of the coordinators of groups, transactions and share partitions. A coordinator is looked up on demand, and
+// is cached until a response shows that it has changed.
 import { CoordinatorType, ErrorCode, FindCoordinatorRequest, FindCoordinatorResponse } from '@odradek/protocol'
 import type { ClientConnection } from '@odradek/transport'
 import { KafkaError } from '../errors.ts'

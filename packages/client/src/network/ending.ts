@@ -57,12 +57,12 @@ export class Ending {
     return Math.max(0, this.#deadlineMs - this.#cluster.world.clock.monotonicMs())
   }
 
-  /** How long handlers are waited for. */
+  /** How long to wait for handlers, in ms. */
   get workMs(): number {
     return Math.min(this.workMsMax, workBudgetMs(this.leftMs))
   }
 
-  /** The caller does not wait any longer. */
+  /** Stops waiting immediately. */
   abort(reason: unknown): void {
     this.#controller.abort(reason)
   }

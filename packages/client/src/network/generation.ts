@@ -9,13 +9,16 @@ export class KnownGeneration {
   #generation = 0
   #clusterId: string | null = null
 
-  /** Also false for a controller, and for a broker that does not report its metadata position. */
+  /**
+   * True if the broker belongs to another generation. False for a controller, and for a broker that reports no
+   * generation.
+   */
   differsFrom(connection: ClientConnection): boolean {
     const theirs = readGeneration(connection)
     return theirs >= 0 && theirs !== this.#generation && connection.apiVersions.ranges.has(ApiKey.METADATA)
   }
 
-  /** Takes the broker's generation as the known one, or closes the connection and rejects. */
+  /** Adopts the broker's generation. If the broker has missed a recovery, closes the connection and rejects. */
   async adopt(connection: ClientConnection, signal: AbortSignal): Promise<void> {
     try {
       const theirs = readGeneration(connection)

@@ -1,7 +1,7 @@
-// Requests metadata from brokers: one request at a time, shared by all callers that need its topics; other topics are
-// collected for the next one. A round tries every known broker, the least busy first, and then the bootstrap addresses
-// again (KIP-899, KIP-1102), so that a cluster is found even when all its brokers have moved. Rounds are repeated with
-// increasing delays until the deadline. While a broker is silent, the next is asked too, and the first response wins.
+// Loads metadata, with one request at a time. Callers that need the same topics share a request, and other topics are
+// batched into the next one. A round tries every known broker, least busy first, and then the bootstrap addresses
+// (KIP-899, KIP-1102), so the cluster is found even if all its brokers have moved. Rounds repeat with exponential
+// backoff until the deadline. While a broker is silent, the next one is queried too, and the first response wins.
 
 import type { Uuid } from '@odradek/base'
 import { isError } from '@odradek/base'
@@ -26,7 +26,10 @@ export interface MetadataQuery {
   readonly names: ReadonlySet<string>
   readonly ids: ReadonlySet<Uuid>
   readonly allowAutoTopicCreation: boolean
-  /** The response to a running request is not enough, because it may lack a change that the caller has made since. */
+  /**
+   * True if a request already in flight cannot be reused, because it may not reflect a change that the caller has just
+   * made.
+   */
   readonly isAfterCall?: boolean
 }
 
@@ -44,7 +47,10 @@ export interface LoaderOptions {
   readonly usesControllers: boolean
   /** metadata.recovery.strategy=rebootstrap */
   readonly rebootstraps: boolean
-  /** metadata.recovery.rebootstrap.trigger.ms: without a response for so long, the bootstrap addresses come first. */
+  /**
+   * metadata.recovery.rebootstrap.trigger.ms: after this long without a response, the bootstrap addresses are tried
+   * first.
+   */
   readonly rebootstrapTriggerMs: number
   /** Until this monotonic time, names of bootstrap servers may still become resolvable (KIP-909). */
   readonly resolveUntilMs: number
@@ -85,13 +91,13 @@ export class MetadataLoader {
   #addresses: readonly Endpoint[]
   #running: Load | undefined
   #next: Load<Collected> | undefined
-  /** The error of the last round without a broker. */
+  /** The error of the last round in which no broker responded. */
   lastFailure: KafkaError | undefined
   /** The time of the first request since the last response, monotonic ms. */
   #askedSinceMs: number | undefined
   /** The number of failed rounds of the current load. */
   #failedRounds = 0
-  /** A broker has sent this client back to the bootstrap addresses, so the known metadata is not valid. */
+  /** True if a broker has told this client to rebootstrap, which invalidates the cached metadata. */
   #isLost = false
 
   constructor(options: LoaderOptions) {
@@ -142,7 +148,7 @@ export class MetadataLoader {
     return load.promise
   }
 
-  /** Throws a retriable error when the next round may do better. */
+  /** Tries all candidates once. Throws a retriable error if another round may succeed. */
   async #round(wants: MetadataQuery, signal: AbortSignal): Promise<void> {
     const failures: KafkaError[] = []
     if (this.#options.findBrokers && this.#askedSinceMs !== undefined)
@@ -210,7 +216,7 @@ export class MetadataLoader {
     }
   }
 
-  /** The time since a broker last responded; undefined when the last request was answered, or none is waiting. */
+  /** How long requests have gone without any response, in ms. Undefined unless the current load has failed a round. */
   get silentMs(): number | undefined {
     if (this.#running === undefined || this.#failedRounds === 0 || this.#askedSinceMs === undefined) return undefined
     return this.#options.world.clock.monotonicMs() - this.#askedSinceMs

@@ -1,7 +1,7 @@
-// The known metadata of the cluster as an immutable value, and its changes by responses to Metadata.
+// The cached cluster metadata as an immutable value, and the functions that merge Metadata responses into it.
 //
-// The leader epoch of a partition never decreases while its topic id stays the same, so that a broker with old metadata
-// cannot undo newer one. A recreated topic has a new id, and the information about the old one is dropped.
+// A partition's leader epoch never decreases while its topic id stays the same, so a broker with stale metadata cannot
+// overwrite newer information. A recreated topic has a new id, and the old topic's metadata is dropped.
 import { type Uuid, ZERO_UUID } from '@odradek/base'
 import { ErrorCode, type MetadataResponse } from '@odradek/protocol'
 
@@ -30,7 +30,7 @@ export interface TopicMetadata {
   readonly topicId: Uuid | undefined
   readonly errorCode: number
   readonly isInternal: boolean
-  /** The partitions in the order of their indexes; a broker may leave some out. */
+  /** The partitions, sorted by index. A broker may omit some. */
   readonly partitions: readonly PartitionMetadata[]
   /** Monotonic ms. */
   readonly fetchedAtMs: number
@@ -115,7 +115,7 @@ function mergeTopic(
   return { name, topicId, errorCode, isInternal, partitions: partitions.filter(isSound), fetchedAtMs: now }
 }
 
-/** The partition is not negative and not listed twice. */
+/** True if the partition index is not negative and not a duplicate. */
 function isSound({ partition }: PartitionMetadata, at: number, all: readonly PartitionMetadata[]): boolean {
   return partition >= 0 && all[at - 1]?.partition !== partition
 }

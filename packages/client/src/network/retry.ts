@@ -17,8 +17,8 @@ export async function endsWithin(world: World, promise: Promise<unknown>, timeou
 }
 
 /**
- * Aborts with the first of the signals. Some versions of Node keep the result of AbortSignal.any as long as its sources
- * exist, so this one is released by `unlink`.
+ * Returns a controller that aborts when any of the signals does. Call `unlink` to release it. Some Node versions keep
+ * the result of AbortSignal.any alive for as long as its sources exist.
  */
 export function linked(...signals: readonly (AbortSignal | undefined)[]): {
   controller: AbortController
@@ -44,14 +44,14 @@ export interface RetryOptions {
   readonly what: string
   readonly timeoutMs: number
   readonly signal?: AbortSignal
-  /** The client's own signal, which also ends the operation. */
+  /** The signal that aborts when the client closes, which also cancels the operation. */
   readonly closing?: AbortSignal
   readonly backoff: Backoff
   /** Default: until the deadline. */
   readonly retries?: number
   /**
-   * The error to report when the deadline passes before the first attempt has failed: the reason why the attempt itself
-   * was waiting.
+   * Returns the cause to report if the deadline passes before any attempt has failed: the reason why the first attempt
+   * is still waiting.
    */
   readonly obstacle?: () => KafkaError | undefined
 }

@@ -1,6 +1,6 @@
 import type { World } from '@odradek/world'
 
-/** Remembers whether an event happened in the current turn of the event loop. */
+/** Tracks whether an event has occurred in the current event loop iteration. */
 export class Turn {
   readonly #world: World
   readonly #onEnd: (() => void) | undefined

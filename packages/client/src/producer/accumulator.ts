@@ -1,9 +1,10 @@
-// Records that wait to be sent: batches per partition, within one bound of bytes.
+// Buffers unsent records in per-partition batches, within one memory limit.
 //
-// Contract: plain state, no I/O, the time is an argument. A record is appended to the last batch of its partition or
-// begins a new one; when buffer.memory is full, no batch takes it. A batch is ready when it is full, after linger.ms,
-// during a flush, or when memory is short. A failed batch is ready after its back-off and stays before later ones.
-// Memory is released when a batch is done, not when it is sent, because the socket uses the bytes until then.
+// This is plain state without I/O, and the time is passed as an argument. A record is appended to its partition's last
+// batch, or opens a new batch, which fails when buffer.memory is full. A batch is ready when it is full, after
+// linger.ms, during a flush, or when memory is exhausted. A failed batch is ready after its backoff, and stays ahead of
+// later batches. Memory is released when a batch completes, not when it is sent, because the socket uses the bytes
+// until then.
 // In Apache Kafka: RecordAccumulator.
 import { MAX_RECORD_OVERHEAD, RECORD_BATCH_OVERHEAD } from '@odradek/protocol'
 import type { PartitionQueue } from './partition-queue.ts'
@@ -19,7 +20,7 @@ export interface AccumulatorOptions extends BatchSettings {
    * each send.
    */
   readonly sendsWhenIdle?: boolean
-  /** The records of a list may exceed batch.size, because a request takes only one batch of a partition. */
+  /** Lets the records of one `sendBatch` exceed batch.size, because a request carries only one batch per partition. */
   readonly keepsListsTogether?: boolean
   /** buffer.memory */
   readonly memoryBytes: number
@@ -45,11 +46,11 @@ export class Accumulator {
   #usedBytes = 0
   /** The number of running flushes; during a flush every batch is ready. */
   flushes = 0
-  /** Senders wait for memory, so that batches are sent without lingering. */
+  /** True while sends are waiting for memory. Batches are then sent without lingering. */
   isShort = false
-  /** No request is in flight. */
+  /** True while no request is in flight. */
   isIdle = false
-  /** The record that is being appended belongs to a call of `sendBatch`. */
+  /** True while the record that is being appended belongs to a `sendBatch` call. */
   isInList = false
 
   constructor(options: AccumulatorOptions) {
@@ -104,10 +105,10 @@ export class Accumulator {
     return batch
   }
 
-  /** Returns a batch to its position for a retry. */
+  /** Requeues a batch at its original position, for a retry. */
   putBack(batch: ProducerBatch): void {
     const { queue } = batch
-    // Several batches may return in any order, and the parts of a split one have the same age.
+    // Batches may be requeued in any order, and the parts of a split batch have the same creation time.
     const earlier = new Set(queue.unreported.slice(0, queue.unreported.indexOf(batch)))
     let at = 0
     while (earlier.has(queue.batches[at])) at++
@@ -129,7 +130,7 @@ export class Accumulator {
     this.#usedBytes -= batch.reservedBytes
   }
 
-  /** Returns the records of a batch that the broker found too large in batches of at most batch.size. */
+  /** Splits a batch that the broker rejected as too large into batches of at most batch.size. */
   split(batch: ProducerBatch): ProducerBatch[] {
     const { queue } = batch
     queue.compressionRatio = 1
@@ -149,7 +150,7 @@ export class Accumulator {
     return parts
   }
 
-  /** The parts take over the batch's memory, and are in no queue yet. */
+  /** Replaces a batch with its parts, which take over its memory. The parts are not queued yet. */
   replace(batch: ProducerBatch, parts: readonly ProducerBatch[]): void {
     for (const part of parts) {
       part.seal()
@@ -157,7 +158,7 @@ export class Accumulator {
       part.reservedBytes = batch.reservedBytes / parts.length
     }
 
-    // The parts take the place of the batch in the order of the incomplete ones.
+    // The parts take the batch's position in `incomplete`, which is ordered by deadline.
     const ordered = [...this.incomplete].flatMap((each) => (each === batch ? parts : each))
     this.incomplete.clear()
     for (const each of ordered) this.incomplete.add(each)
@@ -175,7 +176,7 @@ export class Accumulator {
     return batch.sizeInBytes + MAX_RECORD_OVERHEAD > this.#batchBytesMax(batch.queue)
   }
 
-  /** The uncompressed bytes up to which a batch takes the current record. */
+  /** The uncompressed size up to which a batch may grow by appending the current record. */
   #roomBytes(queue: PartitionQueue): number {
     const { keepsListsTogether, requestBytesMax } = this.#options
     const mayGrow = (this.isInList || this.sharing.separate) && keepsListsTogether && !queue.wasTooLarge
@@ -203,10 +204,10 @@ export class Accumulator {
     return true
   }
 
-  /** Begins a batch for such a record. Returns undefined when there is no memory now. */
+  /** Opens a batch for a record of up to `sizeMax` bytes. Returns undefined if there is not enough memory. */
   open(queue: PartitionQueue, now: number, sizeMax: number): ProducerBatch | undefined {
     const reservedBytes = Math.max(this.#options.batchBytes, RECORD_BATCH_OVERHEAD + sizeMax)
-    // A record with the size of the whole memory can still be sent when no other one is waiting.
+    // A record as large as the entire buffer can still be sent when the buffer is empty.
     if (reservedBytes > this.availableBytes && this.#usedBytes > 0) return undefined
 
     const initialBytes = Math.max(
@@ -225,7 +226,7 @@ export class Accumulator {
     return batch
   }
 
-  /** Adapts quickly to worse compression and slowly to better one. */
+  /** Updates the estimated compression ratio: quickly if compression gets worse, and slowly if it improves. */
   #learnRatio(queue: PartitionQueue, ratio: number): void {
     const old = queue.compressionRatio
     queue.compressionRatio = ratio > old ? Math.max(old + 0.05, ratio) : Math.max(old - RATIO_STEP, ratio)

@@ -1,5 +1,5 @@
-// Watches records with the header deliverAt, and warns when their topic delivers them at once. It does not refuse
-// them: on other topics the header is ordinary data, which a mirror copies or a program's own scheduler reads.
+// Warns when records with a `deliverAt` header go to a topic that does not delay them. Such records are not rejected,
+// because on those topics the header is ordinary data, which a mirror may copy or an application's scheduler may read.
 import { errorText } from '@odradek/base'
 import { DELIVER_AT_HEADER, parseDeliverAt } from '@odradek/protocol'
 import { findDelayObstacle } from '../admin/configs.ts'
@@ -24,7 +24,7 @@ export class DelayChecks {
     this.#cluster = cluster
   }
 
-  /** Returns 'alone' for a record that the broker may refuse, which would fail the other records of its batch. */
+  /** Returns 'alone' for a record that the broker may reject, which would also fail the other records in its batch. */
   inspect({ topic, headers }: PreparedRecord): 'alone' | 'batched' {
     const header = headers?.findLast(({ key }) => key === DELIVER_AT_HEADER)
     if (header === undefined) return 'batched'

@@ -1,6 +1,6 @@
-// The result of one record, which creates a real promise only on request. A program that sends a million records and
-// awaits only `flush` creates one small object for each record. With `await` there is one promise for each record, and
-// all promises of a batch are resolved together.
+// The result of one send, as a thenable that creates a real promise only on demand. An application that sends a million
+// records and awaits only `flush` allocates one small object per record. With `await` there is one promise per record,
+// and all promises of a batch resolve together.
 import { KafkaError } from '../errors.ts'
 import type { ProducerBatch } from './producer-batch.ts'
 import type { RecordMetadata, SendCallback } from './types.ts'
@@ -67,8 +67,8 @@ export class Delivery implements Promise<RecordMetadata> {
 type Result = Promise<RecordMetadata>
 
 /**
- * The result of a record that is in no batch yet. Its observers move to the batch together with the record. A promise
- * in between would call them after those of later records.
+ * The result of a record that is not in a batch yet. Its observers move to the batch together with the record, because
+ * an intermediate promise would notify them after the observers of later records.
  */
 export class PendingDelivery implements Result {
   #result: Result | undefined
@@ -147,7 +147,7 @@ function addSettled(deliveries: readonly Result[], results: RecordMetadata[]): b
   return true
 }
 
-/** Like `then` of the record's promise. A caller of this handles the record's failure. */
+/** Implements `then` for the record at `index`. Calling it marks the record's failure as handled. */
 export function settle<A = RecordMetadata, B = never>(
   batch: ProducerBatch,
   index: number,

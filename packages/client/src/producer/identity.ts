@@ -1,10 +1,9 @@
-// The state of an idempotent producer (KIP-98, KIP-360): its id and epoch, and the sequence of each batch of a
-// partition.
+// The state of an idempotent producer (KIP-98, KIP-360): its id and epoch, and the sequence numbers of each partition.
 //
-// Plain state without clock or I/O. Batches of a partition are numbered in the order in which they are first sent, and
-// sent again in that order. When it is unknown whether a batch was written, or when the broker has lost the producer
-// state, the epoch is increased and all outstanding batches are numbered from 0 again. An idempotent producer increases
-// its epoch itself; a transactional one gets it from the coordinator (transactions.ts).
+// This is plain state without a clock or I/O. A partition's batches are numbered in the order in which they are first
+// sent, and are retried in that order. If it is unknown whether a batch was written, or the broker has lost the
+// producer's state, the epoch is bumped and all outstanding batches are renumbered from 0. An idempotent producer bumps
+// its epoch itself, and a transactional producer gets a new one from the coordinator (transactions.ts).
 
 import { assert } from '@odradek/base'
 import { partitionKey } from '../types.ts'
@@ -17,8 +16,8 @@ const EPOCH_MAX = 32_767
 /** The number of inactive partitions whose sequences are kept. */
 const FORGOTTEN_MAX = 10_000
 /**
- * The number of a producer's last batches that a broker recognises as duplicates. With more batches after a repeated
- * one, its copy looks like a gap.
+ * A broker detects duplicates only among this many of a producer's latest batches. A retry of an older batch looks like
+ * a sequence gap.
  */
 const REMEMBERED_BATCHES = 5
 
@@ -27,8 +26,8 @@ export class SequenceManager {
   current: ProducerIdentity | undefined
   readonly #restarting = new Set<PartitionQueue>()
   /**
-   * The sequences of partitions that the producer has forgotten and brokers still know. Only valid for the current
-   * identity.
+   * The sequence numbers of partitions whose queues were evicted, which brokers still remember. They are valid only for
+   * the current producer id and epoch.
    */
   readonly #forgotten = new Map<string, Sequences>()
   readonly #forgottenMax: number
@@ -44,7 +43,8 @@ export class SequenceManager {
     if (batch.hasSequence) return queue.outstanding[0] === batch
     const [oldest] = queue.outstanding
     if (oldest !== undefined && queue.numbered - oldest.ordinal >= REMEMBERED_BATCHES) return false
-    // A broker without state for this producer accepts any first sequence, also that of a batch after a lost one.
+    // A broker without state for this producer accepts any first sequence number, even from a batch that follows a lost
+    // one.
     if (oldest !== undefined && queue.lastAckedSequence < 0) return false
     const isStale = queue.outstanding.length > 0 && queue.identity !== this.current
     return !isStale && !(queue.isUnresolved && queue.outstanding.length > 0)
@@ -71,8 +71,9 @@ export class SequenceManager {
   }
 
   /**
-   * The batch has failed permanently. `wasNotWritten` means that this is certain: later batches then take over its
-   * numbers. Otherwise the next number is unknown and has to be determined before new batches are sent.
+   * Called when a batch has failed permanently. If it was certainly not written (`wasNotWritten`), later batches reuse
+   * its sequence numbers. Otherwise the next sequence number is unknown, and must be resolved before new batches are
+   * sent.
    */
   failed(queue: PartitionQueue, batch: ProducerBatch, wasNotWritten: boolean): void {
     const at = queue.outstanding.indexOf(batch)
@@ -127,7 +128,7 @@ export class SequenceManager {
     this.#forgotten.set(partitionKey(topic, partition), { identity, nextSequence, lastAckedSequence })
   }
 
-  /** There are too many partitions to store: with a new epoch all of them begin at 0. */
+  /** True if too many evicted partitions are remembered. A new epoch restarts all their sequences at 0. */
   get #remembersTooMany(): boolean {
     return this.#forgotten.size > this.#forgottenMax
   }
@@ -140,8 +141,8 @@ export class SequenceManager {
   }
 
   /**
-   * Called before sending: settles queues with unknown sequences, raises the epoch when needed. False: a new producer
-   * id is needed.
+   * Called before sending. Resolves unknown sequence numbers, and bumps the epoch if needed. Returns false if a new
+   * producer id is needed.
    */
   refresh(queues: Iterable<PartitionQueue>): boolean {
     for (const queue of queues) {
@@ -155,8 +156,8 @@ export class SequenceManager {
   }
 
   /**
-   * Sequences were lost, or have reached the limit, so that a new epoch is necessary. A transaction gets one at its
-   * end.
+   * True if sequence numbers were lost, or too many partitions are remembered. A transactional producer gets its new
+   * epoch when the transaction ends.
    */
   get needsNewEpoch(): boolean {
     return this.#restarting.size > 0 || this.#remembersTooMany
@@ -202,7 +203,7 @@ export class SequenceManager {
   }
 }
 
-/** Compares sequences, which wrap around. The compared ones are always close together. */
+/** Compares sequence numbers, which wrap around. It assumes that the two numbers are close together. */
 export function isAfter(a: number, b: number): boolean {
   const distance = addSequence(a, 2 ** 31 - b)
   return distance > 0 && distance < 2 ** 30

@@ -1,7 +1,7 @@
-// How work that sends its records later, such as `add` of a queue, becomes a part of the open transaction at once.
+// Lets work that sends its records later, such as a queue's `add`, join the open transaction immediately.
 import type { RecordFor, RecordMetadata, SendOptions, SendTarget } from './types.ts'
 
-/** A method of producers and of their `tx`. It is not part of their public types. */
+/** The key of an internal method on producers and on their `tx` objects. */
 export const JOIN = Symbol.for('odradek.join')
 
 /** An internal option of `sendBatch`: an empty list that receives the result of each record. */
@@ -24,6 +24,9 @@ export interface JoinedProducer {
 export type JoinedWork = (producer: JoinedProducer) => Promise<void>
 
 export interface Joinable {
-  /** Begins `work`. The commit of an open transaction waits for it and fails with it, so the result can be ignored. */
+  /**
+   * Starts `work`. An open transaction's commit waits for it, and fails if it does, so the caller can ignore the
+   * result.
+   */
   readonly [JOIN]?: (work: JoinedWork) => Promise<void>
 }

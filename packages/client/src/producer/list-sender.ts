@@ -1,6 +1,6 @@
-// Implements `sendBatch`. A list is passed on only as far as buffer.memory has room, so that a long one is not limited
-// by max.block.ms. Later calls must not overtake the rest of a list: lists are queued, and `drain` passes the rest on
-// at once.
+// Implements `sendBatch`. A list's records are forwarded only while buffer.memory has space, so that max.block.ms does
+// not limit a long list. Later calls must not overtake the remaining records, so lists are queued, and `drain` forwards
+// the remainder immediately.
 import { unlessAborted } from '../network/retry.ts'
 import { observe, settleAll } from './delivery.ts'
 import type { RecordMetadata } from './types.ts'
@@ -17,7 +17,7 @@ interface List {
 
 export class ListSender {
   readonly #room: WaitingRoom
-  /** Lists with records that are not passed on yet, in the order of the calls. */
+  /** The lists with records that have not been forwarded yet, in call order. */
   readonly #lists = new Set<List>()
   #isWaiting = false
 
@@ -46,7 +46,7 @@ export class ListSender {
     return unlessAborted(settleAll(list.deliveries), signal)
   }
 
-  /** Passes on the waiting records of one topic or of all, whether there is room or not. */
+  /** Forwards the remaining records of one topic, or of all topics, even if the buffer is full. */
   drain(topic?: string): void {
     for (const list of this.#lists) {
       if (topic === undefined || list.topic === topic) this.#pass(list, () => true)
@@ -63,15 +63,15 @@ export class ListSender {
     }
   }
 
-  /** Returns false when records are left. */
+  /** Returns false if some records remain. */
   #pass(list: List, hasRoom: () => boolean): boolean {
     const { deliveries, length } = list
-    // An interceptor may send records itself, which must not pass this list on a second time.
+    // An interceptor may itself send records, which must not forward this list a second time.
     if (list.isPassing) return true
     list.isPassing = true
     while (deliveries.length < length && hasRoom()) {
       const delivery = list.send(deliveries.length)
-      // The caller gets the failure when the whole list is passed on.
+      // The caller receives the failure once the entire list has been forwarded.
       observe(delivery)
       deliveries.push(delivery)
     }

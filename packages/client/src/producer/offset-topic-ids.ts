@@ -1,5 +1,5 @@
-// The ids of the topics whose offsets a producer commits (TxnOffsetCommit from version 6 on). They are kept apart from
-// the producer's metadata, whose shared requests create missing topics: a deleted input topic would come back.
+// Caches the ids of the topics whose offsets a producer commits (TxnOffsetCommit version 6 and later). This cache is
+// separate from the producer's metadata, whose requests auto-create topics and would recreate a deleted input topic.
 import { type Uuid, ZERO_UUID } from '@odradek/base'
 import { ErrorCode, MetadataRequest, MetadataResponse } from '@odradek/protocol'
 import type { Cluster, Target } from '../network/cluster.ts'
@@ -15,8 +15,8 @@ export class OffsetTopicIds {
   }
 
   /**
-   * Undefined when `coordinator` does not know one of the topics, or may not show it. A remembered id is asked for again
-   * if it is not the `expected` one.
+   * Returns undefined if `coordinator` does not know one of the topics, or denies access to it. A cached id that
+   * differs from the `expected` one is requested again.
    */
   async find(
     names: readonly string[],
@@ -38,7 +38,7 @@ export class OffsetTopicIds {
     return names.every((name) => ids.has(name)) ? ids : undefined
   }
 
-  /** Commits that are under way keep their ids. */
+  /** Clears the cache. Commits in progress keep their ids. */
   forget(): void {
     this.#ids = new Map()
   }

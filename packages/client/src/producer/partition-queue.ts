@@ -1,4 +1,4 @@
-// The batches of a producer for one partition: waiting ones in order, and the sequences of those in flight.
+// A producer's state for one partition: its unsent batches in order, and the sequence numbers of those in flight.
 import type { ProducerBatch, ProducerIdentity } from './producer-batch.ts'
 
 export class PartitionQueue {
@@ -14,14 +14,14 @@ export class PartitionQueue {
   sizeHint = 0
   /** Compressed size divided by uncompressed size, from the last batches. */
   compressionRatio = 1
-  /** The broker has refused a batch for its size. */
+  /** True if the broker has rejected a batch as too large. */
   wasTooLarge = false
 
   // ---- state that identity.ts maintains
   identity: ProducerIdentity | undefined
   nextSequence = 0
   lastAckedSequence = -1
-  /** The number of batches with a sequence so far. */
+  /** The number of batches that have been assigned a sequence number. */
   numbered = 0
   /** Unfinished batches with a sequence, in order: in flight or waiting for a retry. */
   readonly outstanding: ProducerBatch[] = []

@@ -1,9 +1,9 @@
-// Selects the partition of a record without one, like the Java client (KIP-480, KIP-794).
+// Chooses the partition for a record that specifies none, as the Java client does (KIP-480, KIP-794).
 //
-// With a key: murmur2 of its bytes modulo the number of partitions. Without a key: one random partition for about
-// batch.size bytes, then another. With adaptive partitioning, partitions with long queues are chosen less often, and
-// those whose broker has accepted nothing for partitioner.availability.timeout.ms never. Plain state; random numbers
-// are passed in.
+// A record with a key uses the murmur2 hash of the key modulo the partition count. Records without a key stick to one
+// random partition for about batch.size bytes, and then switch. With adaptive partitioning, partitions with long queues
+// are chosen less often, and a partition is skipped if its broker has accepted nothing for
+// partitioner.availability.timeout.ms. This is plain state, and random numbers are passed in.
 import { murmur2, toPositive } from '@odradek/base'
 import type { Bytes } from './producer-batch.ts'
 
@@ -17,7 +17,7 @@ export function partitionOfKey(key: Exclude<Bytes, null>, partitionCount: number
   return toPositive(hash) % partitionCount
 }
 
-/** murmur2 of the UTF-8 bytes, without creating them; undefined when the text is not ASCII. */
+/** Computes murmur2 of the string's UTF-8 bytes without encoding it. Returns undefined if the string is not ASCII. */
 function murmur2OfAscii(text: string): number | undefined {
   const { length } = text
   const m = 0x5bd1e995
@@ -58,7 +58,7 @@ export class StickyPartitioner {
   #partition: number | undefined
   #bytes = 0
 
-  /** `stickyBytes`: batch.size. `load`: asked when a new partition is drawn; undefined when all are equally good. */
+  /** `stickyBytes` is batch.size. `load` is called to choose each new partition. Without it, all are equally likely. */
   constructor(stickyBytes: number, draw: Draw, load?: () => PartitionLoad) {
     this.#stickyBytes = Math.max(1, stickyBytes)
     this.#draw = draw
@@ -72,7 +72,7 @@ export class StickyPartitioner {
     return this.#partition
   }
 
-  /** `isBatchFull`: a batch is complete, so that a change of the partition leaves no small batch. */
+  /** `isBatchFull` means that a batch has just filled up, so switching partitions now leaves no small batch behind. */
   appended(bytes: number, isBatchFull: boolean): void {
     this.#bytes += bytes
     if (this.#bytes < this.#stickyBytes || (!isBatchFull && this.#bytes < 2 * this.#stickyBytes)) return

@@ -20,7 +20,7 @@ export interface PreparedRecord {
   readonly value: Bytes
   readonly headers: RecordInput['headers']
   readonly timestamp: number
-  /** The greatest possible size of the record in a batch. */
+  /** An upper bound on the record's encoded size in a batch. */
   readonly sizeMax: number
   /** Key and value as passed to send, for a custom partitioner. */
   readonly given: { readonly key?: unknown; readonly value: unknown }
@@ -31,7 +31,7 @@ type AnyRecord = ProducerRecord<unknown, unknown>
 const recordFields = ['topic', 'key', 'value', 'headers', 'partition', 'timestamp']
 const FIELDS_MAX = 100
 
-/** JavaScript callers may pass anything here; `prepare` refuses it. */
+/** JavaScript callers may pass anything here, and `prepare` rejects invalid values. */
 export function topicName(target: TopicLike<unknown, unknown>): string {
   return typeof target === 'string' ? target : target?.name
 }
@@ -88,12 +88,13 @@ export class RecordPreparer {
   }
 
   /**
-   * Warns of unknown fields, such as `deliverAt` outside of the headers. This runs for each record, so it is a loop.
+   * Warns about unknown fields, such as `deliverAt` outside the headers. It runs for every record, so it uses a plain
+   * loop.
    */
   #checkFields(record: AnyRecord): void {
     for (const name in record) {
       if (name === 'value' || name === 'key' || this.#checkedFields.has(name)) continue
-      // A record that was read has more fields, and is often sent on as it is.
+      // A consumed record has additional fields, and is often forwarded unchanged.
       if ('offset' in record || this.#checkedFields.size >= FIELDS_MAX) return
 
       this.#checkedFields.add(name)
@@ -111,7 +112,7 @@ export class RecordPreparer {
   }
 }
 
-/** Reports the wrong field name `messages` of kafkajs. */
+/** Creates the error for a record without a value, with a hint if it uses the kafkajs field `messages`. */
 function withoutValue(record: AnyRecord): KafkaError {
   if (typeof record !== 'object' || record === null)
     return invalidConfig(`A record must be an object with a value, not ${describeType(record)}`)
@@ -131,10 +132,7 @@ export function estimateSize(key: Bytes, value: Bytes, headers: RecordInput['hea
   return size
 }
 
-/**
- * Copies the bytes of a record that has to wait, because the caller may fill its buffers again as soon as `send`
- * returns.
- */
+/** Copies the bytes of a record that must wait, because the caller may reuse its buffers as soon as `send` returns. */
 export function withOwnBytes(record: PreparedRecord): PreparedRecord {
   const key = copyBytes(record.key)
   const value = copyBytes(record.value)

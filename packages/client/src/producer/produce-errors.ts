@@ -1,12 +1,15 @@
-// Decides how the producer reacts to an error in the response to Produce. A table without state.
+// A pure function that decides how the producer reacts to an error in a Produce response.
 import { ErrorCode } from '@odradek/protocol'
 import type { KafkaError } from '../errors.ts'
 import type { SequenceManager } from './identity.ts'
 import type { ProducerBatch } from './producer-batch.ts'
 
 /**
- * `retry`: send the batch again. `restart`: also raise the epoch and start the partition's sequences from 0. `split`:
- * split it into smaller ones. `duplicate`: the broker already has it, with an unknown offset. `fail`: a final failure.
+ * - `retry`: send the batch again.
+ * - `restart`: retry with a bumped epoch, and restart the partition's sequence numbers at 0.
+ * - `split`: split the batch into smaller ones.
+ * - `duplicate`: the broker already has the batch, at an unknown offset.
+ * - `fail`: fail the batch permanently.
  */
 export type Verdict = 'retry' | 'restart' | 'split' | 'duplicate' | 'fail'
 
@@ -24,7 +27,7 @@ const metadataErrors: ReadonlySet<number> = new Set([
   ErrorCode.INCONSISTENT_TOPIC_ID
 ])
 
-/** The known leader of the partition is outdated. */
+/** True for errors that mean that the cached leader of the partition is stale. */
 export function isMetadataError(errorCode: number): boolean {
   return metadataErrors.has(errorCode)
 }
@@ -49,7 +52,7 @@ export function classifyProduceError({ error, batch, identity, logStartOffset }:
     case ErrorCode.UNKNOWN_PRODUCER_ID:
       return identity === undefined ? 'fail' : unknownProducer(batch, identity, logStartOffset)
     case ErrorCode.INVALID_PRODUCER_EPOCH:
-      // The response belongs to a batch from before the last increase of the epoch.
+      // The response refers to an attempt from before the last epoch bump.
       return identity !== undefined && !identity.isTransactional && batch.isResequenced ? 'retry' : 'fail'
     default:
       return error.retriable ? 'retry' : 'fail'

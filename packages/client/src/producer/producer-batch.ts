@@ -1,10 +1,10 @@
-// Records of one partition, from the first append to the broker's response.
+// A batch of one partition's records, from the first append to the broker's response.
 //
-// A batch is open (records are appended), then sealed (its bytes are fixed; producer id, epoch and sequence are in a
-// separate header), then done: acknowledged, failed, or split into smaller ones. Bytes passed to a socket never change:
-// a new sequence gets a new header buffer. Results are reported in the order of a partition's batches, because a
-// retried batch can be done after a later one. They are created on request, so a record that nothing waits for costs
-// one small object.
+// A batch is open (records are appended), then sealed (its bytes are fixed, and the producer id, epoch and sequence are
+// in a separate header), then done (acknowledged, failed, or split into smaller batches). Bytes that were passed to a
+// socket never change, so a new sequence number gets a new header buffer. Results are reported in the order of the
+// partition's batches, even though a retried batch can complete after a later one. Result objects are created lazily,
+// so a record that nothing awaits costs one small object.
 import { assert, crc32c } from '@odradek/base'
 import {
   BatchLayout,
@@ -36,8 +36,7 @@ export interface ProducerIdentity {
 export type Bytes = Buffer | string | null
 
 /**
- * Consecutive records with one callback. An object for each record would live until the response, and make V8 enlarge
- * its heap.
+ * Consecutive records that share a callback. An object per record would live until the response, and grow V8's heap.
  */
 interface Reports {
   readonly firstIndex: number
@@ -54,7 +53,7 @@ export class ProducerBatch {
   attempts = 0
   /** The earliest time of the next attempt. */
   retryAtMs = 0
-  /** Can outlast the result: a batch may expire while its request waits for a response. */
+  /** Can still be true after the batch is done, because a batch may expire while its request awaits a response. */
   isInFlight = false
   error: KafkaError | undefined
   /** The errors of single records, by their index in the batch. */
@@ -65,11 +64,11 @@ export class ProducerBatch {
   baseSequence = NO_SEQUENCE
   /** The position among the batches of its partition that have a sequence. */
   ordinal = -1
-  /** The batch got a new sequence after a failure: responses about the old one are ignored. */
+  /** True if the batch got a new sequence number after a failure, so that errors about the old number are ignored. */
   isResequenced = false
-  /** The smaller batches with its records, after the broker has refused it. */
+  /** The smaller batches that replace this one after the broker has rejected it. */
   parts: readonly ProducerBatch[] | undefined
-  /** The position of each record among those of all parts, if they have another order. */
+  /** Each record's index in the concatenated parts, if splitting has reordered the records. */
   indexesInParts: readonly number[] | undefined
   readonly #options: BatchOptions
   #builder: RecordBatchBuilder | undefined
@@ -186,8 +185,8 @@ export class ProducerBatch {
     if (this.isDone) return
     this.error = error
     this.#finish()
-    // A lost record whose result nothing handles becomes an unhandled rejection, one for each batch. Transactions
-    // report their failures at the commit.
+    // If nothing handles a failed record's result, the batch causes one unhandled rejection. Transactions report their
+    // failures at the commit instead.
     if (this.#observed < this.#count && !this.settings.isTransactional) this.#lost = Promise.reject(error)
   }
 
@@ -196,7 +195,7 @@ export class ProducerBatch {
     const { unreported } = this.queue
     unreported.splice(unreported.indexOf(this), 1, ...parts)
     this.#finish()
-    // Observers move to the parts now, so that they are there before the result of a later batch.
+    // Move the observers to the parts now, so that they are registered before a later batch completes.
     this.#release()
     // Records whose result nothing handles are passed on to the smaller batches.
     let unobserved = this.#count - this.#observed
@@ -208,8 +207,8 @@ export class ProducerBatch {
   }
 
   /**
-   * The result of a record is handled. As for any promise, this can happen until the end of the turn in which it
-   * failed.
+   * Marks the results of some records as handled. As with any promise, this can happen until the end of the event loop
+   * iteration in which the batch failed.
    */
   observe(records = 1): void {
     this.#observed += records
@@ -227,7 +226,7 @@ export class ProducerBatch {
     return this.#done
   }
 
-  /** Calls back when the outcome of the record at `index` is known: one promise for all of them. */
+  /** Calls back when the outcome of the record at `index` is known. All callbacks of the batch share one promise. */
   report(index: number, timestamp: number, callback: SendCallback): void {
     this.observe()
     if (this.#reports === undefined) {
@@ -260,7 +259,7 @@ export class ProducerBatch {
       if (outcome instanceof KafkaError) callback(outcome, null)
       else callback(null, outcome)
     } catch (error) {
-      // An error in a callback is reported like that of a promise and does not affect other records.
+      // An error in a callback becomes an unhandled rejection, and does not affect other records.
       Promise.reject(error)
     }
   }

@@ -1,10 +1,10 @@
-// Kafka's producer. `send` adds a record to a batch and returns at once; the promise resolves to its partition and
-// offset.
+// The public producer. `send` appends a record to a batch and returns immediately. Its promise resolves to the record's
+// partition and offset.
 //
-// Records of a partition arrive in the order of the calls. Memory is limited by buffer.memory: above it a send waits up
-// to max.block.ms (see `isFull` and `ready` for programs that do not await each send). Every record is delivered, or
-// fails within max.block.ms + delivery.timeout.ms. Parts: accumulator.ts (batches), sender.ts (requests), identity.ts
-// and transactions.ts.
+// A partition's records arrive in call order. When buffer.memory is full, a send waits for up to max.block.ms (see
+// `isFull` and `ready` for applications that do not await each send). Every record is delivered or fails within
+// max.block.ms + delivery.timeout.ms. The producer delegates to accumulator.ts (batching), sender.ts (requests),
+// identity.ts (idempotence) and transactions.ts.
 
 import type { ProducerSettings } from '@odradek/config'
 import { ErrorCode, InitProducerIdRequest, InitProducerIdResponse } from '@odradek/protocol'
@@ -70,19 +70,22 @@ export interface ProducerOptions
       'bootstrap.servers' | 'key.serializer' | 'value.serializer' | 'partitioner.class' | 'interceptor.classes'
     >
   > {
-  /** For untyped topics; an object, or the class name of one of Kafka's serializers. */
+  /**
+   * The key serializer for topics that are given by name instead of by `topic()`: an object, or the class name of one
+   * of Kafka's serializers.
+   */
   readonly keySerializer?: Serializer<never> | string
   readonly valueSerializer?: Serializer<never> | string
   readonly 'key.serializer'?: Serializer<never> | string
   readonly 'value.serializer'?: Serializer<never> | string
   /**
-   * A function, or `'RoundRobinPartitioner'`. By default a key goes to the same partition as with Java's producer, and
-   * records without a key go to one partition for each batch, less often to slow brokers. Unlike in Java, a partition
-   * that does not exist causes an immediate error.
+   * A partitioner function, or `'RoundRobinPartitioner'`. By default, a key maps to the same partition as in the Java
+   * producer. Records without a key stick to one partition per batch, and go to slow brokers less often. Unlike in
+   * Java, a partition that does not exist causes an immediate error.
    */
   readonly partitionerClass?: Partitioner | string
   readonly 'partitioner.class'?: Partitioner | string
-  /** Objects with `onSend` and `onAcknowledgement`. */
+  /** Producer interceptors: objects with `onSend` and `onAcknowledgement` methods. */
   readonly interceptorClasses?: readonly ProducerInterceptor[]
   readonly 'interceptor.classes'?: readonly ProducerInterceptor[]
 }
@@ -94,7 +97,7 @@ export interface ProducerCloseOptions {
 
 export type Acks = NonNullable<ProducerOptions['acks']>
 
-/** The argument of a transaction's function. */
+/** The `tx` object that `transaction()` passes to its callback. */
 export type Transaction = Pick<Producer, 'send' | 'sendBatch'> & {
   /** Adds offsets to the transaction. They are committed for the group when the transaction commits. */
   sendOffsets(offsets: readonly OffsetToCommit[], group: GroupMetadata | string, options?: CallOptions): Promise<void>
@@ -105,7 +108,7 @@ type AnyRecord = ProducerRecord<unknown, unknown>
 
 const OLD_IDENTITY: readonly number[] = [ErrorCode.INVALID_PRODUCER_EPOCH, ErrorCode.INVALID_PRODUCER_ID_MAPPING]
 const LATE_CALL = 'This transaction has ended: await all its work before its function returns or throws'
-/** How long a close waits to learn whether a topic has delayed its records. */
+/** How long `close` waits for pending checks of whether a topic supports `deliverAt`. */
 const DELAY_CHECK_MS = 1000
 
 export class Producer extends MeasuredClient implements AsyncDisposable {
@@ -126,7 +129,7 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
   readonly #interceptors: Interceptors | undefined
   /** Checks the records that have a `deliverAt`. */
   readonly #delays: DelayChecks
-  /** The queue of the calls of `transaction`; undefined before the first one. */
+  /** Serializes concurrent `transaction()` calls. Created by the first one. */
   #transactionQueue: TransactionQueue | undefined
   /** True during a call through `tx`, which belongs to its transaction regardless of the async context. */
   #isCallOfTx = false
@@ -270,8 +273,8 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
   }
 
   /**
-   * Sends all records in order. Resolves to their offsets, or rejects with the first failure; the other records are
-   * sent nevertheless.
+   * Sends a list of records in order. Resolves to their metadata, including offsets, or rejects with the first failure.
+   * A failure does not stop the other records from being sent.
    */
   sendBatch<T extends Exclude<SendTarget, { readonly topic: unknown }>>(
     topic: T,
@@ -317,7 +320,8 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
   }
 
   /**
-   * The partitions of a topic. Asks the cluster if they are unknown, and waits up to max.block.ms for a missing topic.
+   * Returns the partitions of a topic, and fetches its metadata if needed. Waits up to `max.block.ms` for a missing
+   * topic.
    */
   async partitionsFor(topic: TopicName, options: CallOptions = {}): Promise<PartitionInfo[]> {
     this.#throwIfUnusable()
@@ -436,8 +440,9 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
   }
 
   /**
-   * Adds offsets to the transaction. They are committed for the group when the transaction commits. After a timeout or
-   * a refusal the transaction can be aborted. Brokers before Kafka 2.5 cannot fence the member, which causes a warning.
+   * Adds offsets to the transaction. They are committed for the group when the transaction commits. If this call times
+   * out or is rejected, you can abort the transaction. Brokers before Kafka 2.5 cannot fence an outdated member, so a
+   * warning is logged.
    */
   async sendOffsetsToTransaction(
     offsets: readonly OffsetToCommit[],
@@ -466,7 +471,7 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
     return this.#transactionQueue.take(() => this.#runTransaction(body, options), options)
   }
 
-  /** @internal Waits for the calls of `transaction` so far, unless the caller is inside one. */
+  /** @internal Waits for all earlier `transaction()` calls, unless the caller is inside one. */
   async [UNTIL_IDLE](timeoutMs: number): Promise<void> {
     await this.#transactionQueue?.take(async () => {}, { timeoutMs }).catch(() => {})
   }
@@ -511,14 +516,15 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
     }
   }
 
-  /** A `transaction()` is running, and this call comes neither from its function nor through its `tx`. */
+  /** True if a `transaction()` is running, and this call comes neither from its callback nor through its `tx`. */
   get #isForeignCall(): boolean {
     return this.#transactionQueue !== undefined && !this.#isCallOfTx && this.#transactionQueue.isForeignCall
   }
 
   /**
-   * Fails the open transaction too. A callback that the transaction's function has given to an emitter or a pool runs
-   * in another async context, so the refused write may belong to the transaction, which must not commit without it.
+   * Rejects a write from outside the running transaction, and fails that transaction too. A callback that its body has
+   * passed to an emitter or a pool runs in another async context. The rejected write may therefore belong to the
+   * transaction, which must not commit without it.
    */
   #refuseForeignWrite(lastArgument?: unknown): Promise<never> {
     const error = foreignCallError()
@@ -549,7 +555,7 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
       return result
     } catch (error) {
       const { fatalError, isInTransaction } = this.#transactional()
-      // The function's error is more useful than an error from the abort. The signal cancels the function, but not the
+      // The error from `body` is more useful than an error from the abort. The signal cancels `body`, but not the
       // abort.
       const { timeoutMs } = options
       if (fatalError === undefined && isInTransaction) await this.#abortOrMarkPending({ timeoutMs }).catch(() => {})
@@ -590,8 +596,8 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
   }
 
   /**
-   * Lets the open transaction fail with the record. The commit then reports that, so a program can ignore the promise.
-   * Outside of a transaction only the promise reports it.
+   * Makes the open transaction fail if the record fails. The commit then reports the error, so the application can
+   * ignore the promise. Outside a transaction, only the promise reports it.
    */
   #trackInTransaction(promise: Promise<RecordMetadata>): Promise<RecordMetadata> {
     const transactions = this.#transactions
@@ -618,7 +624,7 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
     }
     if (signal?.aborted) return this.#trackInTransaction(Promise.reject(signal.reason))
 
-    // While earlier records wait for memory, a smaller one must not pass them.
+    // While earlier records wait for memory, a smaller one must not overtake them.
     const delivery = waiting.isShort ? undefined : this.#append(record, state)
     if (delivery !== undefined) {
       return signal === undefined ? delivery : this.#trackInTransaction(unlessAborted(delivery, signal))
@@ -649,8 +655,8 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
       : this.#choosePartition(record, state)
     const queue = state.queues[partition]
 
-    // A record with an invalid deliverAt gets its own batch, because the broker refuses the whole batch. A shared
-    // producer takes such records out afterwards, all at once.
+    // A record with an invalid deliverAt gets a separate batch, because the broker rejects the entire batch. A shared
+    // producer instead removes all such records after the rejection.
     const isAlone = record.headers !== undefined && this.#delays.inspect(record) === 'alone' && !this[SHARING].separate
     const openBatch = isAlone ? undefined : this.#accumulator.findRoom(queue, record.sizeMax)
     const batch = openBatch ?? this.#accumulator.open(queue, this.#world.clock.monotonicMs(), record.sizeMax)
@@ -721,8 +727,8 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
   }
 
   /**
-   * A request for a topic creates it if the broker allows that (auto.create.topics.enable), so missing topics are
-   * awaited until max.block.ms.
+   * Waits for a topic's metadata. A missing topic is awaited until max.block.ms, because the metadata request creates
+   * it if the broker has auto.create.topics.enable.
    */
   #findTopic(name: string, partition: number, { signal, timeoutMs }: CallOptions): Promise<TopicState> {
     // Keeps the metadata up to date from the first topic on.
@@ -787,7 +793,7 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
         ({ producerId, producerEpoch }) => identity.set({ producerId, producerEpoch }),
         (cause) => {
           const error = toKafkaError(cause)
-          // Ends only the wait: the batches have their own deadlines.
+          // A timeout fails nothing here, because the batches have their own deadlines.
           if (error.errorCode !== ErrorCode.REQUEST_TIMED_OUT) this.#failAll(error)
         }
       )
@@ -798,8 +804,8 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
   }
 
   /**
-   * After a failed transaction unsent records fail at once instead of at their timeout, when the requests in flight are
-   * done.
+   * After a transaction has failed, fails its unsent records as soon as the requests in flight complete, instead of at
+   * their timeout.
    */
   #failTransactionRecords(error: KafkaError, isFatal: boolean): void {
     this.#world.timers.defer(() => {
@@ -810,7 +816,10 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
     })
   }
 
-  /** Nothing can be sent now. Later records try again, because an ACL or the credentials may have been corrected. */
+  /**
+   * Fails all pending records. Later records are still attempted, because an ACL or the credentials may have been
+   * fixed.
+   */
   #failAll(error: KafkaError): void {
     this.#waiting.rejectAll(error)
     this.#sender.failAll(error)
@@ -875,12 +884,12 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
   }
 }
 
-/** True if the topic is known, with the partition that the record names, if any. */
+/** True if the topic's metadata is known, and includes the record's explicit partition, if it has one. */
 function hasPartitionOf(state: TopicState | undefined, record: PreparedRecord): state is TopicState {
   return state !== undefined && (record.partition ?? 0) < state.partitionCount
 }
 
-/** True for a name or a typed topic, and false for a record that names its topic. */
+/** True for a topic name or a typed topic, and false for a record with a `topic` field. */
 function isTopic(first: unknown): boolean {
   if (typeof first === 'string') return true
   return typeof first === 'object' && first !== null && 'name' in first && !('topic' in first)

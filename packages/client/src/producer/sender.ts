@@ -1,10 +1,10 @@
-// Sends the batches of the accumulator and reacts to the responses.
+// Sends the accumulator's batches, and handles the responses.
 //
-// It runs after each event (a new batch, a response, metadata, a timer), and does not poll. A request has at most one
-// batch for each partition and at most max.request.size bytes; at most max.in.flight.requests.per.connection requests
-// to a broker are in flight. A batch is acknowledged, fails or is split; after temporary errors it is sent again until
-// delivery.timeout.ms. With idempotence the records of a partition keep the order of `send` through all failures
-// (identity.ts); without it, that requires a single request in flight.
+// The sender is event-driven: it runs after a new batch, a response, new metadata or a timer. A request has at most one
+// batch per partition and at most max.request.size bytes, and each broker has at most
+// max.in.flight.requests.per.connection requests in flight. A batch is acknowledged, failed or split. After a transient
+// error it is retried until delivery.timeout.ms. With idempotence, a partition's records keep their `send` order
+// through all failures (identity.ts). Without it, that requires a single request in flight.
 import { ErrorCode, ProduceRequest, ProduceResponse } from '@odradek/protocol'
 import type { ClientConnection } from '@odradek/transport'
 import type { TimerHandle, World } from '@odradek/world'
@@ -38,7 +38,10 @@ export interface SenderTransactions {
   readonly transactionalId: string
   /** KIP-890: the broker adds partitions by itself. */
   readonly isVersion2: boolean
-  /** False while the partition is not in the transaction; the call then adds it and wakes the sender later. */
+  /**
+   * Returns false if the partition is not in the transaction yet. The call then adds it, and wakes the sender
+   * afterwards.
+   */
   maySend(queue: PartitionQueue): boolean
   batchFailed(error: KafkaError): void
 }
@@ -60,7 +63,7 @@ interface NodeState {
   blockedSinceMs: number | undefined
 }
 
-/** The number of immediate attempts with new leaders; brokers that keep naming each other are asked with a back-off. */
+/** The number of retries without backoff after a leader change, in case brokers keep redirecting to each other. */
 const IMMEDIATE_ATTEMPTS_MAX = 5
 
 type PartitionResponse = ProduceResponse['responses'][number]['partitionResponses'][number]
@@ -116,7 +119,7 @@ export class Sender {
   }
 
   /**
-   * The time since the broker last accepted a request, ms; undefined when it accepts them. For
+   * Returns how long the broker has been unable to accept ready batches, in ms, or 0 if it accepts them. Used for
    * partitioner.availability.timeout.ms.
    */
   blockedForMs(nodeId: number): number {
@@ -162,7 +165,7 @@ export class Sender {
     else this.#disarm()
   }
 
-  /** False while the producer lacks the id or epoch that its batches need. It then requests one. */
+  /** Returns false, and requests a producer id, if the producer lacks the id or epoch that its batches need. */
   #ensureProducerId(): boolean {
     const identity = this.#identity
     if (identity === undefined || this.#accumulator.active.size === 0) return true
@@ -310,7 +313,7 @@ export class Sender {
     return [...byTopic].map(([name, partitionData]) => ({ name, topicId: this.#cluster.topicId(name), partitionData }))
   }
 
-  /** Version 13 names topics by id; from 12 on the broker adds partitions to the transaction by itself. */
+  /** Version 13 identifies topics by id. From version 12, the broker adds partitions to the transaction implicitly. */
   #versionMax(topics: readonly { topicId: string | undefined }[]): number | undefined {
     if (this.#transactions !== undefined && !this.#transactions.isVersion2) return 11
     return topics.some(({ topicId }) => topicId === undefined) ? 12 : undefined
@@ -366,8 +369,8 @@ export class Sender {
   }
 
   /**
-   * Applies the leaders named in errors (KIP-951). Returns the partitions whose leader was unknown: their retry needs
-   * no back-off.
+   * Applies the new leaders that errors report (KIP-951). Returns the partitions whose leader has changed, which can be
+   * retried without backoff.
    */
   #learnLeaders(hints: readonly LeaderHint[], { nodeEndpoints }: ProduceResponse): Set<string> {
     const epoch = ({ topic, partition }: LeaderHint) => this.#cluster.findLeader(topic, partition)?.leaderEpoch
@@ -407,8 +410,8 @@ export class Sender {
         new KafkaError(error.errorCode, { message: message ?? error.message })
       ])
     )
-    // The refusal only means that this attempt wrote nothing. The result of an earlier attempt, or of a broken
-    // connection, is unknown.
+    // A rejection proves only that this attempt wrote nothing. The outcome of an earlier attempt, or of a request on a
+    // broken connection, is unknown.
     const wasNotWritten = response !== undefined && batch.attempts === 0
 
     const accumulator = this.#accumulator
@@ -448,9 +451,9 @@ export class Sender {
   }
 
   /**
-   * A broker that was killed may know only the last batch of a producer (Apache's snapshots contain no more). A batch
-   * that it reports as out of order may therefore be a repetition of an earlier one. The broker can tell which one was
-   * last; without a response the batch counts as not written, as in Java's client.
+   * After being killed, a broker may remember only a producer's last batch, because Apache Kafka's snapshots contain no
+   * more. A batch that it reports as out of order may therefore be a duplicate of an earlier one, so this asks the
+   * broker for its last sequence number. Without a response, the batch counts as not written, as in the Java client.
    */
   #askWhetherWritten(batch: ProducerBatch): void {
     const { queue, identity } = batch
@@ -532,7 +535,8 @@ export class Sender {
   }
 
   /**
-   * Fails the batches beyond delivery.timeout.ms. The oldest come first, so the first with time left ends the search.
+   * Fails the batches that have exceeded delivery.timeout.ms. They are sorted by age, so the loop stops at the first
+   * unexpired batch.
    */
   #expire(now: number): void {
     for (const batch of this.#accumulator.incomplete) {
@@ -565,7 +569,7 @@ export class Sender {
     )
   }
 
-  /** Fails the batches for a broker that has refused the login, because a retry would not help. */
+  /** Fails the batches for a broker that has rejected authentication, because a retry would not help. */
   #refuse(queues: readonly PartitionQueue[], error: KafkaError): void {
     for (const { batches } of queues) {
       for (const batch of [...batches]) this.#fail(batch, error, batch.attempts === 0)

@@ -7,7 +7,7 @@ import type { PartitionQueue } from './partition-queue.ts'
 import { ProducerBatch } from './producer-batch.ts'
 import type { Sharing } from './sharing.ts'
 
-/** A topic's limit can change, so a refused size is trusted only for this long. */
+/** A topic's size limit can change, so a rejected size is remembered only for this long. */
 const REFUSED_SIZE_AGE_MS = 1000
 
 const afterRetry = new WeakSet<object>()
@@ -20,7 +20,7 @@ export function createSeparation(clock: Clock): NonNullable<Sharing['separate']>
   const tooLarge = new WeakMap<PartitionQueue, { readonly bytes: number; readonly untilMs: number }>()
 
   const separateTooLarge = (batch: ProducerBatch, error: KafkaError): ProducerBatch[] | undefined => {
-    // A compressed record may be refused for its size after decompression.
+    // A compressed record may be rejected for its decompressed size.
     if (batch.settings.compression !== 'none') return undefined
     if (batch.count === 1) {
       tooLarge.set(batch.queue, { bytes: batch.sizeInBytes, untilMs: clock.monotonicMs() + REFUSED_SIZE_AGE_MS })
@@ -54,8 +54,8 @@ export function createSeparation(clock: Clock): NonNullable<Sharing['separate']>
 }
 
 /**
- * Returns a part with the records that have no error, if there are any, and a part with the others. That one comes last,
- * so that its failure leaves no gap in the sequences. Undefined when no record has an error.
+ * Splits a batch into a part with the valid records, if there are any, and a part with the rejected records. The
+ * rejected part comes last, so that its failure leaves no sequence gap. Returns undefined if no record has an error.
  */
 function separateRejected(
   batch: ProducerBatch,
@@ -78,7 +78,7 @@ function separateRejected(
   return kept.length === 0 ? [refused] : [buildPart(batch, kept), refused]
 }
 
-/** Searches for the invalid record when the broker does not name it. */
+/** Bisects the batch to find the invalid record, if the broker does not identify it. */
 function halve(batch: ProducerBatch): ProducerBatch[] {
   const records = batch.decode()
   const middle = records.length >> 1

@@ -1,4 +1,5 @@
-// Converts the settings of a producer for its parts, with the checks between settings that Java's producer makes.
+// Converts a producer's settings to the options of its components, with the same consistency checks as the Java
+// producer.
 import type { ProducerSettings } from '@odradek/config'
 import type { COMPRESSION_LEVELS, CompressionType } from '@odradek/protocol'
 import { invalidConfig, type ResolvedOptions } from '../options.ts'
@@ -20,8 +21,8 @@ export interface ProducerConfig {
 type LevelledCodec = keyof typeof COMPRESSION_LEVELS
 
 /**
- * Throws INVALID_CONFIG. As in Java, idempotence that was not requested explicitly is switched off by contradicting
- * acks and retries.
+ * Throws INVALID_CONFIG. As in Java, conflicting `acks` or `retries` disable idempotence, unless it was enabled
+ * explicitly.
  */
 export function producerConfig({ settings, given }: ResolvedOptions<ProducerSettings>): ProducerConfig {
   const acks = settings.acks === 'all' ? -1 : Number(settings.acks)
@@ -58,7 +59,7 @@ export function producerConfig({ settings, given }: ResolvedOptions<ProducerSett
 export function defaultBatching(given: ResolvedOptions<ProducerSettings>['given'], { isIdempotent }: ProducerConfig) {
   return {
     sendsWhenIdle: !given.has('linger.ms'),
-    // Only sequences keep the order when a batch is refused and split, and later batches need retries then.
+    // If a batch is rejected and split, only sequence numbers preserve the order, and later batches need retries.
     keepsListsTogether: isIdempotent && !given.has('batch.size') && !given.has('retries')
   }
 }
@@ -125,7 +126,7 @@ export function checkPartitioner(value: unknown): Partitioner | undefined {
   )
 }
 
-/** Uses the partitions in turn, whatever the key is. */
+/** Creates a partitioner that cycles through the partitions, regardless of the key. */
 export function roundRobin(): Partitioner {
   const next = new Map<string, number>()
   return ({ topic, partitionCount, availablePartitions }) => {

@@ -4,14 +4,14 @@ import type { ProducerBatch } from './producer-batch.ts'
 
 export interface Sharing {
   /**
-   * Returns the parts of a refused batch, so that only the invalid records fail (separation.ts). A part with
-   * `recordErrors` is not sent. With this function a partition has one batch in flight, because a refusal would cost
-   * each later one its sequence and a back-off. In return its batches grow like those of a list.
+   * Splits a rejected batch, so that only the invalid records fail (separation.ts). A part with `recordErrors` is not
+   * sent. If this function is set, each partition has only one batch in flight, because a rejection would force every
+   * later batch to be renumbered and to back off. To compensate, batches may exceed batch.size, as with `sendBatch`.
    */
   separate?(batch: ProducerBatch, error: KafkaError): ProducerBatch[] | undefined
-  /** Whether brokers may create a missing topic for it. */
+  /** Whether brokers may auto-create missing topics for this producer. */
   createsTopics: boolean
 }
 
-/** The property of a producer that has these rules. They are changed before its first send. */
+/** The key of a producer's `Sharing` property, which must be configured before the first send. */
 export const SHARING = Symbol()

@@ -13,7 +13,7 @@ export interface TopicState {
   available: readonly number[]
   readonly queues: PartitionQueue[]
   readonly sticky: StickyPartitioner
-  /** When a batch was last begun, monotonic ms. */
+  /** The monotonic time in ms at which a batch was last opened. */
   usedAtMs: number
 }
 
@@ -47,7 +47,7 @@ export class TopicTable {
     return found !== undefined && found.partitionCount > 0 ? found : this.#learn(name)
   }
 
-  /** False for a topic that was unused for long and has no pending records. */
+  /** Returns false if the topic can be evicted, because it has been idle for `idleMs` and has no pending records. */
   holds(name: string): boolean {
     const state = this.#topics.get(name)
     if (state === undefined) return false

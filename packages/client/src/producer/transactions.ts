@@ -1,10 +1,11 @@
 // The transactions of one producer (KIP-98, KIP-360, KIP-447, KIP-890): a state machine and its requests to the
 // coordinators.
 //
-// uninitialized → ready → inTransaction → committing | aborting → ready. A commit without a response leaves the result
-// open: commit again, or abort. An error within a transaction makes it abortable: every method except abort throws that
-// error. An error that shows another producer with the same id, or that this one may not continue, is fatal: every
-// method throws it from then on, and only a new producer helps. The exception is an expired id: see `renew`.
+// uninitialized → ready → inTransaction → committing | aborting → ready. A commit without a response leaves the outcome
+// undecided, and the caller must commit again or abort. An error within a transaction makes it abortable: every method
+// except abort throws that error. An error is fatal if it shows that another producer has the same id, or that this
+// producer may not continue. Every method then throws it, and the application needs a new producer. The exception is an
+// expired id: see `renew`.
 import { assert, copyReason } from '@odradek/base'
 import {
   AddOffsetsToTxnRequest,
@@ -49,7 +50,7 @@ export interface TransactionOptions {
   readonly identity: SequenceManager
   readonly wake: () => void
   /**
-   * No more requests of the transaction are sent, or the producer has a fatal error, so waiting records can fail
+   * Called when the transaction has failed, or the producer has a fatal error, so that pending records can fail
    * immediately.
    */
   readonly onFailure: (error: KafkaError, isFatal: boolean) => void
@@ -68,18 +69,18 @@ const fatalErrors: ReadonlySet<number> = new Set([
 /** The first version of TxnOffsetCommit that contains the consumer's membership (KIP-447). */
 const MEMBERS_FROM = 3
 const TOPIC_IDS_FROM = 6
-/** Earlier versions report these as ILLEGAL_GENERATION, and a program gets the same error from every broker. */
+/** Older request versions report these errors as ILLEGAL_GENERATION, so they are mapped to that for consistency. */
 const outdatedMember: ReadonlySet<number> = new Set([ErrorCode.GROUP_ID_NOT_FOUND, ErrorCode.STALE_MEMBER_EPOCH])
 
 export class TransactionManager implements SenderTransactions {
   readonly transactionalId: string
   isVersion2 = false
   /**
-   * Brokers before 2.5 cannot raise the epoch of a producer, which can then only continue while its sequences are
-   * certain.
+   * Brokers before 2.5 cannot bump a producer's epoch, so the producer can continue only while its sequence numbers are
+   * known.
    */
   #canRaiseEpoch = true
-  /** Undefined when the brokers take offsets only by the names of topics. */
+  /** Undefined if the brokers accept offsets only by topic name. */
   #topicIds: OffsetTopicIds | undefined
   readonly #cluster: Cluster
   readonly #timeoutMs: number
@@ -93,7 +94,7 @@ export class TransactionManager implements SenderTransactions {
   readonly #added = new Set<PartitionQueue>()
   readonly #toAdd = new Set<PartitionQueue>()
   #adding: Promise<void> | undefined
-  /** The coordinator knows the transaction, or may know it, so it must be ended there. */
+  /** True if the coordinator may know about the transaction, which then needs an EndTxn request. */
   #isStarted = false
   #needsEpoch = false
   #hasWarnedOfOldBroker = false
@@ -142,15 +143,15 @@ export class TransactionManager implements SenderTransactions {
     this.#state = 'ready'
   }
 
-  /** The coordinator no longer knows this producer, and `renew` may help. */
+  /** True if the coordinator no longer knows this producer, so that `renew` may help. */
   get isExpired(): boolean {
     return this.#canRaiseEpoch && this.fatalError?.errorCode === ErrorCode.INVALID_PRODUCER_ID_MAPPING
   }
 
   /**
-   * Registers an expired id again. The request has the old producer id, so the coordinator fences this producer if
-   * another one has registered since. It has forgotten the owners from before the expiry, though, which is why the
-   * application always gets an error first: state that it keeps in memory may be outdated.
+   * Registers an expired id again. The request contains the old producer id, so the coordinator fences this producer if
+   * another one has registered since. However, the coordinator has forgotten the owners from before the expiry. The
+   * application therefore always gets an error first, because its in-memory state may be stale.
    */
   renew(options: CallOptions): Promise<void> {
     this.#renewing ??= this.#initProducerId(this.#current, options)
@@ -202,7 +203,7 @@ export class TransactionManager implements SenderTransactions {
     if (this.#isRunning) this.#becomeAbortable(error)
   }
 
-  /** No records are accepted from now on, because records after the flush would not be in the transaction. */
+  /** Stops accepting records, because a record that is sent after the flush would not be in the transaction. */
   beginCommit(): void {
     this.#throwIfFailed()
     if (this.#state !== 'undecided') this.#expect('inTransaction', 'commit')
@@ -234,8 +235,7 @@ export class TransactionManager implements SenderTransactions {
   beginAbort(): void {
     this.#throwIfFatal()
     if (!this.isInTransaction && this.#state !== 'aborting') this.#expect('inTransaction', 'abort')
-    // An unanswered request to commit or abort may still arrive; a new epoch prevents it from ending a later
-    // transaction.
+    // An EndTxn request without a response may still arrive. A new epoch prevents it from ending a later transaction.
     if (this.#state === 'undecided' || this.#state === 'aborting') this.#needsEpoch = true
     this.#state = 'aborting'
   }
@@ -350,7 +350,7 @@ export class TransactionManager implements SenderTransactions {
         const codes = resultsByTopicV3AndBelow.flatMap(({ resultsByPartition }) =>
           resultsByPartition.map((each) => each.partitionErrorCode)
         )
-        // Partitions that were not tried because another one failed have an error without information.
+        // OPERATION_NOT_ATTEMPTED only means that another partition failed, so report that partition's error.
         const code = codes.find((each) => each !== ErrorCode.NONE && each !== ErrorCode.OPERATION_NOT_ATTEMPTED)
         return errorForCode(code ?? ErrorCode.NONE)
       }
@@ -437,8 +437,8 @@ export class TransactionManager implements SenderTransactions {
           this.#identity.set({ producerId: response.producerId, producerEpoch: response.producerEpoch })
       }
 
-      // Version 2 raises the epoch with each transaction; before it, a new epoch is requested after a possible loss of
-      // sequences.
+      // Transaction version 2 bumps the epoch with each transaction. With version 1, a new epoch must be requested if
+      // sequence numbers may have been lost.
       if (needsEpoch && !this.isVersion2) await this.#initProducerId(this.#current, options)
     } catch (error) {
       throw this.#failedEnd(this.#explainEnd(error, isCommit))
@@ -463,12 +463,14 @@ export class TransactionManager implements SenderTransactions {
 
   // ---- failures
 
-  /** The transaction accepts records and offsets. */
+  /** True while the transaction is open and has not failed. */
   get #isRunning(): boolean {
     return this.#state === 'inTransaction' || this.#state === 'committing'
   }
 
-  /** A record or an offset is missing in the transaction. Returns the error to throw; it also determines the state. */
+  /**
+   * Handles a failure to add a record or offset to the transaction. Updates the state, and returns the error to throw.
+   */
   #failedInside(cause: unknown): unknown {
     const error = this.#fatalOrSame(cause)
     if (this.#isRunning) this.#becomeAbortable(toKafkaError(error))
@@ -479,7 +481,7 @@ export class TransactionManager implements SenderTransactions {
   #explainEnd(cause: unknown, isCommit: boolean): unknown {
     if (!(cause instanceof KafkaError) || cause.errorCode !== ErrorCode.INVALID_TXN_STATE) return cause
 
-    // After a refused commit, an abort gets the new epoch, unless another producer has taken over.
+    // After a rejected commit, an abort obtains the new epoch, unless another producer has taken over.
     const error = stateError(
       isCommit
         ? `The broker has aborted the transaction, as it does after transaction.timeout.ms (${this.#timeoutMs} ms)`
@@ -489,7 +491,7 @@ export class TransactionManager implements SenderTransactions {
     return error
   }
 
-  /** Like `failedInside`, for the end of the transaction. */
+  /** Like `#failedInside`, for a failed commit or abort. */
   #failedEnd(cause: unknown): unknown {
     const error = this.#fatalOrSame(cause)
     if (this.#state !== 'committing') return error
@@ -562,7 +564,7 @@ export class TransactionManager implements SenderTransactions {
   }
 }
 
-/** A call in the wrong order: a mistake of the caller, without a request to a broker. */
+/** Creates the error for a call in the wrong transaction state, which is detected without contacting a broker. */
 export function stateError(message: string): KafkaError {
   return new KafkaError(ErrorCode.INVALID_TXN_STATE, { message })
 }

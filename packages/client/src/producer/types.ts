@@ -9,7 +9,7 @@ import type { CallOptions } from '../types.ts'
  */
 export type TopicLike<K, V> = string | Pick<Topic<unknown, unknown, K, V>, 'name' | 'key' | 'value'>
 
-/** Strings are written as UTF-8. */
+/** A header's value. Strings are written as UTF-8. */
 export type HeaderValue = Uint8Array | string | null
 
 export interface Header {
@@ -21,15 +21,18 @@ export interface Header {
 export type Headers = Readonly<Record<string, HeaderValue | readonly HeaderValue[]>> | readonly Header[]
 
 export interface ProducerRecord<K, V> {
-  /** Default: chosen by the hash of the key, or by the sticky partitioner if there is no key. */
+  /** The partition to write to. Default: chosen by the key's hash, or by the sticky partitioner if there is no key. */
   readonly partition?: number
-  /** null or missing for a record without a key. An empty key is a valid key. */
+  /** The key. Omit it, or pass null, for a record without a key. An empty key is a valid key. */
   readonly key?: K | null
-  /** null for a tombstone. An empty value is not a tombstone. */
+  /** The value, or null for a tombstone. An empty value is not a tombstone. */
   readonly value: V | null
-  /** An object, with a list as the value for duplicates, or a list of `{ key, value }` if the order matters. */
+  /**
+   * The headers: an object, in which an array value repeats a header, or an array of `{ key, value }` if the order
+   * matters.
+   */
   readonly headers?: Headers
-  /** In ms since the epoch. Default: now. */
+  /** The timestamp in ms since the epoch. Default: now. */
   readonly timestamp?: number
 }
 
@@ -38,7 +41,7 @@ export interface RecordMetadata {
   readonly partition: number
   /** -1 when the broker does not report it (acks=0, or a retry whose first attempt had succeeded). */
   readonly offset: number
-  /** ms: the timestamp of the record, or that of the broker for topics with LogAppendTime. */
+  /** In ms since the epoch: the record's timestamp, or the broker's append time if the topic uses LogAppendTime. */
   readonly timestamp: number
 }
 
@@ -63,7 +66,7 @@ export type SendTarget =
   | TypedTopic
   | (ProducerRecord<unknown, unknown> & { readonly topic: string | TypedTopic })
 
-/** A record with its own topic must have that topic's types. */
+/** Checks that a record with a `topic` field has that topic's key and value types. */
 export type Fitting<T> = T extends { readonly topic: infer Own } ? RecordFor<Own> : unknown
 
 /** The arguments after the first one. */
@@ -91,13 +94,13 @@ export interface OutgoingRecord extends ProducerRecord<unknown, unknown> {
   readonly topic: string
 }
 
-/** Errors thrown here are logged and ignored. */
+/** Hooks that observe or change the records of a producer. Errors that they throw are logged and ignored. */
 export interface ProducerInterceptor {
   /** Called before the record is serialized. Returns the record to send instead. */
   onSend?(record: OutgoingRecord): OutgoingRecord
   /**
-   * With an error `offset` and `timestamp` are -1, and so is `partition` when none was found. `record` is the result of
-   * this `onSend`.
+   * Called when a record is acknowledged or has failed. After an error, `offset` and `timestamp` are -1, as is
+   * `partition` if none was chosen. `record` is the record that this interceptor's `onSend` returned.
    */
   onAcknowledgement?(metadata: RecordMetadata, error: Error | null, record: OutgoingRecord): void
   close?(): void

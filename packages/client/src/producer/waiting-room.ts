@@ -1,10 +1,10 @@
-// Records that cannot be added to a batch yet, because their topic or partition is unknown or buffer.memory is full.
-// They wait in order, each until its deadline (max.block.ms).
+// Queues the records that cannot be appended to a batch yet, because their topic or partition is unknown or
+// buffer.memory is full. They wait in order, each until its deadline (max.block.ms).
 //
-// Records whose partition has become known are accepted before later ones of their topic; a record that needs memory
-// waits behind all others that need it. The records of a partition therefore keep the order of the calls, and a missing
-// partition delays no other one. A record leaves by being accepted, by its deadline or by its signal, and never without
-// a result.
+// Records whose partition has become known are accepted before later records of their topic, and records that need
+// memory are served first in, first out. A partition's records therefore keep their call order, and a missing partition
+// does not delay other partitions. A record leaves the queue when it is accepted, times out or is aborted, and always
+// gets a result.
 
 import { ErrorCode } from '@odradek/protocol'
 import type { TimerHandle, World } from '@odradek/world'
@@ -20,7 +20,7 @@ export interface WaitingSend {
   readonly delivery: PendingDelivery
   /** Stops listening to the signal of the send. */
   detach?: () => void
-  /** Counts up in the order of the calls. */
+  /** Increases with each call. */
   readonly id: number
   isGone: boolean
 }
@@ -69,7 +69,7 @@ export class WaitingRoom {
     return this.#head < this.#queue.length
   }
 
-  /** Records wait for memory, or those that wait for their topics use as much as buffer.memory. */
+  /** True if records are waiting for memory, or if the records that wait for metadata use as much as buffer.memory. */
   get isFull(): boolean {
     return this.isShort || this.#bytes >= this.#memoryBytes
   }
@@ -86,8 +86,8 @@ export class WaitingRoom {
   }
 
   /**
-   * Lets a record wait for its topic. For a topic's first record `onFirst` is called, which must load the topic and
-   * then call `topicKnown` or `topicFailed`.
+   * Queues a record until its topic's metadata arrives. For a topic's first record, it calls `onFirst`, which must load
+   * the metadata and then call `topicKnown` or `topicFailed`.
    */
   forTopic(record: PreparedRecord, signal: AbortSignal | undefined, onFirst: () => void): Promise<RecordMetadata> {
     return this.#enter(record, signal, (waiting) => {
@@ -174,7 +174,7 @@ export class WaitingRoom {
     for (const listener of listeners) listener()
   }
 
-  /** Resolves when there is room again. */
+  /** Resolves when `isFull` is false again. */
   ready(): Promise<void> {
     return this.isFull ? new Promise((resolve) => this.#onEmpty.push(resolve)) : Promise.resolve()
   }

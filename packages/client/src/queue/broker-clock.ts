@@ -1,4 +1,5 @@
-// Compares the clock of a broker with this one. The broker decides when a job is due, so a delay counts from its time.
+// Measures the clock skew between a broker and this machine. The broker decides when a job is due, so delays must use
+// its clock.
 import {
   DescribeConfigsRequest,
   DescribeConfigsResponse,
@@ -8,7 +9,10 @@ import {
 } from '@odradek/protocol'
 import type { Cluster } from '../network/cluster.ts'
 
-/** How far the broker's clock is surely ahead, or behind if negative. 0 if the broker does not report its time. */
+/**
+ * Returns the minimum by which the broker's clock is ahead, or behind if negative. Returns 0 if the broker does not
+ * report its time.
+ */
 export async function readClockLeadMs(cluster: Cluster): Promise<number> {
   const { clock } = cluster.world
   const body = { resources: [], unknownTaggedFields: [extensionField(ExtensionTag.CLOCK)] }
@@ -18,7 +22,7 @@ export async function readClockLeadMs(cluster: Cluster): Promise<number> {
   const data = readExtension(response, ExtensionTag.CLOCK)
   if (data?.length !== 8) return 0
 
-  // Equal clocks give a time between the request and its response.
+  // Without skew, the broker's time lies between the request and its response.
   const brokerMs = Number(data.readBigInt64BE())
   return brokerMs < sentMs ? brokerMs - sentMs : Math.max(0, brokerMs - clock.now())
 }

@@ -1,4 +1,4 @@
-// What the parts of a queue share: its names, its clients, and the wording of warnings and of permission errors.
+// The state that a queue's modules share: its topic names, its clients, and helpers for warnings and permission errors.
 import { ErrorCode } from '@odradek/protocol'
 import type { Consumer } from '../consumer/consumer.ts'
 import type { ConsumerOptions } from '../consumer/options.ts'
@@ -22,9 +22,9 @@ export interface QueueContext {
   }
 }
 
-/** The largest request that a broker takes by default. */
+/** The largest request that a broker accepts by default. */
 export const REQUEST_BYTES_MAX = 100 * 2 ** 20
-/** Settings of a producer that leave the size of a job to `max.message.bytes` of the topic. */
+/** Producer settings under which only the topic's `max.message.bytes` limits the size of a job. */
 export const ANY_SIZE = { maxRequestSize: REQUEST_BYTES_MAX, bufferMemory: REQUEST_BYTES_MAX }
 
 const DENIALS = [
@@ -41,7 +41,10 @@ export function permissionError({ layout }: QueueContext, errorCode: number, per
   return new KafkaError(errorCode, { message: `The queue ${layout.name} needs the permission ${permission}` })
 }
 
-/** Awaits a call, and reports `permission` if the broker denies it. Kafka's own error names no operation. */
+/**
+ * Awaits a call, and reports the missing `permission` if access is denied. Kafka's own error does not state the
+ * operation.
+ */
 export async function explainDenial<T>(context: QueueContext, permission: string, call: Promise<T>): Promise<T> {
   try {
     return await call

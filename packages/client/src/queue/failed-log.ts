@@ -10,7 +10,7 @@ import { type LogRange, readLogRanges } from './progress.ts'
 
 export interface Letter extends RawJob, Pick<FailedJob<unknown>, 'id' | 'error' | 'attempts' | 'failedAt'> {}
 
-/** Polls are short, because one that passes only the marker of a transaction returns at its time limit. */
+/** Polls are short, because a poll that only skips a transaction marker does not return before its timeout. */
 const POLL_MS = 20
 
 export function createMark(id: string) {

@@ -1,4 +1,4 @@
-// Translates the handler and the options of `work` into those of a share consumer's `run`, which is the worker's loop.
+// Adapts the handler and options of `work` to a share consumer's `run`, which implements the worker loop.
 import { errorText } from '@odradek/base'
 import type { World } from '@odradek/world'
 import { type ConsumerRecord, copyRecord } from '../consumer/record.ts'
@@ -39,7 +39,7 @@ export function toRunOptions<V>(
 
 interface Hooks {
   readonly queue: string
-  /** False for a serde that loads schemas. It may read at the next attempt what it cannot read now. */
+  /** False for a serde that loads schemas, because a failed deserialization may then succeed in the next attempt. */
   readonly isReadingPure: boolean
   /** True for the built-in JSON serde, which neither changes nor returns the bytes that it reads. */
   readonly isJson: boolean
@@ -47,7 +47,7 @@ interface Hooks {
   readonly markResolved: (id: string) => Promise<void>
 }
 
-/** The result of `handler` is dropped, because `run` would take the string 'reject' for a verdict. */
+/** Discards the result of `handler`, because `run` would interpret the string 'reject' as an acknowledgement type. */
 export function toShareHandler<V>(handler: JobHandler<V>, hooks: Hooks): ShareHandler<string, V> {
   let isFirstJob = true
   return async (record, context) => {
@@ -76,7 +76,7 @@ export function withTimeLimit<V>(world: World, handler: JobHandler<V>, timeoutMs
       const error = new Error(`The job took longer than its limit of ${timeoutMs} ms`)
       error.name = 'TimeoutError'
 
-      // The rejection comes first, so that a handler that returns at the abort has not succeeded.
+      // Reject before aborting, so that a handler that returns on abort does not count as successful.
       overdue.reject(error)
       controller.abort(error)
     })

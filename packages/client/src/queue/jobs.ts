@@ -1,25 +1,25 @@
-// Jobs as programs see them.
+// The public job types, and the conversion from records to jobs.
 import { isUtf8 } from 'node:buffer'
 import type { RecordHeader } from '@odradek/protocol'
 import type { Deserializer } from '../serdes/serde.ts'
 import { type JobOrigin, readRetryState, withoutRetryHeader } from './retry-header.ts'
 
 export interface Job<V> {
-  /** The same in every attempt and worker. `retryFailed` adds a job with a new id. */
+  /** The job's id, which is the same in every attempt and on every worker. `retryFailed` adds a job with a new id. */
   readonly id: string
   /** The name of the queue. A worker always sets it. */
   readonly queue?: string
   readonly value: V
-  /** null also for a key that is not UTF-8, which only another producer can write. */
+  /** The key as a string. null if there is no key, or if another producer wrote a key that is not valid UTF-8. */
   readonly key: string | null
   readonly rawKey: Buffer | null
   readonly headers: readonly RecordHeader[]
-  /** The timestamp of the job's first record, ms. */
+  /** The timestamp of the job's first record, in ms since the epoch. */
   readonly timestamp: number
 }
 
 export interface ListedJob<V> extends Pick<Job<V>, 'key' | 'rawKey' | 'headers' | 'timestamp'> {
-  /** Undefined if the queue's serde cannot read it. */
+  /** Undefined if the queue's serde cannot deserialize the value. */
   readonly value: V | undefined
   readonly rawValue: Buffer | null
 }
@@ -32,7 +32,7 @@ export interface WaitingJob<V> extends ListedJob<V> {
 }
 
 export interface DelayedJob<V> extends ListedJob<V> {
-  /** ms since 1970. */
+  /** When the job is due, in ms since the epoch. */
   readonly deliverAt: number
 }
 
@@ -40,18 +40,18 @@ export interface FailedJob<V> extends ListedJob<V> {
   readonly id: string
   readonly error: { readonly name: string; readonly message: string; readonly stack?: string; readonly cause?: string }
   readonly attempts: number
-  /** ms since 1970. */
+  /** When the job failed, in ms since the epoch. */
   readonly failedAt: number
 }
 
 export interface JobCounts {
   readonly waiting: number
-  /** Jobs that workers hold. They are running, or their retry could not be stored and waits in memory. */
+  /** Jobs that workers have locked. They are running, or are waiting in memory for a retry that could not be stored. */
   readonly active: number
   /** Jobs that are not due yet, including retries in backoff. */
   readonly delayed: number
   readonly failed: number
-  /** False on Apache Kafka. There `waiting` also counts active jobs, aborted ones and the markers of transactions. */
+  /** False on Apache Kafka, where `waiting` also counts active jobs, aborted jobs and transaction markers. */
   readonly isExact: boolean
 }
 

@@ -1,25 +1,25 @@
-// The names of a queue's parts. The suffix marks a topic as a queue's own: a queue deletes finished records, so it must
-// never take over a topic that others read.
+// The names of a queue's topics and group. The suffix reserves a topic for the queue: a queue deletes finished records,
+// so it must never take over a topic that other consumers read.
 import { FAILED_JOBS_SUFFIX } from '@odradek/protocol'
 import { invalidConfig, quoted } from '../options.ts'
 
 export interface QueueLayout {
   readonly name: string
-  /** Has one record for each job. */
+  /** The jobs topic, with one record per job. */
   readonly topic: string
-  /** Has the failed jobs, and a resolution record for each one that was retried or removed. */
+  /** The failed-jobs topic. It also has a resolution record for each failed job that was retried or removed. */
   readonly failedTopic: string
   /** The share group of the workers. */
   readonly groupId: string
-  /** Held by the one caller that retries or removes failed jobs. */
+  /** The transactional id that ensures that only one caller at a time retries or removes failed jobs. */
   readonly transactionalId: string
 }
 
 const JOBS_SUFFIX = '.jobs'
-/** With the suffix `.jobs.set-aside`, this is the longest name of a topic. */
+/** The length limit leaves space for the suffix `.jobs.set-aside` in a topic name. */
 const NAME = /^[a-zA-Z0-9._-]{1,234}$/
 
-/** The topics and the group of a queue. Throws INVALID_CONFIG for a name that no queue can have. */
+/** Returns the names of a queue's topics and group. Throws INVALID_CONFIG for an invalid queue name. */
 export function queueLayout(name: string): QueueLayout {
   if (typeof name !== 'string' || !NAME.test(name)) {
     throw invalidConfig(
@@ -32,7 +32,8 @@ export function queueLayout(name: string): QueueLayout {
 }
 
 /**
- * The sorted names for which the list has both topics of a queue. It compares only names, so ordinary topics can match.
+ * Returns the sorted names of the queues whose two topics are both in the list. It compares only names, so ordinary
+ * topics can match.
  */
 export function findQueues(topicNames: Iterable<string>): string[] {
   const topics = new Set(topicNames)

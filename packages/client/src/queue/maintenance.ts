@@ -1,4 +1,4 @@
-// What a worker does besides its jobs: it waits for the queue's setup, checks it again, and deletes finished jobs.
+// A worker's background tasks: waiting for the queue's setup, rechecking it periodically, and deleting finished jobs.
 import { errorText } from '@odradek/base'
 import { toKafkaError } from '../errors.ts'
 import { sleep, unlessAborted } from '../network/retry.ts'
@@ -10,7 +10,7 @@ const SETUP_PAUSE_MS = 1000
 const FIRST_TRIM_MS = 250
 const MAINTENANCE_INTERVAL_MS = 30_000
 
-/** Waits through an outage, as a running worker does. Rejects for a permanent error, or when the signal aborts. */
+/** Retries during an outage, as a running worker does. Rejects after a permanent error, or when the signal aborts. */
 export async function awaitSetup(context: QueueContext, setup: Setup, signal: AbortSignal): Promise<void> {
   for (;;) {
     signal.throwIfAborted()
@@ -25,8 +25,8 @@ export async function awaitSetup(context: QueueContext, setup: Setup, signal: Ab
 }
 
 /**
- * Runs until the signal aborts, and never rejects. It begins with a trim, for workers that live only briefly. That
- * trim waits briefly for the first job, so that it does not delay that job.
+ * Runs until the signal aborts, and never rejects. It starts with a trim, so that short-lived workers also clean up.
+ * That trim is postponed briefly, so that it does not delay the first job.
  */
 export async function runMaintenance(
   context: QueueContext,

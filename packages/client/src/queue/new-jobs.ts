@@ -1,4 +1,5 @@
-// Turns the jobs that a program adds into records. This happens before any is sent, so an invalid job adds none.
+// Converts new jobs to records. All jobs of a call are converted before any is sent, so one invalid job means that none
+// are added.
 import { DELIVER_AT_HEADER, parseDeliverAt } from '@odradek/protocol'
 import { invalidConfig, quoted } from '../options.ts'
 import { copyBytes, toHeaders } from '../producer/prepared-record.ts'
@@ -14,7 +15,7 @@ export interface JobRecord {
   readonly headers: readonly Header[] | undefined
 }
 
-/** When a delayed job is due. A relative time is by this machine's clock, and has to be moved to the broker's. */
+/** When a delayed job is due. A relative time uses this machine's clock, and must be adjusted to the broker's clock. */
 export interface DueTime {
   readonly ms: number
   readonly isRelative: boolean
@@ -28,7 +29,7 @@ export function toRecord<In>(job: NewJob<In>, serde: Serializer<In>, topic: stri
   if (key !== undefined && typeof key !== 'string')
     throw invalidConfig(`The key of a job must be a string, not ${quoted(key)}`)
 
-  // The bytes are copied, because the caller or the serde may fill its buffer again before the job is sent.
+  // The bytes are copied, because the caller or the serde may reuse its buffer before the job is sent.
   const headers = toHeaders(job.headers)?.map((header) => ({ key: header.key, value: copyBytes(header.value) }))
   const record = { key, value: copyBytes(serializeValue(serde, value, topic)), headers }
   if (record.value === 'null' && jsonDetails(serde)) throw invalidConfig(`The JSON of the job ${value} is null`)
@@ -67,7 +68,7 @@ function readDueMs({ delayMs, at }: JobOptions, nowMs: number): number {
   throw invalidConfig(`at must be a valid Date or milliseconds since 1970, not ${quoted(atMs)}`)
 }
 
-/** True if brokers accept the time. They refuse one that looks like seconds. */
+/** True if brokers accept the time. They reject a value that looks like seconds instead of ms. */
 function isTime(ms: number): boolean {
   return 'ms' in parseDeliverAt(Buffer.from(String(Math.ceil(ms))))
 }

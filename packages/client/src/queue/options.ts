@@ -8,13 +8,19 @@ import type { Serde } from '../serdes/serde.ts'
 import type { CallOptions } from '../types.ts'
 
 export interface QueueOptions<V = unknown, In = V> {
-  /** The serde of the jobs. Default: `json()`. */
+  /** The serde for job values. Default: `json()`. */
   readonly value?: Serde<V, In>
-  /** The partitions of a new queue. Any number of workers share one. Default: the broker's `num.partitions`. */
+  /**
+   * The partition count of a new queue. Any number of workers can share one partition. Default: the broker's
+   * `num.partitions`.
+   */
   readonly partitions?: number
-  /** The replicas of a new queue. Default: the broker's `default.replication.factor`. */
+  /** The replication factor of a new queue. Default: the broker's `default.replication.factor`. */
   readonly replicationFactor?: number
-  /** How long failed jobs are kept at least, or `Infinity`. Default: the topic's current setting, initially forever. */
+  /**
+   * The minimum time in ms for which failed jobs are kept, or `Infinity`. Default: the topic's current setting, which
+   * is initially unlimited.
+   */
   readonly failedRetentionMs?: number
   /** Producer interceptors for the jobs that `add` and `addMany` send, such as `traceSends()`. */
   readonly interceptorClasses?: readonly ProducerInterceptor[]
@@ -25,9 +31,12 @@ export interface JobOptions {
   readonly key?: string | null
   /** The headers of the job's record. */
   readonly headers?: Headers
-  /** The job waits this long. Refused on Apache Kafka. */
+  /** Delays the job by this many ms. Not supported on Apache Kafka, where the call rejects. */
   readonly delayMs?: number
-  /** The job waits until this time: a Date, or ms since 1970. Refused on Apache Kafka. */
+  /**
+   * Delays the job until this time: a Date, or ms since the epoch. Not supported on Apache Kafka, where the call
+   * rejects.
+   */
   readonly at?: Date | number
 }
 
@@ -38,9 +47,9 @@ export interface NewJob<In> extends JobOptions {
 export interface AddManyOptions {
   /** The `tx` of `producer.transaction` or `kafka.transaction`. The jobs run only if it commits. */
   readonly transaction?: Pick<Transaction, 'sendBatch'>
-  /** Stops waiting. The jobs may still be added. */
+  /** Aborting this signal rejects the call. The jobs may still be added. */
   readonly signal?: AbortSignal
-  /** The time limit of the call. The queue's setup is also limited to 60 s, and the write to 120 s. */
+  /** The timeout of the call in ms. In addition, the queue's setup times out after 60 s, and the write after 120 s. */
   readonly timeoutMs?: number
 }
 
@@ -54,7 +63,7 @@ export interface ListJobsOptions extends CallOptions {
 export interface ListFailedOptions extends ListJobsOptions {
   /** The number of jobs to skip. Default 0. */
   readonly offset?: number
-  /** Which failures come first. Default 'oldest'. */
+  /** Whether to list the oldest or the newest failures first. Default 'oldest'. */
   readonly order?: 'oldest' | 'newest'
 }
 
@@ -74,7 +83,7 @@ const jobNames: NamesOf<JobOptions> = { key: true, headers: true, delayMs: true,
 export const newJobNames: NamesOf<NewJob<unknown>> = { ...jobNames, value: true }
 export const addManyNames: NamesOf<AddManyOptions> = { transaction: true, ...callNames }
 export const addNames: NamesOf<AddOptions> = { ...jobNames, ...addManyNames }
-/** Names of BullMQ, and of the header. */
+/** Maps BullMQ's option names and the `deliverAt` header name to ours, for error suggestions. */
 export const jobHints = {
   data: 'value',
   delay: 'delayMs',
@@ -83,7 +92,7 @@ export const jobHints = {
   backoff: 'backoff of work()'
 }
 
-/** These have no keys of their own, and would pass for empty options. */
+/** Instances of these classes have no own keys, so they would be mistaken for empty options. */
 const NO_OPTIONS = [Date, Map, Promise, AbortSignal, AbortController]
 
 export const requireOptions: typeof requireNames = (what, given, known, hints) => {
@@ -94,7 +103,7 @@ export const requireOptions: typeof requireNames = (what, given, known, hints) =
   requireNames(what, given, known, hints)
 }
 
-/** BullMQ has its options in the third argument. */
+/** Rejects a third argument, which is where BullMQ takes its options. */
 export function requireNoThird(what: string, further: readonly unknown[]): void {
   if (further.some((each) => each !== undefined)) {
     throw invalidConfig(`${what} takes no third argument: all options belong in the second`)

@@ -31,7 +31,7 @@ export async function readProgress(context: QueueContext, options: CallOptions):
   } catch (error) {
     if (!hasErrorCode(error, ErrorCode.UNSUPPORTED_VERSION)) throw error
 
-    // An older Odradek delays jobs, but neither counts them nor spares them in a trim.
+    // Older Odradek brokers delay jobs, but neither count them nor preserve them in a trim.
     const { topic } = context.layout
     const checking = findDelayObstacle(context.cluster, topic, options)
     const mayHaveDelayedJobs =
@@ -41,7 +41,7 @@ export async function readProgress(context: QueueContext, options: CallOptions):
   }
 }
 
-/** The progress by the group's start offsets and lag, which is all that Apache Kafka reports. */
+/** Estimates the progress from the group's start offsets and lag, which is all that Apache Kafka reports. */
 async function estimateProgress(context: QueueContext, options: CallOptions): Promise<Progress> {
   const { topic, groupId } = context.layout
   const listing = listShareGroupOffsets(context.cluster, [groupId], options)

@@ -1,5 +1,5 @@
-// A queue of jobs: a topic, a share group whose members are the workers, and a topic for failed jobs (layout.ts).
-// Adding and working set these up. Counting and listing create nothing. Nothing connects before the first call.
+// A job queue, which consists of a jobs topic, a share group of workers, and a failed-jobs topic (layout.ts). `add` and
+// `work` create these on first use, but counting and listing create nothing. The queue connects on its first call.
 
 import { QUEUE_OPTIONS } from '@odradek/base'
 import { ErrorCode } from '@odradek/protocol'
@@ -104,7 +104,7 @@ export class Queue<V = unknown, In = V> implements AsyncDisposable {
     Object.defineProperty(this, Symbol.for(QUEUE_OPTIONS), { value: options })
   }
 
-  /** Adds a job, and resolves when the brokers have it. */
+  /** Adds a job. Resolves when the brokers have acknowledged it. */
   add(value: In, options: AddOptions = {}, ...further: never[]): Promise<void> {
     return this.#add(options, () => {
       requireNoThird('add()', further)
@@ -114,7 +114,8 @@ export class Queue<V = unknown, In = V> implements AsyncDisposable {
   }
 
   /**
-   * Adds jobs: `[{ value, key, delayMs }]`. If the brokers refuse some, others may be added, except in a transaction.
+   * Adds several jobs: `[{ value, key, delayMs }]`. If the brokers reject some jobs, the others may still be added,
+   * except in a transaction.
    */
   addMany(jobs: readonly NewJob<In>[], options: AddManyOptions = {}, ...further: never[]): Promise<void> {
     return this.#add(options, () => {
@@ -140,8 +141,8 @@ export class Queue<V = unknown, In = V> implements AsyncDisposable {
   }
 
   /**
-   * Creates the topics and the group, or corrects their settings. `add` and `work` do that too, if they have the
-   * permissions.
+   * Creates the queue's topics and share group, or corrects their settings. `add` and `work` also do this if they have
+   * the required permissions.
    */
   async setUp(options: CallOptions = {}): Promise<void> {
     await this.#within('setUp()', options, (signal) => unlessAborted(this.#setup.prepareAll(), signal))
@@ -158,14 +159,14 @@ export class Queue<V = unknown, In = V> implements AsyncDisposable {
     })
   }
 
-  /** Lists waiting and active jobs, the oldest first. Refused on Apache Kafka. */
+  /** Lists waiting and active jobs, oldest first. Not supported on Apache Kafka, where the call rejects. */
   async listWaiting(options: ListJobsOptions = {}): Promise<WaitingJob<V>[]> {
     const { unfinishedRecords, limits } = await this.#readBacklog('listWaiting()', options)
     const { limit, ...call } = checkListOptions('listWaiting()', options)
     requireWholeList(limit, limits.unfinished)
     const aside = await this.#within('listWaiting()', call, (signal) => readAsideJobs(this.#context, limit, signal))
 
-    // A job that is being set aside is in both places.
+    // A job that is being parked appears in both lists.
     const byId = new Map([...unfinishedRecords, ...aside.records].map((record) => [jobId(record), record]))
     const oldest = [...byId.values()].sort((a, b) => a.timestamp - b.timestamp).slice(0, limit)
     const jobs = oldest.map(async (record) => ({
@@ -177,7 +178,7 @@ export class Queue<V = unknown, In = V> implements AsyncDisposable {
     return Promise.all(jobs)
   }
 
-  /** Lists delayed jobs, the soonest first. Refused on Apache Kafka. */
+  /** Lists delayed jobs, earliest due time first. Not supported on Apache Kafka, where the call rejects. */
   async listDelayed(options: ListJobsOptions = {}): Promise<DelayedJob<V>[]> {
     const { delayedRecords, limits } = await this.#readBacklog('listDelayed()', options)
     requireWholeList(checkListOptions('listDelayed()', options).limit, limits.delayed)
@@ -205,24 +206,30 @@ export class Queue<V = unknown, In = V> implements AsyncDisposable {
   }
 
   /**
-   * Adds failed jobs again: `'all'`, or a list of ids. Resolves to their number, without those that are not failed now.
-   * Each is added once, even if calls overlap or are interrupted.
+   * Requeues failed jobs: `'all'`, or a list of ids. Resolves to the number of requeued jobs, and ignores ids that are
+   * not currently failed. Each job is requeued exactly once, even if calls overlap or are interrupted.
    */
   retryFailed(selection: FailedJobSelection, options: CallOptions = {}): Promise<number> {
     return this.#resolveFailed('retry', selection, options)
   }
 
-  /** Deletes failed jobs: `'all'`, or a list of ids. Resolves to their number. */
+  /** Deletes failed jobs: `'all'`, or a list of ids. Resolves to the number of deleted jobs. */
   removeFailed(selection: FailedJobSelection, options: CallOptions = {}): Promise<number> {
     return this.#resolveFailed('remove', selection, options)
   }
 
-  /** Deletes the records of finished jobs. `work` does that every 30 s; call it if all workers use other clients. */
+  /**
+   * Deletes the records of finished jobs. `work` does this every 30 s, so call it only if all workers use other Kafka
+   * clients.
+   */
   trim(options: CallOptions = {}): Promise<void> {
     return this.#within('trim()', options, (signal) => trimFinishedJobs(this.#context, { signal }))
   }
 
-  /** Stops the workers, and waits up to `timeoutMs` (default 9 000) for running jobs and for `add`. Idempotent. */
+  /**
+   * Stops the workers, and waits up to `timeoutMs` (default 9,000) for running jobs and pending `add` calls. Safe to
+   * call more than once.
+   */
   async close(options: Pick<CallOptions, 'timeoutMs'> = {}): Promise<void> {
     this.#closed ??= this.#close(checkCallOptions('close()', options))
     await this.#closed
@@ -238,7 +245,7 @@ export class Queue<V = unknown, In = V> implements AsyncDisposable {
     const deadlineMs = clock.monotonicMs() + (timeoutMs ?? END_TIMEOUT_MS)
     const leftMs = () => Math.max(0, deadlineMs - clock.monotonicMs())
 
-    // Workers end first, because their handlers may still add jobs.
+    // Workers stop first, because their handlers may still add jobs.
     this.#stop.abort(closedError())
     try {
       await Promise.all([...this.#workers].map((worker) => worker.close({ timeoutMs })))
@@ -270,7 +277,7 @@ export class Queue<V = unknown, In = V> implements AsyncDisposable {
     return this.#connections.producer
   }
 
-  /** A transaction learns of the call before anything can fail or wait, so that it never commits without the jobs. */
+  /** Joins the transaction before anything can fail or wait, so that the transaction never commits without the jobs. */
   #add(options: AddManyOptions, readJobs: () => readonly NewJob<In>[]): Promise<void> {
     try {
       const { transaction = this.#producer }: { transaction?: object & Joinable } = options ?? {}

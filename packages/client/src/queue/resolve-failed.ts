@@ -1,7 +1,8 @@
 // Retries or removes failed jobs, each exactly once.
 //
-// A job and its resolution record are written in one transaction, so an interrupted call has done both or neither. All
-// callers use one transactional id, and read the topic only after taking it, so one with an outdated view is fenced.
+// A job and its resolution record are written in one transaction, so an interrupted call has written both or neither.
+// All callers use the same transactional id, and read the topic only after acquiring it, so a caller with a stale view
+// is fenced.
 import { errorText } from '@odradek/base'
 import { ErrorCode } from '@odradek/protocol'
 import { KafkaError } from '../errors.ts'
@@ -17,28 +18,28 @@ export interface Resolution {
   readonly action: 'retry' | 'remove'
   readonly selection: FailedJobSelection
   readonly signal: AbortSignal
-  /** Checks the topic of the jobs, which somebody may have altered or deleted since they failed. */
+  /** Checks the jobs topic, which may have been altered or deleted since the jobs failed. */
   readonly prepareRetrying: () => Promise<unknown>
 }
 
 interface Progress {
   /** 'all' becomes a list with the first read, so that it does not include retried jobs that fail again. */
   wanted: ReadonlySet<string> | undefined
-  /** False while the first record of the topic stays a failed job, so that nothing can be deleted. */
+  /** False while the topic's first record is a job that stays failed, because nothing can be deleted then. */
   canTrim: boolean
   count: number
 }
 
 const TRANSACTION_JOBS_MAX = 1000
 const TRANSACTION_BYTES_MAX = 4 * 2 ** 20
-/** The transaction of a caller that has died holds up newer jobs until it times out. */
+/** Short, because the open transaction of a crashed caller blocks newer jobs until it times out. */
 const TRANSACTION_TIMEOUT_MS = 10_000
 const CLOSE_TIMEOUT_MS = 2000
 /** A fenced caller backs off exponentially, so that the other one can finish. */
 const FENCED_BACKOFF = { initialMs: 200, maxMs: 10_000 }
 const FENCED = [ErrorCode.PRODUCER_FENCED, ErrorCode.INVALID_PRODUCER_EPOCH, ErrorCode.INVALID_TXN_STATE]
 
-/** Resolves to the number of jobs. It tries until the signal aborts. */
+/** Resolves to the number of resolved jobs. Retries until the signal aborts. */
 export async function resolveFailedJobs(context: QueueContext, resolution: Resolution): Promise<number> {
   const { layout, cluster } = context
   const { selection, signal } = resolution
@@ -46,7 +47,8 @@ export async function resolveFailedJobs(context: QueueContext, resolution: Resol
 
   for (let failures = 0; ; failures++) {
     try {
-      // A topic limits the compressed size, so a job may fit only compressed. Random bytes may fit only as they are.
+      // A topic limits the compressed size, so one job may fit only with compression, and incompressible data only
+      // without it.
       const hasSkipped = await resolvePass(context, resolution, progress, 'none')
       if (hasSkipped) await resolvePass(context, resolution, progress, 'gzip')
       break
@@ -63,7 +65,9 @@ export async function resolveFailedJobs(context: QueueContext, resolution: Resol
   return progress.count
 }
 
-/** Takes the transactional id, and resolves the wanted jobs. True if it has skipped some that need compression. */
+/**
+ * Acquires the transactional id, and resolves the selected jobs. Returns true if it skipped jobs that need compression.
+ */
 async function resolvePass(
   context: QueueContext,
   resolution: Resolution,

@@ -13,7 +13,7 @@ import { jobId } from './jobs.ts'
 import { callerHeaders, readRetryState, toRetryHeaders } from './retry-header.ts'
 import type { Setup } from './setup.ts'
 
-/** After a refusal that applies to all jobs, no retry is stored for this long. */
+/** After a rejection that would affect all jobs, no retry is stored for this long. */
 const SUSPENSION_MS = 30_000
 const ROUNDING_MS_MAX = 100
 

@@ -1,8 +1,8 @@
 // Writes job records to the jobs topic.
 //
-// A partition holds a limited number of delivery times. Jobs have no order, even with a key, so those that a full
-// partition rejects go to the other partitions in turn. A rejection aborts a transaction, so there only the caller's
-// next attempt can use another partition.
+// A partition holds a limited number of distinct delivery times. Jobs are unordered, even with a key, so jobs that a
+// full partition rejects are retried on each of the other partitions. A rejection aborts a transaction, so in a
+// transaction only the caller's next attempt can use another partition.
 import { ErrorCode } from '@odradek/protocol'
 import { describeTopics } from '../admin/topics.ts'
 import { KafkaError } from '../errors.ts'
@@ -55,7 +55,7 @@ async function sendWithDetours(
   const routed =
     partition === undefined ? records : records.map((each) => (isDelayed(each) ? { ...each, partition } : each))
   try {
-    // The raw serdes keep the serializers of a transaction's producer from touching the jobs.
+    // The raw serdes bypass the serializers of the transaction's producer.
     return await producer.sendBatch({ name: layout.topic, key: raw, value: raw }, routed, {
       signal,
       [DELIVERIES]: deliveries

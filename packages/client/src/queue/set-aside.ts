@@ -1,4 +1,4 @@
-// The unfinished jobs that workers have parked. The broker counts their records as finished.
+// Reads the unfinished jobs that workers have parked. The broker counts their original records as finished.
 import { ErrorCode } from '@odradek/protocol'
 import type { UnfinishedRecord } from '../admin/backlog.ts'
 import { ParkingLog } from '../share/worker/apache/parking-log.ts'

@@ -2,17 +2,17 @@
 import { isRestoreMark } from '@odradek/protocol'
 import type { ConfigEntry } from '../admin/configs.ts'
 
-/** Of the jobs topic, and by default of the failed-jobs topic. */
+/** The settings of the jobs topic, which are also the defaults of the failed-jobs topic. */
 export const KEEP_RECORDS = { 'cleanup.policy': 'delete', 'retention.ms': '-1', 'retention.bytes': '-1' }
 
-/** Of the group. */
+/** The settings of the share group. */
 export const READ_ALL_JOBS = { 'share.auto.offset.reset': 'earliest', 'share.isolation.level': 'read_committed' }
 
 const SEGMENT_MS = { min: 1000, max: 7 * 24 * 3_600_000 }
 
 /**
- * The settings that the failed-jobs topic must have. Failed jobs expire only by choice: through `failedRetentionMs`, or
- * else through a topic-level override. A retention that the topic inherits from the brokers is turned off.
+ * Returns the required settings of the failed-jobs topic. Failed jobs expire only if the user opts in, through
+ * `failedRetentionMs` or a topic-level override. A retention that is inherited from the brokers is disabled.
  */
 export function failedTopicSettings(
   entries: ReadonlyMap<string, Pick<ConfigEntry, 'value' | 'source'>> | undefined,

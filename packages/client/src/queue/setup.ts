@@ -31,7 +31,7 @@ interface Check {
 
 interface Wanted {
   readonly required: Settings
-  /** Set together with required ones, if the broker accepts them. */
+  /** Applied together with the required settings, if the broker accepts them. */
   readonly preferred: Settings
   /** The program asked for the change, so it causes no warning. */
   readonly isRequested?: boolean
@@ -44,9 +44,9 @@ const SIZE_SETTING = 'max.message.bytes'
 /** The space that a failed job needs for its error headers. */
 const ERROR_BYTES = 16 * 1024
 /**
- * How long `add` relies on a check of the topic, which somebody may alter or delete. A delayed job relies on no earlier
- * check: it would run at once in a topic that its producer creates, and a later correction would come too late.
- * Nor do retried and failed jobs, after which no further check may come.
+ * How long a check of the topic stays valid, given that the topic may be altered or deleted. A delayed job always needs
+ * a new check, because it would run immediately in an auto-created topic, before any later correction. Retried and
+ * failed jobs also need one, because no further check may follow.
  */
 const CHECK_VALID_MS = { immediate: 5000, delayed: 0, retried: 0, failed: 0 }
 
@@ -80,7 +80,10 @@ export class Setup {
     this.#group = { type: 'GROUP', name: context.layout.groupId }
   }
 
-  /** Simultaneous calls share one check, whose success is remembered for a while. */
+  /**
+   * Checks the topic before a job is added. Concurrent calls share one check, and a success is cached for
+   * CHECK_VALID_MS.
+   */
   prepareAdding(kind: JobKind): Promise<Check> {
     const { clock } = this.#context.cluster.world
     const last = this.#checks.get(kind)
@@ -97,8 +100,8 @@ export class Setup {
   }
 
   /**
-   * Checks the jobs' topic after the first write to it. If it was deleted since the check before that write, the
-   * producer has had it created with the broker's retention.
+   * Checks the jobs topic after the first write to it. If the topic was deleted after the previous check, that write
+   * has auto-created it with the broker's default retention.
    */
   confirmTopic(topicId: string | undefined): Promise<void> {
     if (this.#confirmed === undefined || this.#confirmed.topicId !== topicId) {
@@ -110,7 +113,7 @@ export class Setup {
     return this.#confirmed.done
   }
 
-  /** Rejects unless a producer that is not the queue's own has written to the queue's topic. */
+  /** Rejects if a transaction's producer has written to a different topic with the same name, as on another cluster. */
   async requireOwnTopic(topicId: string | undefined): Promise<void> {
     if (topicId === undefined || topicId === this.#ownTopicId) return
 
@@ -141,8 +144,8 @@ export class Setup {
   }
 
   /**
-   * Workers of other clients do not correct the group, and would begin after the jobs that wait. It is read until it
-   * is found to be correct, or access is denied.
+   * Checks the group's settings, because workers that use other clients do not correct them, and would skip the waiting
+   * jobs. The check is repeated until the settings are correct, or access is denied.
    */
   async #isGroupWrong(): Promise<boolean> {
     if (this.#hasCheckedGroup) return false
@@ -186,7 +189,8 @@ export class Setup {
       [this.#jobs, group, failed].map((resource) => this.#read(resource))
     )
 
-    // The topic of the jobs comes last: a broker that knows it then also knows where the group begins.
+    // The jobs topic is created last, so that a broker that knows the topic also knows the group's offset reset
+    // setting.
     if (!groupBefore?.has('share.isolation.level')) throw noShareGroups()
     await this.#correct(group, groupBefore, GROUP)
     this.#hasCheckedGroup = true
@@ -216,12 +220,14 @@ export class Setup {
     return jobsEntries
   }
 
-  /** Apache Kafka drops a job at the limit. With the highest one, a worker has three deliveries to copy it in. */
+  /**
+   * Apache Kafka drops a job at the delivery limit. The highest limit gives a worker three deliveries to copy the job.
+   */
   async #raiseDeliveryLimit(group: ConfigResource): Promise<void> {
     const entries = await this.#read(group)
     if (entries === undefined || !(Number(entries.get(LIMIT_SETTING)?.value) < DELIVERIES)) return
 
-    // A broker that allows no such limit keeps its own.
+    // If the broker does not allow this limit, the current one stays.
     await this.#correct(group, entries, { required: { [LIMIT_SETTING]: String(DELIVERIES) }, preferred: {} }).catch(
       (error) => {
         if (!hasErrorCode(error, ErrorCode.INVALID_CONFIG, ErrorCode.POLICY_VIOLATION)) throw error
@@ -258,7 +264,7 @@ export class Setup {
       throw illegalState(`The topic ${resource.name} is being restored: use the queue when the restore has ended`)
     }
 
-    // A value that somebody has chosen for this resource stays, unless it would lose jobs.
+    // Keep a resource-level override, unless it would lose jobs.
     const chosen = ownSettings({ ...resource, entries })
     const preferred = Object.fromEntries(Object.entries(wanted.preferred).filter(([name]) => !chosen.has(name)))
     const altering = withFallback({ required, preferred }, (settings) => {
@@ -281,7 +287,7 @@ export class Setup {
     }
   }
 
-  /** Undefined for a topic that does not exist, and for a group on a broker that has no settings of groups. */
+  /** Returns undefined for a missing topic, and for a group on a broker that does not support group settings. */
   async #read(resource: ConfigResource): Promise<Entries | undefined> {
     const names =
       resource.type === 'TOPIC' ? [...Object.keys(KEEP_RECORDS), 'segment.ms', SIZE_SETTING, DELAY_SETTING] : undefined
@@ -297,7 +303,7 @@ export class Setup {
     }
   }
 
-  /** Warns once if the options ask for other partitions or replicas than the queue has. */
+  /** Warns once if the options specify a partition count or replication factor that differs from the queue's. */
   async #compareShape(): Promise<void> {
     const { cluster, layout } = this.#context
     const asked = (['partitions', 'replicationFactor'] as const).filter((name) => this.#shape[name] !== undefined)
@@ -317,7 +323,7 @@ export class Setup {
   }
 }
 
-/** Applies all settings, or only the required ones if the broker's limits or policy refuse that. */
+/** Applies all settings, or only the required ones if the broker's limits or policy reject the others. */
 async function withFallback(wanted: Wanted, apply: (settings: Settings) => Promise<unknown>): Promise<void> {
   try {
     await apply({ ...wanted.preferred, ...wanted.required })

@@ -1,5 +1,5 @@
-// Deletes records only from the topic whose offsets were read. Kafka's DeleteRecords names a topic without its id, so a
-// late or repeated request would delete the jobs of a new topic with the same name.
+// Deletes records only from the same topic whose offsets were read. Kafka's DeleteRecords identifies a topic by name,
+// so a delayed or retried request could otherwise delete the jobs of a recreated topic.
 import type { PartitionBacklog } from '../admin/backlog.ts'
 import { deleteRecordsChecked, type RecordsToDelete } from '../admin/offsets.ts'
 import { describeTopics } from '../admin/topics.ts'

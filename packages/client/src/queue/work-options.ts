@@ -6,8 +6,8 @@ import { requireCount, requireOptions } from './options.ts'
 
 export interface JobContext {
   /**
-   * Aborts when the worker is losing the job: its lock is lost, `timeoutMs` is over, or the shutdown grace period has
-   * ended. A handler that gives up must throw.
+   * Aborts when the worker loses the job's lock, when `timeoutMs` expires, or when the shutdown grace period ends. A
+   * handler that stops early must throw.
    */
   readonly signal: AbortSignal
   /** Starts at 1, and continues across workers. A crash, a shutdown or a lost lock does not use an attempt. */
@@ -20,24 +20,30 @@ export interface JobFailure {
   readonly id: string
   readonly key: string | null
   readonly attempt: number
-  /** True if the job is now kept as failed. */
+  /** True if the job will not be retried, and is now stored as a failed job. */
   readonly isFinal: boolean
 }
 
 export interface WorkOptions {
-  /** The number of jobs that run at once. Default 1. */
+  /** The maximum number of jobs that run concurrently. Default 1. */
   readonly concurrency?: number
-  /** How often a job is tried before it is kept as failed. A `PermanentError` fails it at once. Default 5. */
+  /**
+   * The maximum number of attempts before a job is stored as failed. A `PermanentError` fails the job immediately.
+   * Default 5.
+   */
   readonly attempts?: number
   /** `{ initialMs, maxMs }`: the exponential backoff after a failed attempt. Default: from 1 s to 60 s. */
   readonly backoff?: { readonly initialMs?: number; readonly maxMs?: number }
-  /** The time limit of one attempt. Then its signal aborts, and it fails with a TimeoutError. Default: none. */
+  /**
+   * The timeout of one attempt, in ms. When it expires, the attempt's signal aborts, and the attempt fails with a
+   * TimeoutError. Default: none.
+   */
   readonly timeoutMs?: number
   /** Called after each failed attempt with `(error, { id, key, attempt, isFinal })`. */
   readonly onFailure?: (error: unknown, failure: JobFailure) => unknown
-  /** Stops the worker without an error. */
+  /** Aborting this signal stops the worker without an error. */
   readonly signal?: AbortSignal
-  /** The time limit for the stop, ms; `work` rejects when handlers take longer. Default 9 000. */
+  /** The graceful shutdown timeout in ms. If handlers take longer, `work` rejects. Default 9,000. */
   readonly endTimeoutMs?: number
 }
 

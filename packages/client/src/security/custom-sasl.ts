@@ -1,5 +1,5 @@
-// A SASL mechanism that the application implements. Its function gets a deadline, and its errors become those of a
-// failed authentication.
+// Wraps a SASL mechanism that the application implements. Its function gets a deadline, and its errors are reported as
+// authentication failures.
 import { errorText, OdradekError } from '@odradek/base'
 import type { CustomSaslMechanism, SaslConversation } from '@odradek/transport'
 import type { World } from '@odradek/world'
@@ -15,7 +15,8 @@ export function customMechanism(
   return {
     name,
     async authenticate({ host, port, send }) {
-      // The function may wrap or swallow the failure of a message, which decides whether the client tries again.
+      // The function may wrap or swallow a failed exchange, so remember the original error, which decides whether to
+      // retry.
       let failure: unknown
       let isOver = false
       const guarded = async (message: Buffer): Promise<Buffer> => {

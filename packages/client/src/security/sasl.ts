@@ -44,12 +44,15 @@ export type SaslOptions =
     }
   | {
       readonly mechanism: 'oauthbearer' | 'OAUTHBEARER'
-      /** Called for a new connection and before a session ends; a JWT is kept for most of its lifetime. */
+      /**
+       * Returns a token. Called for each new connection and for reauthentication, but a JWT is cached for most of its
+       * lifetime.
+       */
       readonly token: () => string | OAuthToken | Promise<string | OAuthToken>
     }
   | {
       readonly mechanism: 'gssapi' | 'GSSAPI'
-      /** The path of a keytab with the keys of `principal`. Without it, the ticket of `kinit` is used. */
+      /** The path of a keytab with the keys of `principal`. Without it, the ticket cache of `kinit` is used. */
       readonly keytab?: string
       readonly principal?: string
       /** Default: sasl.kerberos.service.name, or else kafka. */
@@ -58,7 +61,7 @@ export type SaslOptions =
   | {
       /** The name of any mechanism, as the broker spells it. */
       readonly mechanism: string
-      /** Exchanges the messages of the mechanism, for each connection and before a session ends. */
+      /** Performs the mechanism's message exchange. Called for each new connection and for reauthentication. */
       readonly authenticate: (conversation: SaslConversation) => Promise<void>
     }
 
@@ -116,7 +119,7 @@ function kerberosMechanism(
   }
 }
 
-/** Workers of Connect and applications often have their login in the JAAS file of KAFKA_OPTS. */
+/** Reads the login from the JAAS file in KAFKA_OPTS, where Connect workers and applications often configure it. */
 function kerberosFromFile(world: World, settings: SaslSettings): CustomSaslMechanism {
   const { env } = createNodeProviderSources()
   const path = jaasFilePath(systemProperties(env.KAFKA_OPTS))
@@ -223,7 +226,8 @@ function knownMechanism(name: string): Mechanism {
 }
 
 /**
- * The modules of the mechanism. The commands pass on the section of a JAAS file, which may have those of others too.
+ * Returns the mechanism's login modules. The commands pass an entire JAAS section, which may include modules for other
+ * mechanisms.
  */
 function jaasEntries(settings: SaslSettings, mechanism: Mechanism): JaasEntry[] {
   const text = settings['sasl.jaas.config']
@@ -245,7 +249,7 @@ function jaasEntries(settings: SaslSettings, mechanism: Mechanism): JaasEntry[] 
   throw invalidConfig(`The login module of sasl.jaas.config does not support ${mechanism}`)
 }
 
-/** The parser of a single module has the better message for a string that is neither. */
+/** Returns no entries for an invalid section, because the single-module parser then gives a better error message. */
 function parseSectionOrNothing(text: string): JaasEntry[] {
   try {
     return parseJaasSection(text)

@@ -1,6 +1,6 @@
-// Converts the settings and options of a client to the security of its connections. Invalid settings throw before
-// anything is opened; files are read for the first connection. Secrets are not stored where inspecting an object would
-// show them.
+// Builds the TLS and SASL configuration of a client's connections. Invalid settings throw before anything is opened,
+// but files are not read until a connection needs them. Secrets are stored where inspecting an object cannot reveal
+// them.
 
 import type { AdminSettings } from '@odradek/config'
 import { type ClientSecurity, type TlsSettings, tlsLoader } from '@odradek/transport'
@@ -16,7 +16,7 @@ export type SecuritySettings = TlsSettings &
 
 /** The options of node:tls. */
 export interface TlsClientOptions {
-  /** PEM; default: the certificates that the runtime trusts. */
+  /** The trusted CA certificates, in PEM format. Default: the certificates that the runtime trusts. */
   readonly ca?: string | Buffer | readonly (string | Buffer)[]
   readonly cert?: string | Buffer
   readonly key?: string | Buffer
@@ -24,26 +24,26 @@ export interface TlsClientOptions {
   readonly ciphers?: string
   readonly minVersion?: TlsOptions['minVersion']
   readonly maxVersion?: TlsOptions['maxVersion']
-  /** The name that certificates must have. Default: the host of each broker. */
+  /** The host name that a broker's certificate must match. Default: the host of each broker. */
   readonly servername?: string
-  /** False: any certificate is accepted. Default true. */
+  /** If false, any certificate is accepted. Default true. */
   readonly rejectUnauthorized?: boolean
   /**
-   * False accepts certificates for other hosts. Default: the value of ssl.endpoint.identification.algorithm, which is
-   * true.
+   * If false, certificates for other host names are accepted. Default: follows `ssl.endpoint.identification.algorithm`,
+   * which enables the check.
    */
   readonly checksHostName?: boolean
 }
 
-/** The security options beside Kafka's settings. */
+/** The security options that exist in addition to Kafka's settings. */
 export interface TypedSecurity {
-  /** `true` trusts the certificate authorities of Node; an object has options of `node:tls`. */
+  /** Enables TLS. `true` trusts Node's default certificate authorities, and an object takes options of `node:tls`. */
   readonly tls?: boolean | TlsClientOptions
   /**
-   * `{ mechanism, username, password }` for `plain`, `scram-sha-256` and `scram-sha-512`. `oauthbearer` takes a
-   * function `token`, which is called again before the token expires. `gssapi` takes `principal` and `keytab`, or uses
-   * the ticket of `kinit`. Any other mechanism takes `authenticate({ host, port, send })`, which has 30 s to exchange
-   * its messages with `await send(bytes)`.
+   * Enables SASL. `plain`, `scram-sha-256` and `scram-sha-512` take `{ mechanism, username, password }`. `oauthbearer`
+   * takes a `token` function, which is called again before the token expires. `gssapi` takes `principal` and `keytab`,
+   * or uses the ticket cache of `kinit`. Any other mechanism takes `authenticate({ host, port, send })`, which has 30 s
+   * to exchange its messages with `await send(bytes)`.
    */
   readonly sasl?: SaslOptions
 }
@@ -69,7 +69,7 @@ export function warnOfSecurityNames({ tls, sasl }: TypedSecurity, logger: World[
 
 const protocols = ['PLAINTEXT', 'SSL', 'SASL_PLAINTEXT', 'SASL_SSL']
 
-/** Other trust managers make checks of their own, which Node's TLS would leave out. */
+/** Other trust managers perform additional checks, which Node's TLS would skip. */
 const STANDARD_TRUST_MANAGER = /^((Sun|Ibm)?PKIX|(NewSun|Sun|Ibm)X509|X\.?509|)$/i
 
 /** As in Java, ssl.protocol is the highest version. */
@@ -79,7 +79,7 @@ function withProtocolLimit(settings: SecuritySettings): SecuritySettings {
   return enabled.includes('TLSv1.2') ? { ...settings, 'ssl.enabled.protocols': enabled } : settings
 }
 
-/** `given`: the settings that are not defaults. Throws INVALID_CONFIG. */
+/** `given` contains the names of the explicitly set settings. Throws INVALID_CONFIG. */
 export function clientSecurity(
   world: World,
   settings: SecuritySettings,

@@ -68,8 +68,8 @@ export function isSameValue(a: unknown, b: unknown, depth = 0): boolean {
 }
 
 /**
- * True when `value` has a Date, bytes, a Map or a Set that its schema keeps in `wanted`, but for which a reader gets
- * something else.
+ * True if `value` contains a Date, bytes, a Map or a Set that the schema preserves in `wanted`, but that a consumer
+ * would read back as something else.
  */
 export function isLost(value: unknown, wanted: unknown, read: unknown): boolean {
   if (isFields(value) || Array.isArray(value)) {

@@ -26,10 +26,10 @@ const DETAILS = Symbol.for('odradek.json')
 let isWritingValue = false
 
 /**
- * A JSON serde. Without a schema, values are not validated. With one, a value is sent only if the schema can read its
- * JSON. A record's value is sent with the schema's defaults and without the fields that the schema strips, unless
- * `options` turn that off. A key is sent as it is. Transformations apply when a value is received. The schema must be
- * synchronous.
+ * Creates a JSON serde. Without a schema, values are not validated. With a schema, a value is sent only if the schema
+ * accepts its JSON form. A record's value is sent with the schema's defaults filled in and without the fields that the
+ * schema strips, unless `options` disable that. A key is sent unchanged. The schema's transformations apply when a
+ * value is received. The schema must be synchronous.
  */
 export function json<T = unknown>(): Serde<T>
 export function json<S extends StandardSchema>(schema: S, options?: JsonOptions): Serde<SchemaOutput<S>, SchemaInput<S>>
@@ -38,7 +38,7 @@ export function json(schema?: StandardSchema, options: JsonOptions = {}): Serde<
   const serde = schema === undefined ? { serialize: printed, deserialize: parsed } : withSchema(schema, options)
   const details: JsonDetails = { schema }
 
-  // The details are not enumerable, so that a program's `{ ...json(), serialize }` is a serde of its own.
+  // The details are not enumerable, so that an application's `{ ...json(), serialize }` counts as a custom serde.
   return Object.defineProperty(serde, DETAILS, { value: details })
 }
 
@@ -57,8 +57,8 @@ export function jsonDetails(serde: Serializer<never> & { readonly [DETAILS]?: Js
 }
 
 /**
- * Serializes the value of a record. Only here does `json(schema)` fill in and strip fields, also inside a program's
- * own serde. Any other call may be for a key, whose bytes choose the partition and must never change.
+ * Serializes a record's value. `json(schema)` fills in and strips fields only during this call, even if a custom serde
+ * wraps it. Any other call may be for a key, whose bytes determine the partition and must never change.
  */
 export function serializeValue<T>(serializer: Serializer<T>, value: T, topic: string): Serialized {
   const wasWritingValue = isWritingValue

@@ -20,7 +20,10 @@ const forms: Readonly<Record<NumberForm, Form>> = {
   double: { bytes: 8, fits: () => true, write: (b, v) => b.writeDoubleBE(v), read: (b) => b.readDoubleBE() }
 }
 
-/** A number out of range is an error when it is written or read: a `long` beyond 2^53 needs {@link bigint}. */
+/**
+ * Creates a serde for numbers in one of Kafka's binary formats. Writing or reading a number that is out of range
+ * throws: use {@link bigint} for a `long` above 2^53.
+ */
 export function number(form: NumberForm = 'double'): Serde<number> {
   if (!Object.hasOwn(forms, form))
     throw invalidConfig(`number() takes one of ${Object.keys(forms).join(', ')}, not ${quoted(form)}`)
@@ -40,7 +43,7 @@ export function number(form: NumberForm = 'double'): Serde<number> {
   }
 }
 
-/** Kafka's LongSerializer without loss of precision. */
+/** Creates a serde for 64-bit integers without loss of precision, compatible with Kafka's LongSerializer. */
 export function bigint(): Serde<bigint> {
   return {
     serialize(value) {

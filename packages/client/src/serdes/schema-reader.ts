@@ -1,5 +1,5 @@
-// Applies a schema to parsed JSON. JSON has no dates and no bytes: where the schema refuses the form that
-// JSON.stringify gives them, it gets the Date or the Buffer again.
+// Validates parsed JSON with a schema. JSON has no date or binary type, so if the schema rejects the form that
+// JSON.stringify gives such a value, it is revived as a Date or Buffer and validated again.
 import { isFields, isPlainJson, parseBuffer } from './json-values.ts'
 import { serializationError } from './serde.ts'
 import type { SchemaIssue, SchemaResult, StandardSchema } from './standard-schema.ts'
@@ -36,7 +36,7 @@ export function readParsed(schema: StandardSchema, parsed: unknown): SchemaResul
 
 export const UNREADABLE = Symbol('unreadable')
 
-/** What a reader gets for the JSON of `value`, or UNREADABLE. */
+/** Returns what a consumer would read from the JSON of `value`, or UNREADABLE. */
 export function readBack(schema: StandardSchema, value: unknown): unknown {
   try {
     const direct = isPlainJson(value) ? validate(schema, value) : undefined

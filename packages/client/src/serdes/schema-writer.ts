@@ -1,8 +1,8 @@
-// Chooses the JSON for a value that its schema changes. Readers apply the schema again, so the JSON is the schema's
-// input, never its output. By default it lacks the fields that the schema strips, and it has the schema's defaults, so
-// that a generated id or time is the same for every reader.
+// Chooses the JSON to write for a value that its schema changes. Consumers apply the schema again, so the JSON must be
+// the schema's input, never its output. By default, it omits the fields that the schema strips, and includes the
+// schema's defaults, so that a generated id or timestamp is the same for every consumer.
 //
-// A Standard Schema can only be run, not inspected. So each candidate is read back, and must give the same output.
+// A Standard Schema can be run but not inspected, so each candidate is read back and must produce the same output.
 import { warnProcess } from '@odradek/world'
 import { type Fields, isFields, isPlainJson, isSameValue } from './json-values.ts'
 import { readBack, UNREADABLE } from './schema-reader.ts'
@@ -18,18 +18,18 @@ export interface JsonOptions {
   readonly defaults?: boolean
 }
 
-/** A value as plain JSON, and what the schema makes of it. */
+/** A value as plain JSON, and the schema's output for it. */
 interface Reading {
   readonly input: unknown
   readonly output: unknown
 }
 
 interface Changes {
-  /** Leaves out the fields that the output lacks. */
+  /** Whether to omit the fields that are missing from the output. */
   readonly strips: boolean
   /** Collects the names of the stripped fields. */
   readonly strippedNames?: string[]
-  /** What to write for a field that only the output has; undefined leaves it out. */
+  /** Returns the value to write for a field that only the output has, or undefined to omit the field. */
   readonly fill: (name: string, value: unknown) => unknown
 }
 
@@ -54,7 +54,8 @@ export class SchemaWriter {
     const fill = (name: string, value: unknown): unknown =>
       defaults && this.#isDefault(name, reading) ? value : undefined
 
-    // A transformation that renames fields needs those that its output lacks.
+    // A transformation that renames fields needs input fields that are missing from its output, so also try without
+    // stripping.
     for (const strips of strip ? [true, false] : [false]) {
       const strippedNames: string[] = []
       const candidate = reshape(reading, { strips, fill, strippedNames })

@@ -1,10 +1,10 @@
-// Conversion between values and bytes. null is never passed to or returned by a serde: a null key or value is null in
-// the record, and an empty one is empty, with every serde. Synchronous. The result of a serializer is never modified.
+// Serdes convert between values and bytes, synchronously. A serde never receives or returns null: with every serde, a
+// null key or value stays null in the record, and an empty one stays empty. A serializer's result is never modified.
 import { ErrorCode, type RecordHeader } from '@odradek/protocol'
 import { KafkaError } from '../errors.ts'
 import { describeType } from '../options.ts'
 
-/** Strings are written as UTF-8, which saves a buffer. */
+/** A serializer's result. A string is written as UTF-8, which avoids allocating a buffer. */
 export type Serialized = Uint8Array | string
 
 export interface Serializer<T> {
@@ -15,9 +15,9 @@ export interface Deserializer<T> {
   /** `bytes` may be a view of a larger buffer, which stays in memory as long as a part of it is kept. */
   deserialize(bytes: Buffer, topic: string): T
   /**
-   * Fetches further data that `deserialize` needs for these bytes (a schema); undefined when it is available. Consumers
-   * await it before they return the record. When it fails the record is still returned, and `deserialize` reports the
-   * reason.
+   * Loads additional data that `deserialize` needs for these bytes, such as a schema. Returns undefined if the data is
+   * already available. Consumers await it before they return the record. If it fails, the record is still returned, and
+   * `deserialize` reports the reason.
    */
   load?(bytes: Buffer, topic: string, part?: 'key' | 'value'): Promise<void> | undefined
   /**
@@ -27,10 +27,13 @@ export interface Deserializer<T> {
   withHeaders?(bytes: Buffer, headers: readonly RecordHeader[], part: 'key' | 'value'): Buffer
 }
 
-/** `In` differs from `T` when a schema transforms values: it is the type for sending, `T` that for receiving. */
+/**
+ * A serializer and a deserializer. `In` is the type to send, and `T` the type received. They differ if a schema
+ * transforms values.
+ */
 export interface Serde<T, In = T> extends Serializer<In>, Deserializer<T> {}
 
-/** A value that does not fit its serde, or bytes that it does not understand. Trying again cannot help. */
+/** Creates the non-retriable error for a value or bytes that a serde cannot convert. */
 export function serializationError(message: string, cause?: unknown): KafkaError {
   return new KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, {
     code: 'SERIALIZATION_FAILED',
@@ -40,7 +43,7 @@ export function serializationError(message: string, cause?: unknown): KafkaError
   })
 }
 
-/** UTF-8: Kafka's StringSerializer. */
+/** Creates a serde for UTF-8 strings, compatible with Kafka's StringSerializer. */
 export function string(): Serde<string> {
   return {
     serialize(value) {
@@ -51,7 +54,7 @@ export function string(): Serde<string> {
   }
 }
 
-/** Unchanged bytes: Kafka's ByteArraySerializer. */
+/** Creates a serde that passes bytes through unchanged, compatible with Kafka's ByteArraySerializer. */
 export function buffer(): Serde<Buffer, Uint8Array> {
   return {
     serialize(value) {
@@ -64,7 +67,7 @@ export function buffer(): Serde<Buffer, Uint8Array> {
 
 const UUID = /^[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}$/i
 
-/** A UUID as text: Kafka's UUIDSerializer. */
+/** Creates a serde for UUIDs in string form, compatible with Kafka's UUIDSerializer. */
 export function uuid(): Serde<string> {
   return {
     serialize(value) {

@@ -1,10 +1,13 @@
 // Acknowledgements in the format of requests: ordered ranges of offsets with one type.
 import { AcknowledgeType } from '@odradek/protocol'
 
-/** accept: done. release: deliver it again, to any member. reject: never deliver it again. renew: extend the lock. */
+/**
+ * `accept` marks a record as processed, `release` makes it available to any member again, `reject` prevents any further
+ * delivery, and `renew` extends its lock.
+ */
 export type Acknowledgement = 'accept' | 'release' | 'reject' | 'renew'
 
-/** An acquired offset that holds no record: compacted away, or a marker. */
+/** The type for an acquired offset without a record, because it was compacted away or is a transaction marker. */
 const GAP = 0
 const CODES = {
   accept: AcknowledgeType.ACCEPT,
@@ -19,7 +22,7 @@ export interface AcknowledgementRun {
   readonly type: number
   /** Acquired, but never delivered. */
   readonly isUnseen: boolean
-  /** For a renewal: a broker of release 0.5 stores the delivery, so that it counts under the next leader too. */
+  /** For a renewal: asks a broker of release 0.5 to persist the delivery count, so that it survives a leader change. */
   readonly isStored?: boolean
 }
 

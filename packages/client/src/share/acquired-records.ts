@@ -64,7 +64,7 @@ export class AcquiredRecords {
     this.sizeInBytes = this.#fetched.sizeInBytes
   }
 
-  /** The failed attempts of a record that another worker has offered. */
+  /** Returns the number of failed attempts of a record that another worker has offered. */
   readAttempts(offset: number): number {
     const range = findRange(this.#ranges, offset)
     const data = range && readExtension(range, ExtensionTag.SHARE_LOCKS)
@@ -76,8 +76,8 @@ export class AcquiredRecords {
   }
 
   /**
-   * Appends up to `max` records to `out`, and marks them as held. Damage is thrown only while `out` is empty. Its batch
-   * is then rejected, and the later records are released.
+   * Appends up to `max` records to `out`, and marks them as held. Corrupt data throws only while `out` is empty. The
+   * corrupt batch is then rejected, and the later records are released.
    */
   take<K, V>(max: number, deserializers: Deserializers<K, V>, out: ConsumerRecord<K, V>[]): Taken | undefined {
     const from = out.length
@@ -145,7 +145,7 @@ export class AcquiredRecords {
   }
 }
 
-/** Responses of brokers are checked: empty and overlapping ranges are dropped. */
+/** Sorts the broker's ranges, and drops empty and overlapping ones. */
 function inOrder(ranges: Ranges): Ranges {
   const sorted = ranges.toSorted((a, b) => a.firstOffset - b.firstOffset)
   let end = -1

@@ -1,6 +1,6 @@
-// Divides the number of records that a worker may lock among the leaders, and chooses how long each fetch may wait.
-// Synchronous. Until a fetch returns, it keeps its part of that number, and the acknowledgements for its leader wait
-// behind it. Only Odradek can interrupt a fetch, so only there does an idle worker use long polls.
+// Divides a worker's record capacity among the leaders, and chooses each fetch's maximum wait. This code is
+// synchronous. Until a fetch returns, it reserves its share of the capacity, and blocks the acknowledgements for its
+// leader. Only Odradek can interrupt a fetch, so an idle worker uses long polls only there.
 
 export interface Demand {
   /** The number of further records that may be locked, over all leaders. */
@@ -28,9 +28,11 @@ export interface FetchLimits {
 const WAIT_MS_MIN = 10
 export const WAIT_MS_MAX = 500
 const IDLE_AFTER_MS = 3000
-/** The longest wait when there is not room to ask all leaders at once, so that they take turns. */
+/**
+ * The maximum wait if the capacity is too small to fetch from all leaders at once, so that they are polled in rotation.
+ */
 const TURN_MS = 150
-/** How often leaders without records are asked while another has a backlog. */
+/** How often to poll leaders without records while another leader has a backlog. */
 const PROBE_MS = 200
 
 export function isIdle({ room, holdsRecords, quietMs }: Demand): boolean {
@@ -59,7 +61,8 @@ export function planFetches<L extends LeaderLoad>(
     if (left <= 0) break
     if (backlogs > 0 && !leader.hasBacklog && leader.unaskedMs < PROBE_MS) continue
 
-    // A leader without records is asked for one, which leaves the room to the others, and a burst to all idle workers.
+    // Request only one record from a leader without a backlog. That leaves the capacity to other leaders, and spreads a
+    // burst over all idle workers.
     const part = leader.hasBacklog ? Math.ceil(demand.room / backlogs) : 1
     const maxRecords = Math.min(part, left, limits.maxRecords)
     plan.set(leader, { maxRecords, maxWaitMs })
@@ -82,9 +85,9 @@ const FLOOD_ROOM_MIN = 256
 const LINGER_MS = 8
 
 /**
- * The pause after a fetch. A worker that keeps up with a flood of quick jobs would follow each batch of the producers
- * with a request and a write of the group's state. After a short pause one request serves several batches. The
- * pause shrinks as the responses fill up, so that it never limits the throughput.
+ * Returns the pause after a fetch. A worker that keeps up with a high rate of short jobs would otherwise cause a fetch
+ * and a group state write for every produced batch. After a short pause, one fetch serves several batches. The pause
+ * shrinks as the responses fill up, so it never limits throughput.
  */
 export function lingerMs({ asked, acquired }: { asked: number; acquired: number }): number {
   const keepsUpWithFlood = asked >= FLOOD_ROOM_MIN && acquired >= FLOOD_RECORDS_MIN && acquired < asked

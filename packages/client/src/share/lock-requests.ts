@@ -1,5 +1,5 @@
-// A worker's pending lock requests (protocol/src/share-locks.ts). Each follows its partition to the current leader, and
-// is repeated until it has a result or its time is up. The fetcher sends them as part of its fetches.
+// A worker's pending lock requests (protocol/src/share-locks.ts). Each request is routed to its partition's current
+// leader, and is retried until it has a result or times out. The fetcher sends them as part of its fetches.
 import {
   decodeLockResults,
   ExtensionTag,
@@ -48,7 +48,7 @@ interface Selection {
 }
 
 export class LockRequests {
-  /** How far the broker's clock is certainly ahead, or behind if negative, as of the last response. */
+  /** The minimum by which the broker's clock is ahead, or behind if negative, as of the last response. */
   clockLeadMs: number | undefined
   readonly #options: LockRequestsOptions
   readonly #pending = new Set<Pending>()
@@ -124,7 +124,9 @@ export class LockRequests {
     for (const request of this.#pending) this.#resolve(request, undefined)
   }
 
-  /** Without a known leader, the previous one reports whether the topic was deleted. */
+  /**
+   * Falls back to the previous leader if none is known, because that broker can report whether the topic was deleted.
+   */
   #findLeader({ topic, partition, nodeId }: Pending): number {
     return this.#options.cluster.findLeader(topic, partition)?.nodeId ?? nodeId
   }

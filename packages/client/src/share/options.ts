@@ -12,12 +12,12 @@ type Replaced = 'key.deserializer' | 'keyDeserializer' | 'value.deserializer' | 
 
 export interface ShareConsumerOptions<K = Buffer, V = Buffer>
   extends Omit<ClientOptions<ShareConsumerSettings>, Replaced> {
-  /** For untyped topics. Default: bytes. */
+  /** The key deserializer for topics that are given by name instead of by `topic()`. Default: raw bytes. */
   readonly keyDeserializer?: Deserializer<K>
   readonly 'key.deserializer'?: Deserializer<K>
   readonly valueDeserializer?: Deserializer<V>
   readonly 'value.deserializer'?: Deserializer<V>
-  /** The same option as for a consumer. */
+  /** The size limit of one batch after decompression, as for a consumer. */
   readonly decompressedBytesMax?: number
 }
 
@@ -34,11 +34,11 @@ export interface AcknowledgedOffsets extends TopicPartition {
 export type AcknowledgementCommitCallback = (acknowledged: AcknowledgedOffsets, error: KafkaError | undefined) => void
 
 export interface ShareStreamOptions {
-  /** Ends the loop without an error. */
+  /** Aborting this signal stops the loop without an error. */
   readonly signal?: AbortSignal
   /**
-   * auto: a record is accepted when the next one is requested, unless it was acknowledged otherwise. manual: only
-   * `acknowledge` or `record.ack()` accept it.
+   * With `auto`, a record is accepted when the next one is requested, unless you have already acknowledged it. With
+   * `manual`, only `acknowledge` or `record.ack()` accepts it.
    */
   readonly ack?: 'auto' | 'manual'
 }
@@ -51,35 +51,36 @@ export interface ShareHandlerContext {
   readonly attempt: number
 }
 
-/** A returned 'release' or 'reject' is sent to the broker; any other result accepts the record. */
+/** Handles one record. Return 'release' or 'reject' to acknowledge it that way. Any other result accepts the record. */
 export type ShareHandler<K, V> = (record: ConsumerRecord<K, V>, context: ShareHandlerContext) => unknown
 
 export type ShareVerdict = Exclude<Acknowledgement, 'renew'>
 
 export interface ShareRunOptions<K = Buffer, V = Buffer> {
   readonly signal?: AbortSignal
-  /** The number of parallel handlers. Default 1. */
+  /** The maximum number of handlers that run concurrently. Default 1. */
   readonly concurrency?: number
   /**
-   * `backoff(count)` or `retryTopics(…)`; a `PermanentError` skips them. A job waits for its retry under its lock, and
-   * takes no handler. Default: none with `deadLetter`, else until the job succeeds, with backoff from 100 ms to 30 s.
+   * The retry policy: `backoff(count)` or `retryTopics(…)`. A `PermanentError` skips all retries. While a job waits for
+   * its retry, it stays locked but does not occupy a handler. Default: no retries if `deadLetter` is set, and otherwise
+   * unlimited retries with a backoff from 100 ms to 30 s.
    */
   readonly retry?: RunOptions['retry']
   /**
-   * The topic for jobs that fail finally or keep crashing their workers, with the same headers as for a consumer.
-   * Without it a final failure ends the run.
+   * The dead letter topic, for jobs that exhaust their retries or keep crashing their workers. Dead letters have the
+   * same headers as for a consumer. Without this topic, a job that exhausts its retries stops the run.
    */
   readonly deadLetter?: RunOptions['deadLetter']
   /** Called for each failure that leads to a retry or a dead letter, as for a consumer. */
   readonly onFailure?: RunOptions['onFailure']
   /**
-   * Called first when a handler has failed. If it returns or resolves to `accept`, `release` or `reject`, that replaces
-   * the retry or the dead letter. If it throws, the run ends.
+   * Called when a handler has failed, before any retry. If it returns or resolves to `accept`, `release` or `reject`,
+   * that acknowledgement replaces the retry or dead letter. If it throws, the run stops.
    */
   readonly onError?: (error: unknown, record: ConsumerRecord<K, V>) => unknown
   /**
-   * The time limit for the end of the run after the signal has aborted, ms; it rejects when handlers take longer.
-   * Default 9 000.
+   * The graceful shutdown timeout in ms, which starts when the signal aborts. If handlers take longer, `run` rejects.
+   * Default 9,000.
    */
   readonly endTimeoutMs?: number
 }

@@ -1,4 +1,4 @@
-// Acknowledgements for one leader. For each partition at most one group is in flight and one waits.
+// The queue of acknowledgements for one leader. Each partition has at most one batch in flight and one waiting.
 import type { KafkaError } from '../errors.ts'
 import { type AcknowledgementRun, isRenewal, mergeRuns } from './acknowledgements.ts'
 import type { SharePartition } from './share-partition.ts'
@@ -8,7 +8,7 @@ export interface Parcel {
   readonly runs: readonly AcknowledgementRun[]
   /** The monotonic time after which there are no more attempts, ms. */
   readonly deadlineMs: number
-  /** True when the current response contains this parcel's partition. */
+  /** True if the current response contains this batch's partition. */
   hasResponse: boolean
   readonly response: Promise<KafkaError | undefined>
   readonly resolve: (error: KafkaError | undefined) => void
@@ -16,7 +16,7 @@ export interface Parcel {
 
 export class Outbox {
   readonly #waiting = new Map<SharePartition, Parcel>()
-  /** The newest unanswered parcel of each partition. */
+  /** Each partition's newest batch that has no response yet. */
   readonly #newest = new Map<SharePartition, Parcel>()
 
   get isEmpty(): boolean {
@@ -46,7 +46,7 @@ export class Outbox {
     this.#newest.set(partition, parcel)
   }
 
-  /** Takes the parcel back for a retry, together with newer acknowledgements. */
+  /** Requeues a batch for a retry, merged with any newer acknowledgements. */
   putBack(parcel: Parcel): void {
     const later = this.#waiting.get(parcel.partition)
     this.#waiting.set(parcel.partition, parcel)

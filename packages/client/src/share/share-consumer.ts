@@ -1,8 +1,10 @@
-// The share consumer (KIP-932). The members of a group share the records of a topic: each record is locked for one of
-// them and acknowledged by itself. It is accepted, released to be delivered again, rejected, or its lock is renewed.
+// The share consumer (KIP-932). The members of a group share a topic's records: each record is locked for one member,
+// and is acknowledged individually. It can be accepted, released for redelivery or rejected, or its lock can be
+// renewed.
 //
-// As in the consumer, everything runs in one event loop, and there is one poll at a time. With implicit acknowledgement
-// the next poll, a commit or close accepts the records of the last poll. `run` and `stream` use a ShareWorker instead.
+// As in the consumer, everything runs on one event loop, and only one poll runs at a time. With implicit
+// acknowledgement, the next poll, commit or close accepts the records of the previous poll. `run` and `stream` use a
+// ShareWorker instead.
 import type { ShareConsumerSettings } from '@odradek/config'
 import type { PollMetrics } from '../consumer/consumer-metrics.ts'
 import { ConsumerRecords, type Taken } from '../consumer/consumer-records.ts'
@@ -143,7 +145,7 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
     cluster.topicHolder = () => this.#subscriber.holder()
   }
 
-  /** Subscribes by name or by typed topic. Replaces an earlier subscription. */
+  /** Subscribes to topics by name or by typed topic, and replaces any previous subscription. */
   subscribe(to: ShareSubscribeTo | readonly Topic<K, V, never, never>[]): void {
     this.#ensureOpen()
     const { retries } = this.#deserializers
@@ -153,7 +155,7 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
     this.#wait.wake()
   }
 
-  /** The subscribed topics. */
+  /** Returns the names of the subscribed topics. */
   subscription(): string[] {
     return [...this.#subscriber.topics]
   }
@@ -180,10 +182,10 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
   }
 
   /**
-   * Returns available records, or the first ones that arrive within `timeoutMs`. max.poll.records is a strict limit
-   * with share.acquire.mode=record_limit; otherwise the batch that exceeds it is delivered completely. Explicit
-   * acknowledgement: throws ILLEGAL_STATE while records of the last poll are not acknowledged; renewed records are
-   * delivered again.
+   * Returns buffered records, or waits up to `timeoutMs` for the first to arrive. `max.poll.records` is a strict limit
+   * only with `share.acquire.mode=record_limit`. Otherwise, the batch that exceeds it is delivered in full. With
+   * explicit acknowledgement, it throws ILLEGAL_STATE if any record of the previous poll is unacknowledged, and it
+   * returns renewed records again.
    */
   async poll(options: PollOptions | number = {}): Promise<ConsumerRecords<K, V>> {
     const { timeoutMs = POLL_TIMEOUT_MS, signal } = typeof options === 'number' ? { timeoutMs: options } : options
@@ -199,8 +201,9 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
   }
 
   /**
-   * For share.acknowledgement.mode=explicit, and for streams. Sent with the next poll or commit. The type is `accept`,
-   * `release`, `reject` or `renew`. After the lock has expired it fails with INVALID_RECORD_STATE.
+   * Acknowledges a record as `accept` (the default), `release`, `reject` or `renew`. Use it with
+   * `share.acknowledgement.mode=explicit`, or in a `stream`. The acknowledgement is sent with the next poll or commit,
+   * and fails with INVALID_RECORD_STATE if the lock has expired.
    */
   acknowledge(record: TopicPartition & { readonly offset: number }, type: Acknowledgement = 'accept'): void {
     const { topic, partition, offset } = record
@@ -213,8 +216,8 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
   }
 
   /**
-   * Sends acknowledgements and waits for the responses. Keys have Kafka's format for partitions; undefined means
-   * success.
+   * Sends the pending acknowledgements, and waits for the responses. Resolves to a map from each partition (`orders-0`)
+   * to its error, or to undefined on success.
    */
   commitSync(options: CallOptions = {}): Promise<Map<string, KafkaError | undefined>> {
     this.#ensureOpen()
@@ -222,27 +225,33 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
     return this.#flush('Committing acknowledgements', options)
   }
 
-  /** Sends acknowledgements; the callback of setAcknowledgementCommitCallback gets the result. */
+  /**
+   * Sends the pending acknowledgements without waiting. The `setAcknowledgementCommitCallback` callback receives the
+   * result.
+   */
   commitAsync(): void {
     this.#ensureOpen()
     this.#acceptImplicitly()
     void this.#fetcher.flush(this.#deadline(this.#cluster.apiTimeoutMs))
   }
 
-  /** Called for each partition after the broker's response. Its errors are thrown by the next poll. */
+  /**
+   * Sets a callback that is called for each partition when the broker responds to acknowledgements. If it throws, the
+   * next poll throws that error.
+   */
   setAcknowledgementCommitCallback(callback: AcknowledgementCommitCallback | undefined): void {
     this.#callback = callback
   }
 
-  /** How long a record stays locked for its consumer, ms; undefined before the first response of a broker. */
+  /** How long a record stays locked for its consumer, in ms. Undefined until a broker has reported it. */
   get acquisitionLockTimeoutMs(): number | undefined {
     return this.#fetcher.acquisitionLockTimeoutMs
   }
 
   /**
-   * Returns records one by one, and renews their locks. Asking for the next record accepts the last one, so a reader
-   * that asks ahead, such as `pipeline`, needs `ack: 'manual'`. Ending the loop releases records that were not accepted
-   * and, when the stream has subscribed, leaves the group.
+   * Returns an async iterator of records, and renews their locks. Requesting the next record accepts the previous one,
+   * so a reader that reads ahead, such as `pipeline`, needs `ack: 'manual'`. Exiting the loop releases the records that
+   * were not accepted, and leaves the group if this call made the subscription.
    */
   stream<SK = K, SV = V>(
     to?: Typed<SK, SV>,
@@ -257,7 +266,8 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
   }
 
   /**
-   * Calls `handler` for each record until the signal aborts, renews the locks of slow ones, and retries failed ones.
+   * Calls `handler` for each record until the signal aborts. Renews the locks of slow records, and retries failed
+   * records.
    */
   async run<SK = K, SV = V>(
     to: Typed<SK, SV> | undefined,
@@ -303,8 +313,8 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
   }
 
   /**
-   * Sends the last acknowledgements, releases every other lock, leaves the group and closes the connections.
-   * Idempotent.
+   * Sends the pending acknowledgements, releases all other records, leaves the group, and closes the connections. Safe
+   * to call more than once.
    */
   close(options: CallOptions = {}): Promise<void> {
     this.#closed ??= this.#close(options)
@@ -318,7 +328,7 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
 
   // ---- runs and streams
 
-  /** True while a run or stream decides about acknowledgements. */
+  /** True while a run or stream controls the acknowledgements. */
   get #isStreaming(): boolean {
     return this.#work !== undefined
   }
@@ -467,7 +477,7 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
     return loading && endsWithin(this.#cluster.world, loading, this.#cluster.requestTimeoutMs)
   }
 
-  /** Ends a run or stream whose worker has stopped, and throws the error that stopped it. */
+  /** Cleans up a run or stream whose worker has stopped, and throws the error that stopped it, if any. */
   async #endWork(work: Work, ownsSubscription: boolean, timeoutMs: number): Promise<void> {
     const ending = new Ending(this.#cluster, 'Ending the run', timeoutMs)
     try {
@@ -489,7 +499,7 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
     if (work.worker.drain.failure !== undefined) throw work.worker.drain.failure.error
   }
 
-  /** Ends the worker without waiting for its handlers, and releases or copies its unfinished jobs. Idempotent. */
+  /** Shuts down the worker without waiting for its handlers, and releases or copies its unfinished jobs. Idempotent. */
   #settle(work: Work, ending: Ending): Promise<void> {
     const settle = async (): Promise<void> => {
       work.unlink()
@@ -651,7 +661,7 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
     return this.#cluster.retry(what, { timeoutMs, signal }, (own) => unlessAborted(responses, own))
   }
 
-  /** max.poll.interval.ms: a consumer that does not poll leaves the group. */
+  /** Enforces `max.poll.interval.ms`: a consumer that stops polling leaves the group. */
   #onPollTimeout(): void {
     if (this.#isPolling || this.#isStreaming) return void this.#pollTimer.restart()
     const intervalMs = this.#settings['max.poll.interval.ms']
@@ -686,7 +696,7 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
       await this.#settle(work, ending)
     }
 
-    // Leaving also stops the heartbeats, so it follows even when no broker responds.
+    // Leaving also stops the heartbeats, so it must happen even if no broker responds.
     await unlessAborted(this.#fetcher.close(ending.leftMs), ending.signal).finally(() =>
       this.#membership.leave({ signal: ending.signal })
     )

@@ -1,12 +1,12 @@
-// Fetches records and sends acknowledgements, with one request in flight and one share session for each leader.
+// Fetches records and sends acknowledgements, with one request in flight and one share session per leader.
 //
-// Records are fetched only while a poll waits and nothing is buffered, because the locks of buffered records expire.
-// The size of all responses together is limited by `maxBytes`. Acknowledgements taken by `flush` are in the outbox of
-// their leader until the broker has responded; they are sent with the next fetch or separately. An acknowledgement that
-// may be lost is not sent again in a new session, because the locks ended with the old one: it fails, and the record is
-// delivered again.
+// Records are fetched only while a poll is waiting and nothing is buffered, because the locks of buffered records
+// expire. `maxBytes` limits the total size of all responses. `flush` moves acknowledgements to their leader's outbox,
+// where they stay until the broker responds. They are sent with the next fetch, or separately. An acknowledgement that
+// may have been lost is not resent in a new session, because the locks were released with the old session. It fails
+// instead, and the record is redelivered.
 //
-// A worker (a run or a stream) does not poll. It calls `exchange` with the number of records that it has room for.
+// A worker (a run or a stream) does not poll. It calls `exchange` with the number of records that it can accept.
 import { topicIdPartitionKey } from '@odradek/base'
 import {
   ErrorCode,
@@ -64,9 +64,9 @@ export interface ShareFetcherOptions {
   readonly decompressedBytesMax?: number
   readonly onAck: (partition: SharePartition, offset: number) => void
   readonly wake: () => void
-  /** The known metadata of the topic is outdated. */
+  /** Called when the cached metadata of a topic is stale. */
   readonly refresh: (topic: string) => void
-  /** The broker has responded for these records. */
+  /** Called when the broker has responded to the acknowledgements of these offsets. */
   readonly onAcknowledged: (
     partition: SharePartition,
     offsets: readonly number[],
@@ -82,9 +82,9 @@ interface Leader {
   isBusy: boolean
   failures: number
   retryAtMs: number
-  /** When the request in flight counts as hanging. A worker then goes on with the other leaders. */
+  /** The time at which the request in flight counts as hung. A worker then continues with the other leaders. */
   overdueAtMs: number
-  /** The number of records that a worker's fetch in flight may bring. */
+  /** The maximum number of records that a worker's fetch in flight may return. */
   reserved: number
   askedAtMs: number
   /** True if the last fetch returned records. */
@@ -105,7 +105,7 @@ interface Wanted {
 const OVERDUE_MS = 1000
 /** A lock request waits for a fetch that returns this soon, instead of interrupting it. */
 const SHORT_WAIT_MS = 50
-/** How long a worker leaves out a partition that is not assigned to it, after an error. */
+/** After an error, how long a worker skips a partition that is not assigned to it. */
 const AVOID_MS = 5000
 
 const noSuchLeader: ReadonlySet<number> = new Set([
@@ -125,14 +125,14 @@ export class ShareFetcher {
   #assigned: readonly TopicIdPartitions[] = []
   #arrived: AcquiredRecords[] = []
   #isWanted = false
-  /** The last asked leader, if only one is asked at a time. */
+  /** The leader of the last fetch, if fetches go to one leader at a time. */
   #turn = -1
   #isClosed = false
   readonly #closing = new AbortController()
   readonly #backoffTimers: BackoffTimers
   readonly #avoidedUntilMs = new Map<string, number>()
   acquisitionLockTimeoutMs: number | undefined
-  /** When the last run or stream began, ms since 1970. Undefined after a poll. */
+  /** When the last run or stream started, in ms since the epoch. Undefined after a poll. */
   workerSinceMs: number | undefined
   readonly locks: LockRequests
   /** Long polls have their own connection, because other requests would wait behind them. */
@@ -152,7 +152,7 @@ export class ShareFetcher {
     this.onChange()
   }
 
-  /** Looks again at what can be sent: the assignment or the metadata has changed, or a backoff is over. */
+  /** Re-evaluates what can be sent, after the assignment or the metadata has changed or a backoff has expired. */
   onChange(): void {
     this.#interruptLongPolls()
     this.pump()
@@ -212,7 +212,7 @@ export class ShareFetcher {
     return this.#leaders.values().some(({ hasBacklog }) => hasBacklog)
   }
 
-  /** True while records or acknowledgements are on their way, except with leaders that hang or fail. */
+  /** True while records or acknowledgements are in transit. Leaders that hang or fail do not count. */
   get isExchanging(): boolean {
     const now = this.#now()
     const isSendable = ({ hasPending, location }: SharePartition) => hasPending && !this.#leader(location.nodeId).isBusy
@@ -223,7 +223,7 @@ export class ShareFetcher {
     )
   }
 
-  /** Sends a worker's acknowledgements, and fetches at most the records that it has room for. */
+  /** Sends a worker's acknowledgements, and fetches at most as many records as it can accept. */
   exchange(demand: Demand): void {
     if (this.#isClosed) return
     const now = this.#now()
@@ -241,7 +241,9 @@ export class ShareFetcher {
     this.pump()
   }
 
-  /** Lock requests are part of a fetch. A leader that gets no regular fetch gets one for no records. */
+  /**
+   * Lock requests are sent as part of a fetch. If a leader needs no regular fetch, it gets a fetch for zero records.
+   */
   #sendLockRequests(now: number): void {
     for (const [id, { isUrgent }] of this.locks.route()) {
       const leader = this.#leader(id)
@@ -301,8 +303,9 @@ export class ShareFetcher {
   }
 
   /**
-   * All partitions of the assigned topics. Apache Kafka divides them among the members, so a busy or dead member would
-   * hold up its part while others are idle. Leaders serve every member, and the locks keep them apart.
+   * Returns all partitions of the assigned topics. Apache Kafka divides the partitions among the members, so a busy or
+   * dead member would block its share while others are idle. Leaders serve every member, and locks prevent double
+   * delivery.
    */
   #workerPartitions(now: number): TopicIdPartitions[] {
     const { cluster } = this.#options
@@ -343,14 +346,14 @@ export class ShareFetcher {
     this.#arrived = []
   }
 
-  /** A poll waits for records: fetches, and sends acknowledgements with the request. */
+  /** Called when a poll waits for records. Starts fetching, and sends the acknowledgements with the fetch. */
   want(deadlineMs: number): void {
     this.#pack(deadlineMs)
     this.#isWanted = true
     this.pump()
   }
 
-  /** No poll is waiting: responses in flight are still used, but nothing new is fetched. */
+  /** Called when no poll is waiting. Responses in flight are still used, but nothing new is fetched. */
   wantNot(): void {
     this.#isWanted = false
   }
@@ -378,7 +381,7 @@ export class ShareFetcher {
     if (this.#isClosed) return
     const now = this.#now()
     for (const leader of this.#leaders.values()) {
-      // An error costs a stack trace, so none is made in vain.
+      // Creating an error captures a stack trace, so it is created only if needed.
       const expired = leader.outbox.expired(now)
       if (expired.length > 0) this.#fail(expired, new KafkaError(ErrorCode.REQUEST_TIMED_OUT))
       if (leader.isBusy || leader.retryAtMs > now || leader.outbox.isEmpty) continue
@@ -406,7 +409,7 @@ export class ShareFetcher {
     }
   }
 
-  /** Ends the sessions with the last acknowledgements. The brokers then release all other records of this member. */
+  /** Closes the sessions with the final acknowledgements. The brokers then release all other records of this member. */
   async close(timeoutMs: number): Promise<void> {
     if (this.#isClosed) return
     this.#isClosed = true
@@ -581,7 +584,7 @@ export class ShareFetcher {
     return !hasErrors
   }
 
-  /** Keeps a leader busy for a moment, while the worker begins the jobs of its response. */
+  /** Keeps a leader marked as busy for a moment, while the worker starts the jobs from its response. */
   async #linger({ responses }: ShareFetchResponse, asked: number): Promise<void> {
     const ranges = responses.flatMap(({ partitions }) => partitions.flatMap(({ acquiredRecords }) => acquiredRecords))
     const acquired = ranges.reduce((sum, { firstOffset, lastOffset }) => sum + lastOffset - firstOffset + 1, 0)
@@ -617,7 +620,8 @@ export class ShareFetcher {
     const isRenewAck = parcels.some(({ runs }) => runs.some(isRenewal))
     try {
       const version = connection.versionFor(ShareAcknowledgeRequest, isRenewAck ? { min: 2 } : undefined)
-      // A worker has settled all its jobs before it closes, so the rest of its locks are from a fetch that came late.
+      // A worker settles all its jobs before it closes, so any remaining locks come from a fetch that returned
+      // afterwards.
       const refundsRest = this.#servesWorker && this.#isClosed
       const body = {
         ...head,
@@ -652,7 +656,7 @@ export class ShareFetcher {
     this.#learn(hints, response.nodeEndpoints)
   }
 
-  /** False when the whole request was refused. */
+  /** Returns false if the broker rejected the entire request. */
   #isGood(
     leader: Leader,
     response: ShareFetchResponse | ShareAcknowledgeResponse,
@@ -760,7 +764,7 @@ export class ShareFetcher {
     if (failure.fatal) this.#options.onError(failure)
   }
 
-  /** The broker ends the locks of a session with its connection. */
+  /** Forgets a leader's locks, because the broker releases a session's locks when its connection closes. */
   #dropLocks({ id }: Leader): void {
     for (const partition of this.#partitions.values()) {
       if (partition.location.nodeId === id) partition.dropLocks()

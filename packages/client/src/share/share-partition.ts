@@ -1,9 +1,9 @@
-// The records of one partition from one leader: delivered ones without acknowledgement, acknowledgements to be sent,
-// and renewals in progress. Synchronous. The broker has a lock for each record; when it has expired, a late
-// acknowledgement gets an error.
+// The state of one partition at one leader: delivered but unacknowledged records, unsent acknowledgements, and renewals
+// in progress. This code is synchronous. The broker holds a lock for each record, and an acknowledgement fails once
+// that lock has expired.
 //
-// A record is held → acknowledged (pending → sent → gone), or held → renewing → held again. A record that is
-// acknowledged during its renewal becomes pending after the renewal has succeeded.
+// A record is held → acknowledged (pending → sent → gone), or held → renewing → held again. If a record is acknowledged
+// during its renewal, the acknowledgement becomes pending after the renewal has succeeded.
 import { topicIdPartitionKey } from '@odradek/base'
 import type { ConsumerRecord } from '../consumer/record.ts'
 import { illegalState } from '../errors.ts'
@@ -120,7 +120,10 @@ export class SharePartition {
     return renewal.ended.promise
   }
 
-  /** Forgets the held records, whose locks have ended. One of them would make the broker refuse a whole request. */
+  /**
+   * Forgets the held records after their locks were lost. Acknowledging one would make the broker reject the entire
+   * request.
+   */
   dropLocks(): void {
     this.#held.clear()
   }

@@ -1,4 +1,4 @@
-// The partitions in which a share group has unfinished jobs, each with the offset of a record to look at.
+// Lists the partitions in which a share group has unfinished jobs, each with the offset of a record to inspect.
 import { listShareGroupOffsets } from '../admin/share-groups.ts'
 import type { GroupOffset } from '../consumer/run/former-retry-topics.ts'
 import type { Cluster } from '../network/cluster.ts'
@@ -17,7 +17,7 @@ export async function listUnfinished(query: Query, signal: AbortSignal): Promise
   const unfinished: GroupOffset[] = []
   const finishedTopics = new Map<string, GroupOffset[]>()
   for (const [key, known] of offsets) {
-    // A partition has no offset until its first job is finished, so only its key names it.
+    // A partition has no offset until its first job is finished, so its topic and index must be parsed from the key.
     const dash = key.lastIndexOf('-')
     const first = { topic: key.slice(0, dash), partition: Number(key.slice(dash + 1)), offset: 0 }
     if (query.isSkipped(first.topic)) continue
@@ -26,7 +26,8 @@ export async function listUnfinished(query: Query, signal: AbortSignal): Promise
     else unfinished.push({ ...first, offset: known?.startOffset ?? 0 })
   }
 
-  // The offsets count a parked job as finished. It moves there first, so this order misses none.
+  // The group's offsets count a parked job as finished. A job is parked before it is accepted, so reading in this order
+  // misses none.
   for (const [topic, partitions] of finishedTopics) {
     if (await mayHaveParkedJobs(query, topic, signal)) unfinished.push(...partitions)
   }

@@ -7,7 +7,7 @@ export interface OtlpOptions {
   /** Wall clock, ms. */
   readonly startMs: number
   readonly nowMs: number
-  /** Counters since the last push; undefined: since the start. */
+  /** Returns a counter's increase since the last push. If omitted, counters are cumulative. */
   readonly deltaOf?: (metric: ClientMetric) => number
 }
 
@@ -19,7 +19,7 @@ export function telemetryName({ group, name }: Pick<ClientMetric, 'group' | 'nam
   return `org.apache.kafka.${group.replace(/-metrics$/, '')}.${name}`.replaceAll('-', '.').toLowerCase()
 }
 
-/** Metrics without a value (NaN) are left out. */
+/** Metrics without a value (NaN) are omitted. */
 export function encodeMetrics(metrics: Iterable<ClientMetric>, options: OtlpOptions): Buffer {
   const encoded: Buffer[] = []
   for (const metric of metrics) {

@@ -1,8 +1,8 @@
-// KIP-714: the cluster requests certain metrics of this client at an interval; the client sends them, and once more
-// when it closes.
+// Client telemetry (KIP-714). The cluster subscribes to some of the client's metrics, and the client pushes them
+// periodically, and once more when it closes.
 //
-// It uses existing connections, does nothing with brokers that do not offer the API, and tries again after an interval
-// when something fails.
+// Telemetry uses existing connections, does nothing if the brokers do not support the API, and retries after an
+// interval if a request fails.
 import { type Uuid, ZERO_UUID } from '@odradek/base'
 import {
   ApiKey,
@@ -101,7 +101,7 @@ class Telemetry {
     })
   }
 
-  /** One request for all callers, because a broker refuses a second one within the interval. */
+  /** All callers share one request, because a broker rejects a second one within the push interval. */
   #subscribeOnce(): Promise<void> {
     this.#isStarted = true
     this.#subscribing ??= this.#subscribe().finally(() => {
@@ -139,8 +139,7 @@ class Telemetry {
       return
     }
     this.#subscription = subscription
-    // The delay is random, so that clients that connected to a new broker at the same time do not push at the same
-    // time.
+    // Jitter prevents clients that connected to a new broker at the same time from pushing at the same time.
     this.#later(intervalMs * (0.5 + this.#cluster.world.random.below(1001) / 1000))
   }
 

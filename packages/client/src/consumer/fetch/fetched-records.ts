@@ -1,9 +1,10 @@
-// The data of one partition in one response to Fetch, read batch by batch: CRC, control batches, aborted transactions
-// (read_committed), all codecs and formats. Synchronous and lazy: only the records requested by `take` are decoded.
+// Decodes one partition's data from a Fetch response, batch by batch. It checks CRCs, skips control batches and (with
+// read_committed) aborted transactions, and supports all codecs and record formats. Decoding is synchronous and lazy:
+// only the records that `take` requests are decoded.
 //
-// A batch may begin before the requested offset; earlier records are skipped. After a batch the next offset is the one
-// after its last offset, even when the log cleaner has removed that record. Damage causes an error at its offset, after
-// the records before it were delivered.
+// A batch may start before the requested offset, and its earlier records are skipped. After a batch, the next offset is
+// its last offset plus one, even if compaction has removed that record. Corrupt data causes an error at its offset,
+// after the preceding records have been delivered.
 import {
   decodeControlRecords,
   decompress,
@@ -31,8 +32,7 @@ export interface DecodeSettings {
 }
 
 /**
- * A few kilobytes may decompress to gigabytes. Producers of this package limit a batch to max.request.size before
- * compression.
+ * A few kilobytes may decompress to gigabytes. Our own producer limits a batch to max.request.size before compression.
  */
 const DECOMPRESSED_BYTES_MAX = 256 * 1024 * 1024
 
@@ -53,9 +53,9 @@ export class FetchedRecords {
   readonly sizeInBytes: number
   /** The offset of the next record. */
   nextOffset: number
-  /** The epoch of the last batch that was started; -1 for none. */
+  /** The leader epoch of the most recently opened batch, or -1 if there is none. */
   lastEpoch = -1
-  /** The last offset of the batch that was started last; Infinity when its header is damaged. */
+  /** The last offset of the most recently opened batch, or Infinity if its header is corrupt. */
   batchLastOffset = Number.POSITIVE_INFINITY
   /** The offset after the last one in this data. */
   readonly endOffset: number
@@ -71,7 +71,7 @@ export class FetchedRecords {
   #source: RecordSource<unknown, unknown> | undefined
   #legacy: ConsumerRecord<unknown, unknown>[] | undefined
   #read = 0
-  /** A batch that is half open or half read cannot be continued, so each later `take` throws this. */
+  /** A partially read batch cannot be resumed after an error, so every later `take` throws this error again. */
   #damage: unknown
 
   constructor(
@@ -106,8 +106,8 @@ export class FetchedRecords {
   }
 
   /**
-   * Appends up to `max` records to `out`. Throws KafkaError CORRUPT_MESSAGE (or another error for the damage) only when
-   * it has appended none.
+   * Appends up to `max` records to `out`. Corrupt data throws a KafkaError, usually CORRUPT_MESSAGE, but only if this
+   * call has appended no records.
    */
   take<K, V>(max: number, deserializers: Deserializers<K, V>, out: ConsumerRecord<K, V>[]): number {
     if (this.#damage !== undefined) throw this.#damage
@@ -258,7 +258,9 @@ export class FetchedRecords {
     return decompress(batch.compression, compressed, { outputBytesMax, largeWindowBytesMax: outputBytesMax })
   }
 
-  /** The broker lists the aborted transactions that reach into these bytes by their first offsets; markers end them. */
+  /**
+   * The broker lists the aborted transactions that overlap this data by their first offsets. Each ends at its marker.
+   */
   #isAborted(batch: RecordBatch): boolean {
     if (!this.#settings.isReadCommitted || !batch.hasProducerId) return false
     while (this.#aborted.length > 0 && this.#aborted[0].firstOffset <= batch.lastOffset)

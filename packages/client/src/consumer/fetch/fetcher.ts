@@ -1,9 +1,9 @@
-// Fetches records ahead of the reader, with one request in flight to each broker and a limit for the buffered bytes.
+// Prefetches records, with one request in flight per broker and a limit on the buffered bytes.
 //
-// `collect` returns records that have arrived, in order within a partition, and alternates between partitions; `pump`
-// sends the requests that are allowed. The states of the partitions decide what is fetched and delivered, so that
-// pause, seek and revocation take effect at once. `bufferedBytes` exceeds `bufferBytesMax` by at most one response of
-// each broker, and by the data of paused or blocked partitions.
+// `collect` returns buffered records, in order within each partition, and alternates between partitions. `pump` sends
+// the fetches that are currently allowed. Each `PartitionState` decides what is fetched and delivered, so pause, seek
+// and revocation take effect immediately. `bufferedBytes` can exceed `bufferBytesMax` by one response per broker, plus
+// the data of paused or blocked partitions.
 
 import type { Uuid } from '@odradek/base'
 import type { ConsumerSettings } from '@odradek/config'
@@ -36,9 +36,9 @@ export interface FetcherOptions {
   readonly states: () => Iterable<PartitionState>
   /** Called when records have arrived, or when another change concerns a waiting poll. */
   readonly wake: () => void
-  /** The known metadata of this topic is outdated. */
+  /** Called when the cached metadata of a topic is stale. */
   readonly refresh: (topic: string) => void
-  /** A response has named new leaders, whose logs may lack records that were read. */
+  /** Called when a response reports new leaders, whose logs may not contain records that were already read. */
   readonly onLeaders: () => void
   readonly onOutOfRange: (state: PartitionState) => void
   readonly onError: (error: KafkaError) => void
@@ -76,7 +76,7 @@ interface NodeFetch {
   readonly session: FetchSession
   isBusy: boolean
   failures: number
-  /** The number of consecutive empty responses that came without a wait. */
+  /** The number of consecutive empty responses that the broker returned without waiting. */
   idleResponses: number
   retryAtMs: number
 }
@@ -127,9 +127,9 @@ interface FetchPlan {
 }
 
 const SHORTEST_WAIT_MS = 2
-/** The wait of a fetch while its broker validates a position after a leader change, so that partition joins soon. */
+/** The maximum fetch wait while a position is being validated on the same broker, so that its partition joins soon. */
 const VALIDATION_WAIT_MS = 50
-/** A broker's timers are not exact enough to tell whether it has waited for less than this. */
+/** Broker timers are too imprecise to tell whether a broker has honoured a shorter wait than this. */
 const NOTICEABLE_WAIT_MS = 10
 const IDLE_RESPONSES = 5
 /** A failed disk causes fewer errors than this before another replica becomes the leader. */
@@ -222,7 +222,7 @@ export class Fetcher {
     }
   }
 
-  /** Ends the sessions and drops requests in flight. */
+  /** Closes the fetch sessions, and abandons requests in flight. */
   async close(timeoutMs: number): Promise<void> {
     if (this.#isClosed) return
     this.#isClosed = true
@@ -245,14 +245,14 @@ export class Fetcher {
       else await ended
     })
 
-    // A broker drops sessions that are not used: nothing is lost when this fails.
+    // Brokers evict unused sessions, so a failure here is harmless.
     await Promise.allSettled(ends)
     this.#closing.abort()
   }
 
   /**
-   * The bytes that may still be fetched. Paused partitions may fill the buffer. The others keep some room, because the
-   * reader may resume only after it has got their records.
+   * Returns the number of bytes that may still be fetched. Paused partitions can fill the buffer, so some space is
+   * reserved for the other partitions: the reader may need their records before it resumes the paused ones.
    */
   #room(): number {
     const { bufferBytesMax, partitionMaxBytes } = this.#options
@@ -275,11 +275,11 @@ export class Fetcher {
   }
 
   /**
-   * Chooses the partitions for the next fetch of each free broker.
+   * Chooses the partitions for the next fetch from each broker that has no fetch in flight.
    *
-   * A partition that is paused or has a full buffer is left out, and cannot be fetched again before the response for
-   * the others, which may have no records. Their wait is therefore short at first, and grows with the time that the
-   * reader takes for the last records.
+   * A partition that is paused or has a full buffer is omitted. It cannot be fetched again until the fetch for the
+   * other partitions returns, and those may have no records. That fetch therefore has a short maximum wait at first,
+   * which grows with the time that the reader has spent on the omitted partition's last records.
    */
   #planFetches(now: number): Map<number, FetchPlan> {
     const { cluster, partitionMaxBytes, maxWaitMs } = this.#options
@@ -454,7 +454,7 @@ export class Fetcher {
         if (asked === undefined) continue
         if (data.errorCode !== ErrorCode.NONE || (data.records?.length ?? 0) > 0) isEmpty = false
 
-        // A revocation or a seek has overtaken this fetch.
+        // A revocation or a seek has made this response stale.
         if (asked.state.isGone || asked.state.fetchVersion !== asked.version) continue
 
         if (data.errorCode === ErrorCode.NONE) asked.state.topicId = asked.topicId
@@ -468,7 +468,7 @@ export class Fetcher {
       }
     }
 
-    // The ends of all partitions are up to date, because a session only leaves out those that have not changed.
+    // The end offsets of all partitions are now current, because a fetch session omits only unchanged partitions.
     for (const { state, version, hasFailed } of sent.values()) {
       if (!hasFailed && state.fetchVersion === version) state.endSeenAtMs = atMs
     }
@@ -486,7 +486,7 @@ export class Fetcher {
     this.pump()
   }
 
-  /** Fetches again in a new session. The first time needs no delay, because brokers drop sessions routinely. */
+  /** Retries with a new session. The first retry needs no backoff, because brokers evict sessions routinely. */
   #onSessionError(node: NodeFetch, sent: SentFetch['sent'], errorCode: number): void {
     node.failures++
     if (node.failures > 1) node.retryAtMs = this.#backOff(node.failures - 2)
@@ -497,7 +497,7 @@ export class Fetcher {
     this.pump()
   }
 
-  /** Brokers normally wait before an empty response; one that does not is polled with a delay. */
+  /** Backs off from a broker that keeps returning empty responses without waiting, to avoid a busy loop. */
   #pace(node: NodeFetch, isEmptyAndEarly: boolean): void {
     node.idleResponses = isEmptyAndEarly ? node.idleResponses + 1 : 0
     if (node.idleResponses < IDLE_RESPONSES) return
@@ -525,7 +525,7 @@ export class Fetcher {
     state.arrivedAtMs = now
     this.#options.metrics.fetched(fetched.sizeInBytes)
     state.fetchOffset = fetched.endOffset
-    // The bytes contain no whole batch at or after the offset, so that an immediate retry would loop.
+    // The data contains no complete batch at or after the offset, so an immediate retry would be a busy loop.
     if (fetched.endOffset === offset) state.retryAtMs = this.#backOff(0)
     this.#arrived.push(fetched)
   }
@@ -533,7 +533,7 @@ export class Fetcher {
   #onPartitionError(state: PartitionState, errorCode: number, now: number): void {
     state.retryAtMs = this.#backOff(0)
     if (errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) {
-      // A follower may be behind the leader, so the leader decides.
+      // A follower may lag behind the leader, so ask the leader before treating the offset as out of range.
       if (state.preferredReplica >= 0) {
         state.preferredReplica = -1
         state.retryAtMs = 0
@@ -555,7 +555,7 @@ export class Fetcher {
     if (!error.retriable) this.#options.onError(error)
   }
 
-  /** Warns once of repeated failures. They are retried without a limit, so only the log shows why no records arrive. */
+  /** Warns once about repeated read failures. They are retried forever, so only the log shows why no records arrive. */
   #onReadFailure(state: PartitionState, errorCode: number): void {
     const offset = state.fetchOffset
     const last = this.#readFailures.get(state)

@@ -25,7 +25,7 @@ export async function offsetsForTimes(
   times: readonly (TopicPartition & { readonly timestamp: number })[],
   options: Options
 ): Promise<Map<string, OffsetAndTimestamp | undefined>> {
-  // Negative numbers stand for positions in a log (-1: its end) and are not times.
+  // Negative timestamps are sentinels in ListOffsets (-1 is the log end), so they are not valid times.
   for (const { timestamp } of times) {
     if (!Number.isSafeInteger(timestamp) || timestamp < 0) {
       throw invalidConfig(`A time must be a whole number of ms from 0 on, not ${quoted(timestamp)}`)

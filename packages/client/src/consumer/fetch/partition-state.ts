@@ -1,9 +1,10 @@
-// The state of one assigned partition: its position, whether it can be read, and which records are finished.
-// Synchronous. `version` increases with every jump of the position: records delivered before it no longer count.
-// `fetchVersion` also increases when buffered data is dropped: data fetched for an older version is useless.
+// The state of one assigned partition: its position, whether it can be read, and which records are finished. This code
+// is synchronous. `version` increases with every seek or reset, which invalidates the records that were delivered
+// before. `fetchVersion` also increases when buffered data is dropped, which invalidates fetches in flight.
 //
-// initializing → (committed offset known) validating | fetching; → (none) resetting → fetching. A new leader epoch
-// changes fetching back to validating, until the log is known to contain the records that were read (KIP-320).
+// The phases are initializing → validating or fetching if there is a committed offset, and initializing → resetting →
+// fetching if there is none. A new leader epoch changes fetching back to validating, until the new leader's log is
+// known to contain the records that were already read (KIP-320).
 import type { Uuid } from '@odradek/base'
 import { partitionKey } from '../../types.ts'
 import { Chain } from '../run/chain.ts'
@@ -38,40 +39,44 @@ export class PartitionState {
   /** The next offset to fetch; it is ahead of `position` by the buffered records. */
   fetchOffset = -1
   bufferedBytes = 0
-  /** The monotonic time at which its last records arrived, ms. */
+  /** The monotonic time in ms at which this partition's last records arrived. */
   arrivedAtMs = Number.NEGATIVE_INFINITY
   reset: ResetStrategy | undefined
   isPaused = false
-  /** Where the position began to pass offsets without records for the reader, such as markers and aborted records. */
+  /** The first offset of the current range of skipped offsets, such as transaction markers and aborted records. */
   skippedFrom: number | undefined
-  /** The first of the records that the position has passed and that still wait for their deserializer. */
+  /**
+   * The position of the first record that has been taken from the buffer, but is still waiting for its deserializer.
+   */
   loadingFrom: Position | undefined
-  /** The partition waits until its next record is due (retry topics). */
+  /** True while a partition of a retry topic waits until its next record is due. */
   isHeld = false
   /**
-   * Handlers are idle, and none may take the records of this partition. Like a paused one, it leaves room for others.
+   * True if a handler is idle but cannot take this partition's records. A blocked partition, like a paused one, does
+   * not use the buffer space of others.
    */
   isBlocked = false
-  /** The number of its records that wait for a handler of `run`. */
+  /** The number of this partition's records that are queued for a `run` handler. */
   waitingCount = 0
-  /** The partition is no longer assigned; code that still refers to it stops. */
+  /** True once the partition is no longer assigned. Code that still holds this state must stop using it. */
   isGone = false
   /** True during a revocation: no more records are delivered. */
   isLeaving = false
-  /** The position was checked against the log of this leader epoch. */
+  /** The leader epoch against whose log the position was last validated. */
   validatedEpoch = -1
   /** The monotonic time of the next attempt, ms. */
   retryAtMs = 0
   highWatermark = -1
   lastStableOffset = -1
   /**
-   * The monotonic time of the last fetch that confirmed these two, ms: that of its request, as a response may be late.
+   * The monotonic time in ms of the last fetch that confirmed `highWatermark` and `lastStableOffset`. It is the time of
+   * the request, because a response may be delayed.
    */
   endSeenAtMs = Number.NEGATIVE_INFINITY
   logStartOffset = -1
   preferredReplica = -1
   preferredUntilMs = 0
-  /** The first delivered and unfinished record, when each record is tracked. */
+  /** The offsets of delivered records that are not finished yet, if records are tracked individually. */
   readonly unfinished = new UnfinishedOffsets()
   /** Notifies the stream that reads this partition of each `record.ack()`. */
   onAck: ((offset: number) => void) | undefined
@@ -125,8 +130,8 @@ export class PartitionState {
   }
 
   /**
-   * An offset reset that the log forces waits for delivered and unfinished records, but only for a limited time,
-   * because finishing them may depend on further records.
+   * Returns true if an offset reset that the log has forced should wait for unfinished records. The wait is limited,
+   * because finishing those records may depend on further records.
    */
   waitsForWork(now: number): boolean {
     if (this.unfinished.first === undefined) return false
@@ -163,7 +168,7 @@ export class PartitionState {
   }
 }
 
-/** Consecutive offsets, without `to`. */
+/** The offsets from `from` (inclusive) to `to` (exclusive). */
 interface OffsetRange {
   from: number
   to: number
@@ -179,7 +184,7 @@ export class UnfinishedOffsets {
     return this.#ranges.first?.from
   }
 
-  /** The last offset that is finished although an earlier one is not; -1 for none. */
+  /** The highest finished offset that follows an unfinished one, or -1 if there is none. */
   get lastDone(): number {
     let last = -1
     for (const offset of this.#done) {

@@ -1,6 +1,6 @@
-// Finds the positions of assigned partitions from which fetching can start: committed offsets or auto.offset.reset,
-// checked against the leader's log after a change of leader (KIP-320). `update` starts the necessary requests and
-// returns; their results go into the states, unless the partition was moved or revoked meanwhile.
+// Determines the fetch position of each assigned partition from its committed offset or auto.offset.reset, and
+// validates it against the leader's log after a leader change (KIP-320). `update` starts the necessary requests and
+// returns. Each result updates the `PartitionState`, unless there was a seek or revocation in the meantime.
 
 import { ErrorCode, OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse } from '@odradek/protocol'
 import { listOffsets, type OffsetSpec } from '../../admin/offsets.ts'
@@ -17,7 +17,7 @@ import type { PartitionState, ResetStrategy } from './partition-state.ts'
 export interface PositionsOptions {
   readonly cluster: Cluster
   readonly offsets: OffsetStore | undefined
-  /** undefined for no reset. */
+  /** Returns undefined for `auto.offset.reset=none`. */
   readonly resetStrategyFor: (topic: string) => ResetStrategy | undefined
   readonly isReadCommitted: boolean
   readonly states: () => Iterable<PartitionState>
@@ -31,12 +31,12 @@ const LATE_RESET_MS = 1000
 
 export class Positions {
   readonly #options: PositionsOptions
-  /** Partitions with a request in flight, and the version that it belongs to. */
+  /** The partitions with a request in flight, each with its `version` at the time of the request. */
   readonly #busy = new Map<PartitionState, number>()
   readonly #resets = new Set<Promise<void>>()
   readonly #closing = new AbortController()
   readonly #backoffTimers: BackoffTimers
-  /** Partitions without a starting position: each poll tries again and reports it again. */
+  /** Partitions with no committed offset and no reset strategy. Each poll retries them, and reports the error again. */
   readonly #withoutOffset = new WeakSet<PartitionState>()
 
   constructor(options: PositionsOptions) {
@@ -65,7 +65,8 @@ export class Positions {
   }
 
   /**
-   * `isPoll`: the application had the opportunity to seek, so a partition without a starting position is an error now.
+   * Starts the lookups for missing positions. `isPoll` means that the application has had a chance to seek, so a
+   * partition without a starting position is now an error.
    */
   update(isPoll = false): void {
     if (this.#closing.signal.aborted || this.isReady) return
@@ -91,7 +92,7 @@ export class Positions {
     if (due.validating.length > 0) this.#validateAll(due.validating)
   }
 
-  /** Leaders may have changed, and topics may have been deleted and created again. */
+  /** Handles new metadata, in which leaders may have changed and topics may have been recreated. */
   onMetadata(): void {
     const { cluster } = this.#options
     for (const state of this.#options.states()) {
@@ -104,7 +105,9 @@ export class Positions {
     }
   }
 
-  /** The topic was recreated: the offsets of the old one would skip the first records of the new one. */
+  /**
+   * Resets the position if the topic was recreated, because the old offset would skip the new topic's first records.
+   */
   #resetRecreatedTopic(state: PartitionState): void {
     const { cluster, resetStrategyFor } = this.#options
     const topicId = cluster.topicId(state.topic)
@@ -116,7 +119,7 @@ export class Positions {
     else state.requestReset({ kind: 'earliest' })
   }
 
-  /** The position is not in the log. */
+  /** Handles a position that is outside the range of the log. */
   outOfRange(state: PartitionState): void {
     const { resetStrategyFor, onError } = this.#options
     const strategy = resetStrategyFor(state.topic)
@@ -259,7 +262,7 @@ export class Positions {
       const isLatest = state.reset?.kind === 'latest'
       const isSeekToEnd = isLatest && state.reset !== resetStrategyFor(state.topic)
 
-      // There is no record from that time on, so reading starts with the next one.
+      // There is no record at or after that timestamp, so reading starts at the end of the log.
       if (found.offset < 0) {
         state.requestReset({ kind: 'latest' })
         if (isLatest) this.#retryLater([state])
@@ -363,7 +366,7 @@ export class Positions {
 
   #validated(state: PartitionState, response: { endOffset: number; leaderEpoch: number }, leaderEpoch: number): void {
     const { cluster, resetStrategyFor, onError } = this.#options
-    // A leader that was elected during the request may have a shorter log, so it is asked next.
+    // A leader that was elected during the request may have a shorter log, so validate against that leader next.
     if ((cluster.findLeader(state.topic, state.partition)?.leaderEpoch ?? -1) > leaderEpoch) return
 
     const strategy = resetStrategyFor(state.topic)
@@ -381,7 +384,7 @@ export class Positions {
       return
     }
 
-    // The log was truncated below the position, and other records have the same offsets.
+    // The log was truncated below the position, so these offsets may now belong to different records.
     if (strategy === undefined) {
       const where = isKnown
         ? `the logs diverge at offset ${response.endOffset}`

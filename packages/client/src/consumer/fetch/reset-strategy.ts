@@ -1,4 +1,4 @@
-// auto.offset.reset
+// Parses the `auto.offset.reset` setting.
 import { durationToMs } from '@odradek/java'
 import { invalidConfig } from '../../options.ts'
 import type { ResetStrategy } from './partition-state.ts'

@@ -1,4 +1,4 @@
-// The deserializers of a consumer's topics: those of a typed topic, or else those of the settings.
+// Selects the deserializers for each topic: the serdes of a typed topic, or otherwise the consumer's settings.
 import { invalidConfig } from '../../options.ts'
 import type { Deserializer } from '../../serdes/serde.ts'
 import type { Topic } from '../../topic.ts'
@@ -20,7 +20,9 @@ export class TopicDeserializers<K, V> {
     }
   }
 
-  /** Takes the typed topics of a subscription. Earlier ones stay while their records can still be delivered. */
+  /**
+   * Registers the typed topics of a subscription. Earlier topics are kept while their records can still be delivered.
+   */
   subscribe(to: unknown, assignedTopics: readonly string[]): void {
     const needed = new Set(assignedTopics.map((topic) => this.retries?.findOrigin(topic) ?? topic))
     for (const name of this.#typed.keys()) {
@@ -36,7 +38,7 @@ export class TopicDeserializers<K, V> {
     }
   }
 
-  /** A retry topic has the bytes of its original topic, so they are read as that topic's, and under its name. */
+  /** A retry topic contains its original topic's bytes, so it uses that topic's deserializers and name. */
   readonly find = (topic: string): Deserializers<K, V> => {
     const origin = this.retries?.findOrigin(topic)
     const found = this.#typed.get(origin ?? topic) ?? this.#defaults
@@ -54,7 +56,7 @@ function forTopic<T>(deserializer: Deserializer<T>, topic: string): Deserializer
   }
 }
 
-/** Kafka's setting contains class names; here it is an object. */
+/** In Java this setting is a class name. Here it must be an object. */
 function fromSetting<T>(settings: Settings, name: keyof Settings): Deserializer<T> | undefined {
   const given = settings[name]
   if (given === null || given === undefined || given === '') return undefined

@@ -1,6 +1,6 @@
-// Deserializers that need further data (a schema): `load` is awaited before records are delivered, so that readers need
-// not know about it. When it fails or takes too long, the records are delivered anyway and `deserialize` reports the
-// error.
+// Preloads the data that deserializers need, such as schemas. The consumer awaits `load` before it delivers records, so
+// applications need not know about it. If loading fails or times out, the records are delivered anyway, and
+// `deserialize` reports the error.
 import type { RecordHeader } from '@odradek/protocol'
 import type { World } from '@odradek/world'
 import { endsWithin } from '../../network/retry.ts'

@@ -1,5 +1,5 @@
-// The common part of consumer and streams groups, whose coordinator computes the assignment: heartbeats run in the
-// background, and partitions are revoked and assigned with their listeners inside poll.
+// The base class for consumer groups (KIP-848) and streams groups, in which the coordinator computes the assignment.
+// Heartbeats run in the background. Partitions are revoked and assigned, and listeners called, inside `poll`.
 
 import { randomUuid } from '@odradek/base'
 import { ErrorCode, type MessageCodec } from '@odradek/protocol'
@@ -22,7 +22,7 @@ export interface AssignedMembershipOptions {
   readonly host: MembershipHost
 }
 
-/** The synchronous state of a member. `Target` is an assignment as its protocol names it. */
+/** The synchronous state of a member. `Target` is the protocol's representation of an assignment. */
 interface AssignedMember<Target, TResponse> {
   target: Target | undefined
   hasLostPartitions: boolean
@@ -31,7 +31,7 @@ interface AssignedMember<Target, TResponse> {
   readonly committerEpoch: number
   readonly hasNews: boolean
   onResponse(response: TResponse): HeartbeatVerdict
-  /** Takes the epoch and the assignment from a successful heartbeat of the thread. */
+  /** Applies the epoch and the assignment from a successful response to the heartbeat thread. */
   onBackgroundResponse(response: TResponse): void
   onResponseLost(): void
   fence(): void
@@ -63,8 +63,8 @@ export abstract class AssignedMembership<Target, TResponse extends HeartbeatResp
   #failures = 0
   readonly #backgroundHeartbeat: BackgroundHeartbeat<TResponse>
   /**
-   * The thread's responses wait here while the member's own heartbeat is in flight, which may be older. undefined is a
-   * lost one.
+   * Responses to the heartbeat thread, buffered while the event loop's own heartbeat, which may be older, is in flight.
+   * An undefined entry is a lost response.
    */
   readonly #backgroundResponses: (TResponse | undefined)[] = []
   #isBeating = false
@@ -73,7 +73,7 @@ export abstract class AssignedMembership<Target, TResponse extends HeartbeatResp
 
   constructor(options: AssignedMembershipOptions, groupInstanceId: string | null, response: MessageCodec<TResponse>) {
     const onResponse = (given: TResponse | undefined): void => {
-      // A coordinator whose write has timed out may have applied the heartbeat all the same.
+      // A coordinator whose write has timed out may still have applied the heartbeat.
       if (given?.errorCode === ErrorCode.NONE) this.#backgroundResponses.push(given)
       else if (given === undefined || new KafkaError(given.errorCode).retriable)
         this.#backgroundResponses.push(undefined)
@@ -90,23 +90,23 @@ export abstract class AssignedMembership<Target, TResponse extends HeartbeatResp
   abstract subscribe(subscription: Subscription): void
   protected abstract send(signal: AbortSignal): Promise<TResponse>
   /**
-   * Gives the thread a heartbeat with all that the member owns: only then does the coordinator accept the previous
-   * epoch too.
+   * Gives the heartbeat thread a request that lists everything the member owns, because only then does the coordinator
+   * also accept the previous epoch.
    */
   protected abstract updateBackgroundHeartbeat(
     backgroundHeartbeat: BackgroundHeartbeat<TResponse>,
     intervalMs: number
   ): void
   protected abstract sendLeave(options: CallOptions, leaves?: boolean): Promise<void>
-  /** Undefined while the metadata lacks some of the topics. */
+  /** Returns undefined while some of the topics are missing from the metadata. */
   protected abstract resolvePartitions(target: Target): Promise<TopicPartition[] | undefined>
-  /** The member has the target now, which the next heartbeat confirms. */
+  /** Records that the member now owns the target assignment, which the next heartbeat confirms. */
   protected abstract own(target: Target): void
   /** Runs after the revocation, before the new partitions are assigned. */
   protected onAssigning?(target: Target): void
-  /** Runs for the first of a series of responses that ask for a retry. */
+  /** Called for the first of consecutive responses that require a retry. */
   protected onFirstRetry?(response: TResponse): void
-  /** Runs for a response that ends such a series or needs no retry, and gives the time until the next heartbeat. */
+  /** Called for a response that requires no retry. Returns the delay until the next heartbeat. */
   protected afterResponse?(response: TResponse, intervalMs: number): number
   protected explain?(error: KafkaError): KafkaError
 
@@ -114,8 +114,8 @@ export abstract class AssignedMembership<Target, TResponse extends HeartbeatResp
     const { groupId } = this.#options
     const groupInstanceId = this.#groupInstanceId
     const { committerEpoch } = this.member
-    // A consumer that has not joined commits without epoch and member id, which works for a group without members; with
-    // them the coordinator would look for the member.
+    // A consumer that has not joined commits without an epoch and member id, which an empty group accepts. With them,
+    // the coordinator would look up the member and fail.
     if (committerEpoch <= 0) return { groupId, groupInstanceId, memberId: '', generationId: -1 }
     return { groupId, groupInstanceId, memberId: this.memberId, generationId: committerEpoch }
   }
@@ -173,7 +173,7 @@ export abstract class AssignedMembership<Target, TResponse extends HeartbeatResp
 
     if (this.#backgroundHeartbeat.ready !== undefined) await this.#backgroundHeartbeat.ready
     const target = member.target
-    // After another loss the target stays for the next poll, which reports that loss first.
+    // If partitions were lost again, the target is left for the next poll, which reports that loss first.
     if (target === undefined || member.hasLostPartitions) return
     member.target = undefined
 
@@ -253,8 +253,8 @@ export abstract class AssignedMembership<Target, TResponse extends HeartbeatResp
   }
 
   /**
-   * The coordinator sends each change only once, so the responses of the member and of the thread count in the order of
-   * their epochs.
+   * Applies the responses to the event loop and to the heartbeat thread in epoch order, because the coordinator sends
+   * each change only once.
    */
   #onResponse(response: TResponse): HeartbeatVerdict {
     const member = this.member
@@ -272,8 +272,8 @@ export abstract class AssignedMembership<Target, TResponse extends HeartbeatResp
     const own = member.target
     this.#applyBackgroundResponses()
 
-    // Two assignments of one epoch have no order, so the coordinator has to repeat the last one. The thread's
-    // assignment may have come already, or be on its way.
+    // Two assignments with the same epoch cannot be ordered, so the coordinator must resend the latest one. The
+    // heartbeat thread's assignment may have arrived already, or may still be in flight.
     const isReplaced = member.target !== own && member.memberEpoch === response.memberEpoch
     if (own !== before && (isReplaced || this.#backgroundHeartbeat.isSending)) member.onResponseLost()
     return verdict

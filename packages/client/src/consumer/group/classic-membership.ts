@@ -1,7 +1,7 @@
-// A consumer in a classic group. Requests run in the background (group/classic-session.ts); partitions are revoked and
-// assigned and listeners called only inside poll (`poll` returns that work). Eager assignors revoke everything before
-// joining. Cooperative ones keep their partitions, revoke those that the rebalance assigned to others, and then join
-// again.
+// A consumer's membership in a classic group. Requests run in the background (group/classic-session.ts). Partitions are
+// revoked and assigned, and listeners called, only inside a poll, which awaits the promise from `poll` here. With an
+// eager assignor, the member revokes all partitions before it joins. With a cooperative assignor, it keeps them,
+// revokes only those that the rebalance assigned to other members, and then rejoins.
 
 import { compareText } from '@odradek/base'
 import {
@@ -56,7 +56,7 @@ export class ClassicMembership implements Membership {
   readonly #member: ClassicMember
   readonly #protocol: RebalanceProtocol
   #topics: readonly string[] = []
-  /** The topics of the last join: a change of the subscription joins again. */
+  /** The topics sent with the last join. A different subscription triggers a rejoin. */
   #joinedTopics: readonly string[] = []
   #isLeader = false
   /** The partition counts by topic that the leader's assignment is based on. */
@@ -134,7 +134,7 @@ export class ClassicMembership implements Membership {
     const { memberId, generationId } = this.#member
     this.#session.stopHeartbeats()
     this.#session.backgroundHeartbeat?.withdraw()
-    // The slot of a static member stays reserved until its session ends.
+    // A static member does not leave, so its slot stays reserved until its session expires.
     if (groupInstanceId === null && memberId !== '' && generationId >= 0)
       this.#session.sendLeave(memberId, 'consumer poll timeout has expired', { timeoutMs: 5000 }).catch(() => {})
     this.#member.reset('polls came too late')
@@ -187,8 +187,8 @@ export class ClassicMembership implements Membership {
       this.#isPrepared = false
       if (joined === undefined) continue
 
-      // The member was removed, and may have joined again meanwhile. Its partitions are no longer its own, and new ones
-      // only apply if it is a member.
+      // The member was removed from the group, and may have rejoined since. It no longer owns its old partitions, and
+      // the new assignment applies only if it is still a member.
       if (this.#member.hasLostPartitions) {
         this.#member.hasLostPartitions = false
         await host.lose(host.assigned())
@@ -226,8 +226,8 @@ export class ClassicMembership implements Membership {
   }
 
   /**
-   * Runs in the background until the group has an assignment for this member. Returns undefined when its current
-   * partitions were lost, which poll has to report first.
+   * Runs in the background until the group has an assignment for this member. Returns undefined if the member has lost
+   * its current partitions, which `poll` must report first.
    */
   #join(signal: AbortSignal): Promise<Joined | undefined> {
     const { host, assignors } = this.#options
@@ -315,8 +315,8 @@ export class ClassicMembership implements Membership {
   }
 
   /**
-   * A static member that returns as the leader gets the previous assignment and computes none. That assignment shows
-   * whether partitions were added meanwhile that no member reads; then it assigns again.
+   * A static member that rejoins as the leader receives the previous assignment instead of computing a new one. If
+   * partitions were added in the meantime and are not assigned to any member, this triggers another rebalance.
    */
   async #checkPreviousAssignment(joined: JoinGroupResponse, signal: AbortSignal): Promise<void> {
     const { cluster, groupId } = this.#options

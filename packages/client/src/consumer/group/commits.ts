@@ -1,5 +1,5 @@
-// Decides which offsets a consumer commits and when: manual commits, and automatic ones of finished records. offsets.ts
-// sends them.
+// Decides which offsets a consumer commits, and when: manual commits, and auto-commits of finished records. offsets.ts
+// sends the requests.
 
 import type { ConsumerSettings } from '@odradek/config'
 import { closedError } from '../../errors.ts'
@@ -23,7 +23,7 @@ export interface CommitsOptions {
 }
 
 export class Commits {
-  /** enable.auto.commit, in a group. */
+  /** True if the consumer has a group and `enable.auto.commit` is on. */
   readonly isAutomatic: boolean
   readonly #options: CommitsOptions
   #nextCommitMs = 0
@@ -85,7 +85,7 @@ export class Commits {
     )
   }
 
-  /** Commits finished records if commits are automatic. Resolves when earlier commits are over too. */
+  /** Commits the finished records if auto-commit is on. Resolves once all earlier commits have settled too. */
   async finished(options: CommitOptions, only?: readonly TopicPartition[]): Promise<void> {
     const { assignment, store } = this.#options
     const offsets = this.isAutomatic ? assignment.finished(only, this.store.isInDoubt) : []

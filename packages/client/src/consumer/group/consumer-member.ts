@@ -1,8 +1,9 @@
-// The state of one member with the consumer protocol (KIP-848): its epoch, its target assignment, and the details that
-// the coordinator already knows. Synchronous; consumer-membership.ts sends heartbeats and lets poll reconcile.
+// The state of one member under the consumer protocol (KIP-848): its epoch, its target assignment, and which fields the
+// coordinator already has. This code is synchronous. consumer-membership.ts sends the heartbeats, and `poll` reconciles
+// the assignment.
 //
-// The coordinator owns the assignment: the response to a heartbeat has the target, poll revokes and adds partitions,
-// and the next heartbeat confirms that. A fenced member has lost all partitions and joins again with epoch 0.
+// The coordinator owns the assignment. A heartbeat response contains the target, `poll` revokes and adds partitions,
+// and the next heartbeat confirms the result. A fenced member has lost all partitions, and rejoins with epoch 0.
 import type { Uuid } from '@odradek/base'
 import { type ConsumerGroupHeartbeatResponse, ErrorCode } from '@odradek/protocol'
 import { KafkaError } from '../../errors.ts'
@@ -43,8 +44,8 @@ export class ConsumerMember {
   #owned: readonly TopicIdPartitions[] = []
   #isOwnedSent = false
   /**
-   * The last heartbeat got no response, which may have held an assignment. The coordinator repeats it only after a full
-   * heartbeat.
+   * True if the last heartbeat's response was lost. It may have contained an assignment, which the coordinator resends
+   * only after a full heartbeat.
    */
   #isResponseLost = false
   /**
@@ -62,8 +63,8 @@ export class ConsumerMember {
   }
 
   /**
-   * The epoch for commits of delivered records. Until poll has reported a loss it is the previous epoch, which the
-   * coordinator refuses.
+   * The epoch with which delivered records are committed. Until `poll` has reported lost partitions, it is the old
+   * epoch, so that the coordinator rejects the commit.
    */
   get committerEpoch(): number {
     return this.hasLostPartitions ? this.#lostEpoch : this.memberEpoch
@@ -165,7 +166,7 @@ export class ConsumerMember {
     this.#lastAssignment = text
   }
 
-  /** The coordinator has removed this member. */
+  /** Called when the coordinator has removed this member from the group. */
   fence(): void {
     if (this.memberEpoch > 0) {
       this.hasLostPartitions = true

@@ -1,4 +1,4 @@
-// The consumer group protocol (KIP-848): its requests, and the names of the assigned topics.
+// Sends the requests of the consumer group protocol (KIP-848), and resolves the assigned topic ids to names.
 
 import { ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse, ErrorCode } from '@odradek/protocol'
 import { toKafkaError } from '../../errors.ts'
@@ -60,8 +60,8 @@ export class ConsumerMembership extends AssignedMembership<
   }
 
   /**
-   * Java's client fails here. This one waits, because the instance id of a restarted member is in use until the session
-   * of its predecessor ends.
+   * Waits if the instance id is in use, as it is after a restart until the previous session expires. The Java client
+   * fails here instead.
    */
   protected override onFirstRetry({ errorCode, errorMessage }: ConsumerGroupHeartbeatResponse): void {
     if (errorCode !== ErrorCode.UNRELEASED_INSTANCE_ID) return

@@ -1,5 +1,5 @@
-// Selects the group protocol: that of group.protocol; without it KIP-848 when the coordinator supports it, otherwise
-// the classic one. Settings that only exist for the classic protocol also select it.
+// Selects the group protocol. `group.protocol` decides if it is set. Otherwise KIP-848 is used if the coordinator
+// supports it, and the classic protocol if not. Settings that exist only for the classic protocol also select it.
 import type { ConsumerSettings } from '@odradek/config'
 import { ApiKey, ErrorCode } from '@odradek/protocol'
 import type { KafkaError } from '../../errors.ts'
@@ -80,7 +80,7 @@ function createStreams(
 }
 
 /**
- * Asks the coordinator for its protocols in the first poll. A protocol that it knows but has disabled
+ * Detects the coordinator's protocols during the first poll. A protocol that is supported but disabled
  * (group.coordinator.rebalance.protocols) is not used.
  */
 class ChosenMembership implements Membership {

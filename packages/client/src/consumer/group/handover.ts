@@ -1,6 +1,6 @@
-// Adds and revokes partitions: handlers end, finished records are committed, listeners are called, in that order. This
-// happens inside poll (membership.ts), or while the consumer leaves its group; then one deadline applies to all of it
-// (network/ending.ts).
+// Assigns and revokes partitions. A revocation waits for the handlers, commits the finished records, and then calls the
+// listeners. It runs inside `poll` (membership.ts), or while the consumer leaves its group, in which case all steps
+// share one deadline (network/shutdown-deadline.ts).
 import { publish } from '../../diagnostics.ts'
 import type { KafkaError } from '../../errors.ts'
 import type { Cluster } from '../../network/cluster.ts'
@@ -14,8 +14,8 @@ import type { RebalanceListener } from '../types.ts'
 import type { CommitOptions } from './offsets.ts'
 
 /**
- * How long a rebalance waits for gaps before finished records. If a gap stays, the records after it are delivered
- * again.
+ * How long a rebalance waits for unfinished records that precede finished ones. If such a gap remains, the finished
+ * records after it are redelivered.
  */
 const GAPS_MS = 5_000
 
@@ -43,7 +43,7 @@ export class Handover {
 
   /** `ending` is set when the consumer leaves its group. */
   async revoke(partitions: readonly TopicPartition[], ending?: Ending): Promise<void> {
-    // A poll that the end of the consumer has interrupted may still be revoking partitions, and finishes first.
+    // A poll that the shutdown has interrupted may still be revoking partitions, and must finish first.
     if (ending !== undefined) await unlessAborted(this.#revoking, ending.signal).catch(() => {})
     const revoked = this.#revoke(partitions, ending)
     this.#revoking = revoked.catch(() => {})
@@ -75,8 +75,8 @@ export class Handover {
   }
 
   /**
-   * No further records of these partitions are delivered. A handler that hangs delays the others only for this time;
-   * its records remain unfinished.
+   * Stops delivering records of these partitions, and waits up to `timeoutMs` for their handlers. The records of a
+   * handler that hangs remain unfinished.
    */
   async finish(states: readonly PartitionState[], timeoutMs: number): Promise<void> {
     for (const state of states) state.isLeaving = true

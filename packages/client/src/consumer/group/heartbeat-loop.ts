@@ -1,5 +1,5 @@
-// The heartbeats of a member, one at a time. Each returns the time until the next one. Up to ten may follow one another
-// without a pause, so that a coordinator with constant changes is not flooded.
+// Sends a member's heartbeats, one at a time. Each heartbeat returns the delay until the next. At most ten are sent
+// back to back, so that the member cannot flood a coordinator whose state keeps changing.
 import type { TimerHandle, World } from '@odradek/world'
 
 const IMMEDIATE_HEARTBEATS_MAX = 10
@@ -12,11 +12,11 @@ export class HeartbeatLoop {
   #isSending = false
   #isActive = false
   #closing = new AbortController()
-  /** The number of immediate heartbeats; it grows by one each PACE_MS. */
+  /** A token bucket of immediate heartbeats, which gains one token every PACE_MS. */
   #credit = IMMEDIATE_HEARTBEATS_MAX
   #creditAtMs = 0
 
-  /** `beat` must not reject. Its signal aborts with `stop`. */
+  /** `beat` must not reject. `stop` aborts its signal. */
   constructor(world: World, beat: (signal: AbortSignal) => Promise<number>) {
     this.#world = world
     this.#beat = beat

@@ -38,20 +38,21 @@ export interface LeaveOptions {
 export interface Membership {
   readonly kind: 'classic' | 'consumer'
   identity(): ConsumerGroupMetadata
-  /** Joins with the next poll, or sends the changed subscription. */
+  /** Joins the group during the next poll, or sends the changed subscription. */
   subscribe(subscription: Subscription): void
-  /** Called inside poll for the work before records are delivered. `signal` ends the waiting, not the work. */
+  /** Does the group work that must precede delivery, inside `poll`. `signal` aborts the wait, but not the work. */
   poll(signal: AbortSignal): Promise<void> | undefined
   onMetadata(): void
   /** Topics of other members that this member observes as the leader of the group. */
   readonly watchedTopics: readonly string[]
-  /** The coordinator does not know this member or its epoch. */
+  /** Called when the coordinator does not recognize this member or its epoch. */
   onFenced(error: KafkaError): void
   rejoin(reason: string): void
-  /** The application no longer polls, so the group must not wait for this member. */
+  /** Called when the application has stopped polling, so that the group does not wait for this member. */
   onPollTimeout(): void
   /**
-   * Retries until the signal aborts. `leaves` tells whether to inform the group; default: unless the member is static.
+   * Retries until the signal aborts. `leaves` decides whether to notify the group, which by default only dynamic
+   * members do.
    */
   leave(options: LeaveOptions): Promise<void>
 }

@@ -1,5 +1,5 @@
-// Committed offsets of one group: OffsetCommit and OffsetFetch with the retries for temporary errors. Commits of one
-// consumer are sent one after the other, so that an older one never overwrites a newer one.
+// Commits and fetches one group's offsets, and retries transient errors. A consumer's commits are sent one at a time,
+// so that an older commit never overwrites a newer one.
 import type { Uuid } from '@odradek/base'
 import {
   ErrorCode,
@@ -23,7 +23,7 @@ export interface OffsetStoreOptions {
   /** True for a member of a KIP-848 group. */
   readonly isConsumerProtocol: () => boolean
   readonly onCommitted: (offsets: readonly TopicPartitionOffset[]) => void
-  /** The group does not know this member, or has fenced its epoch. */
+  /** Called when the group does not recognize this member, or has fenced its epoch. */
   readonly onFenced: (error: KafkaError) => void
   /** The id of the topic that the offsets belong to; undefined when it is unknown. */
   readonly findTopicId: (partition: TopicPartition) => Uuid | undefined
@@ -32,7 +32,7 @@ export interface OffsetStoreOptions {
 export interface CommitOptions extends CallOptions {
   /** Default: until the deadline. */
   readonly tries?: number
-  /** An automatic commit. Partitions of deleted topics are then left out. */
+  /** True for an auto-commit, which omits the partitions of deleted topics. */
   readonly isAutomatic?: boolean
 }
 
@@ -58,13 +58,15 @@ const fenced: ReadonlySet<number> = new Set([
   ErrorCode.STALE_MEMBER_EPOCH
 ])
 
-/** The group continued without this commit: other members will repeat the work. */
+/** True if the group has rebalanced without this commit, so that other members will repeat the work. */
 export function isFenced(error: unknown): boolean {
   return error instanceof KafkaError && fenced.has(error.errorCode)
 }
 
 export class OffsetStore {
-  /** The last `fetch` has asked by topic ids, so its offsets belong to the topics that the metadata has. */
+  /**
+   * True if the last `fetch` used topic ids, which guarantees that its offsets belong to the topics in the metadata.
+   */
   fetchesByTopicId = false
   readonly #options: OffsetStoreOptions
   #last: Promise<unknown> = Promise.resolve()
@@ -75,8 +77,8 @@ export class OffsetStore {
   }
 
   /**
-   * A recent commit got no response. It may still arrive on another connection after a newer one, and move the group
-   * back. Automatic commits are therefore repeated, as Java's client always does.
+   * True if a recent commit got no response. That commit may still arrive on another connection after a newer one, and
+   * rewind the group. Auto-commits are therefore repeated, as the Java client always does.
    */
   get isInDoubt(): boolean {
     return this.#options.cluster.world.clock.monotonicMs() < this.#inDoubtUntilMs
@@ -155,7 +157,8 @@ export class OffsetStore {
     try {
       await cluster.retry(`Committing offsets of group ${groupId}`, options, async (signal) => {
         tries--
-        // Asks whether a deleted topic exists again: a broker before Kafka 4.2 takes commits only by name.
+        // Check whether a deleted topic has been recreated, because brokers before Kafka 4.2 accept commits only by
+        // name.
         const hasDeletedTopic = owned.some(({ topic, topicId }) => topicId !== undefined && !cluster.topicId(topic))
         if (hasDeletedTopic) await cluster.metadata(distinctTopics(owned), { refresh: true, signal })
 
@@ -180,8 +183,8 @@ export class OffsetStore {
           return
         }
         cluster.noticeError(target, error)
-        // The commit was sent before the next generation began. This member belongs to it, and owns its partitions
-        // until it revokes them.
+        // The commit was sent just before a new generation started. This member is part of that generation, and owns
+        // its partitions until it revokes them.
         const { memberId } = current
         const isOvertaken =
           error.errorCode === ErrorCode.ILLEGAL_GENERATION &&
@@ -205,7 +208,7 @@ export class OffsetStore {
     signal: AbortSignal
   ): Promise<OffsetCommitResponse> {
     const { cluster, groupId } = this.#options
-    // A deleted topic keeps its id here, so that the broker refuses its offsets even if it has just been recreated.
+    // A deleted topic keeps its old id here, so that the broker rejects its offsets even if it has just been recreated.
     const ownIds = new Map(offsets.map(({ topic, topicId }) => [topic, topicId]))
     const ids = topicIds(offsets, (topic) => cluster.topicId(topic) ?? ownIds.get(topic))
     const topics = byTopic(offsets).map(([name, list]) => ({
@@ -240,7 +243,7 @@ export class OffsetStore {
   }
 }
 
-/** A program gets the same error for a deleted topic, whether its commit went by id or by name. */
+/** Reports a deleted topic with the same error, whether the commit used topic ids or names. */
 function asUnknownName(topic: OffsetCommitResponse['topics'][number]): OffsetCommitResponse['topics'][number] {
   const partitions = topic.partitions.map((each) =>
     each.errorCode === ErrorCode.UNKNOWN_TOPIC_ID ? { ...each, errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION } : each
@@ -292,8 +295,8 @@ function byTopic<P extends TopicPartition>(partitions: readonly P[]): [string, P
 }
 
 /**
- * Heartbeats bring the newer epoch, or make the member join again: its partitions are then lost and the commit is no
- * longer needed.
+ * Makes the errors for a stale epoch or an unknown member retriable. A heartbeat will either deliver the newer epoch or
+ * make the member rejoin, in which case its partitions are lost and the commit is no longer needed.
  */
 function withNewerEpoch(error: unknown): unknown {
   const isOld =
@@ -313,8 +316,8 @@ function commitError(
       const topic = name || topicId
       if (unknownTopic.has(errorCode) && isNoMatter(topic)) continue
       const isFenced = fenced.has(errorCode)
-      // A KIP-848 member retries a stale epoch with its newer one. A classic member retries a commit that met a
-      // rebalance.
+      // A KIP-848 member retries a stale epoch with its newer epoch. A classic member retries a commit that was
+      // rejected during a rebalance.
       const isPassing = errorCode === ErrorCode.REBALANCE_IN_PROGRESS && !isConsumerProtocol
       const retriable =
         isPassing || (errorCode === ErrorCode.STALE_MEMBER_EPOCH ? isConsumerProtocol : isFenced ? false : undefined)

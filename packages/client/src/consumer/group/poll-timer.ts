@@ -1,4 +1,5 @@
-// max.poll.interval.ms. A poll only records its time, because a new timer for each would cost as much as many records.
+// Enforces `max.poll.interval.ms`. A poll only records its time, because a new timer per poll would cost as much as
+// processing many records.
 import type { TimerHandle, World } from '@odradek/world'
 
 export class PollTimer {

@@ -17,7 +17,7 @@ export interface StreamsTasks {
   readonly isReady: boolean
 }
 
-/** The statuses of the coordinator, with the codes of StreamsGroupHeartbeat. */
+/** A status that the coordinator reports, with a StreamsGroupHeartbeat status code. */
 export interface StreamsStatus {
   readonly statusCode: number
   readonly statusDetail: string
@@ -38,15 +38,15 @@ export interface ServedPartitions {
 export interface StreamsApplication {
   readonly processId: string
   readonly topology: StreamsGroupTopology
-  /** The address of the instance for queries. */
+  /** The instance's address for interactive queries. */
   readonly endpoint: StreamsEndpoint | undefined
   readonly clientTags: Readonly<Record<string, string>>
-  /** Requests the end of the whole application with each heartbeat. */
+  /** If true, each heartbeat requests a shutdown of the entire application. */
   readonly wantsShutdown: boolean
   /** Called inside poll, after partitions were revoked and before others are assigned. */
   onTasks(tasks: StreamsTasks): void
   onServed(served: readonly ServedPartitions[]): void
-  /** Adds a solution to the final error of a request. */
+  /** Adds advice on how to fix the problem to a request's final error. */
   explain(error: KafkaError): KafkaError
   /** Called for each response. An error that it returns ends the membership, and the next poll throws it. */
   onStatus(status: readonly StreamsStatus[], heartbeatIntervalMs: number): KafkaError | undefined

@@ -57,7 +57,10 @@ export class StreamsMember {
     return this.#lastSent.isReady
   }
 
-  /** The epoch for commits. Until poll has reported a loss it is the previous epoch, which the coordinator refuses. */
+  /**
+   * The epoch for commits. Until `poll` has reported lost partitions, it is the old epoch, so that the coordinator
+   * rejects the commit.
+   */
   get committerEpoch(): number {
     return this.hasLostPartitions ? this.#lostEpoch : this.memberEpoch
   }
@@ -112,7 +115,7 @@ export class StreamsMember {
     else this.#isResponseLost ||= response.activeTasks !== null
   }
 
-  /** The coordinator has removed this member. */
+  /** Called when the coordinator has removed this member from the group. */
   fence(): void {
     if (this.memberEpoch > 0) {
       this.hasLostPartitions = true

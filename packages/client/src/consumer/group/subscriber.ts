@@ -1,5 +1,4 @@
-// The subscribed topics and their metadata, which is requested when it is missing or outdated, and observed for
-// changes.
+// Tracks the subscribed topics. It requests their metadata when that is missing or stale, and watches it for changes.
 import { ErrorCode } from '@odradek/protocol'
 import type { TimerHandle } from '@odradek/world'
 import { illegalState, KafkaError, toKafkaError } from '../../errors.ts'
@@ -13,7 +12,9 @@ interface Named {
   readonly name: string
 }
 
-/** `{ regex }` is RE2, matched by the coordinator (KIP-848 groups); a RegExp is matched here. */
+/**
+ * The topics to subscribe to. The client matches a RegExp, and the coordinator matches `{ regex }` (RE2, KIP-848 only).
+ */
 export type SubscribeTo = string | Named | readonly (string | Named)[] | RegExp | { readonly regex: string }
 
 type Expand = (names: readonly string[]) => readonly string[]
@@ -34,7 +35,7 @@ export class Subscriber {
   readonly #stale = new Set<string>()
   readonly #stopListening: () => void
   #names: readonly string[] = []
-  /** The part of the names that `include` has added. */
+  /** The topics in `#names` that `include` has added. */
   #included: readonly string[] = []
   #expand: Expand = (names) => names
   #pattern: RegExp | undefined
@@ -65,13 +66,13 @@ export class Subscriber {
     return this.#names
   }
 
-  /** Returns whether a topic is subscribed, assigned, or in `others`. */
+  /** Returns a predicate that is true for a topic that is subscribed, assigned, or in `others`. */
   holder(others: readonly string[] = []): (name: string) => boolean {
     const held = new Set([...this.#names, ...this.#options.assignedTopics(), ...others])
     return (name) => held.has(name)
   }
 
-  /** `expand` returns the topics together with related ones. */
+  /** `expand` adds related topics, such as retry topics, to the subscribed ones. */
   subscribe(to: SubscribeTo, expand: Expand = (names) => names): void {
     if (this.#leaving > 0) throw illegalState('unsubscribe() is still running: await it before subscribing again')
     const isPattern = to instanceof RegExp || isRegex(to)
@@ -90,13 +91,16 @@ export class Subscriber {
     this.#load()
   }
 
-  /** True for a topic of the program's own subscription. The coordinator's pattern only shows in the assignment. */
+  /**
+   * True for a topic that the application itself subscribed to. The matches of a `{ regex }` are known only from the
+   * assignment.
+   */
   hasOwn(topic: string): boolean {
     const topics = this.#regex === undefined ? this.#names : this.#options.assignedTopics()
     return topics.includes(topic) && !this.#included.includes(topic)
   }
 
-  /** Subscribes to further topics, in place of those of an earlier call. */
+  /** Subscribes to additional topics, which replace those from the previous call. */
   include(topics: readonly string[]): void {
     if (!this.isAutomatic || this.#leaving > 0 || this.#isClosed || topics.join() === this.#included.join()) return
 
@@ -131,7 +135,7 @@ export class Subscriber {
     this.#stopTimer()
   }
 
-  /** The known metadata of the topic is outdated. */
+  /** Invalidates the topic's cached metadata, and requests it again. */
   refresh(topic: string): void {
     this.#options.cluster.invalidate(topic)
     this.#stale.add(topic)

@@ -1,4 +1,4 @@
-// The interface between stream or run and their consumer, and small helpers of consumer.ts.
+// The interface through which `stream` and `run` use their consumer, and small helpers for consumer.ts.
 import { ErrorCode } from '@odradek/protocol'
 import type { World } from '@odradek/world'
 import { KafkaError, toKafkaError } from '../../errors.ts'
@@ -14,7 +14,7 @@ export interface TakeOptions {
   readonly timeoutMs: number
   readonly signal?: AbortSignal
   readonly max: number
-  /** The limit for a partition. It is asked once, when the partition has records. */
+  /** Returns the maximum number of records to take from a partition. Called once per partition that has records. */
   readonly maxOf?: (state: PartitionState) => number
   /** Called after each event; true ends the wait. */
   readonly until?: () => boolean
@@ -38,8 +38,8 @@ export interface ConsumerEngine<K, V> {
 }
 
 /**
- * Resolves when no record of the partitions is in progress. For up to `limitMs` this includes waiting records before
- * finished ones, which would otherwise be delivered again.
+ * Resolves when no record of these partitions is being processed. For up to `limitMs`, it also waits for queued records
+ * that precede finished ones, because the finished ones would otherwise be redelivered.
  */
 export type Drain = (states: readonly PartitionState[], limitMs: number) => Promise<void>
 

@@ -24,7 +24,7 @@ interface Watch {
 }
 
 const CHECK_INTERVAL_MS = 30_000
-/** The last version of Fetch that names topics. */
+/** The last version of Fetch that identifies topics by name. */
 const BY_NAME = 12
 
 /**
@@ -60,7 +60,7 @@ async function discoverTopics(watch: Watch, ordinary: Set<string>, signal: Abort
     const { topic } = groupOffset
     if (subscriber.hasOwn(topic) || ordinary.has(topic) || former.has(topic)) continue
 
-    // A topic that this client may not read is left out.
+    // Skip a topic that this client is not authorized to read.
     const record = await readNext(cluster, groupOffset, signal).catch(() => undefined)
     if (record === undefined) continue
 

@@ -1,9 +1,10 @@
-// How many records of each partition may wait for a handler. The partitions that have waiting records share one limit
-// equally, and a new one gets its share immediately, so a stuck partition cannot starve the others. The earlier ones
-// keep what they have, so n partitions exceed the limit by a factor of at most 1 + ln n, or have SHARE_MIN each.
+// Limits how many records of each partition may be queued for a handler. The partitions with queued records share one
+// limit equally, and a newly active partition gets its share immediately, so a stuck partition cannot starve the
+// others. Records that are already queued stay, so n partitions exceed the limit by a factor of at most 1 + ln n, or
+// have SHARE_MIN records each.
 import type { PartitionState } from '../fetch/partition-state.ts'
 
-/** A poll looks at all partitions, which would cost too much for single records. */
+/** The minimum share. A poll scans all partitions, which would be too expensive for single records. */
 const SHARE_MIN = 8
 
 export class HandlerBacklog {
@@ -14,7 +15,7 @@ export class HandlerBacklog {
     this.#limit = limit
   }
 
-  /** Returns the number of its records that wait now. */
+  /** Returns the partition's new number of queued records. */
   add(state: PartitionState, count: number): number {
     if (state.waitingCount === 0) this.#waiting.add(state)
     state.waitingCount += count
@@ -26,8 +27,9 @@ export class HandlerBacklog {
   }
 
   /**
-   * The free capacity of each partition in one poll. A share is refilled when it is half empty, or quick handlers would
-   * cause a poll for every few records. `isUrgent`: a further record may have work for an idle handler.
+   * Returns a function that gives each partition's free capacity in one poll. A share is refilled only when it is half
+   * empty, because fast handlers would otherwise cause a poll every few records. `isUrgent` refills it anyway, because
+   * another record may give an idle handler work.
    */
   rooms(isUrgent: boolean): (state: PartitionState) => number {
     const added = new Set<PartitionState>()

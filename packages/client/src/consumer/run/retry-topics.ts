@@ -1,8 +1,8 @@
-// Retries that do not block other records: a record whose handler failed is copied to a retry topic and handled again
-// from there after a delay. It is finished only when the copy is acknowledged: nothing is lost, and a crash in between
-// duplicates it. Partitions of retry topics wait by `isHeld` while polling continues. The name of the topic determines
-// the number of the retry. The headers, which any producer can write, only contain the origin and the due time, and no
-// record waits longer than the delay of its topic.
+// Non-blocking retries. A record whose handler failed is copied to a retry topic, and is handled again from there after
+// a delay. The original is finished only when the copy is acknowledged, so nothing is lost, but a crash in between
+// duplicates the record. A retry partition waits through `isHeld` while polling continues. The topic name determines
+// the retry number. Any producer can write the headers, so they supply only the origin and the due time, and no record
+// waits longer than its topic's delay.
 import { ErrorCode } from '@odradek/protocol'
 import { type TimerHandle, warnOfNames } from '@odradek/world'
 import { type ConfigEntry, describeConfigs } from '../../admin/configs.ts'
@@ -47,7 +47,8 @@ const header = {
 const headerNames: ReadonlySet<string> = new Set(Object.values(header))
 
 /**
- * Retries a failed handler later, through a retry topic for each delay, while the run continues with the next record.
+ * Creates a non-blocking retry policy. A failed record is copied to a retry topic, one for each delay, and is handled
+ * again later. Meanwhile, the run continues with the next record.
  */
 export function retryTopics(options: RetryTopicsOptions): RetryTopics {
   warnOfNames('retryTopics()', options, ['delaysMs', 'topic', 'create'])
@@ -78,7 +79,7 @@ export function withRetryTopics(
   { retry, signal }: Pick<RunOptions, 'retry' | 'signal'>,
   start: (retries: RetryTopicsRun) => Promise<void>
 ): Promise<void> {
-  // A run without retry topics may still have to finish those of an earlier one.
+  // A run without retry topics may still have to drain the retry topics of an earlier run.
   if (!isRetryTopics(retry)) {
     return start(new RetryTopicsRun(cluster, groupId, { delaysMs: [], topic: defaultName, create: false }))
   }
@@ -98,7 +99,7 @@ export class RetryTopicsRun {
   readonly #topics: RetryTopics
   readonly #origins = new Map<string, RetryStage>()
   readonly #created = new Map<string, Promise<void>>()
-  /** The retry topics of each topic, followed by those of an earlier run with more delays. */
+  /** Each topic's retry topics, followed by any that remain from an earlier run with more delays. */
   readonly #withFormer = new Map<string, string[]>()
   /** Retry topics whose retention outlasts their delay. */
   readonly #checked = new Set<string>()
@@ -125,7 +126,7 @@ export class RetryTopicsRun {
     try {
       if (this.#topics.create) await Promise.all(names.map((name) => this.#create(name, signal)))
 
-      // These requests wait through an outage, as the run would.
+      // These requests have no timeout, so that they survive an outage as the run itself does.
       const waiting = { signal, timeoutMs: Infinity }
       const all = to instanceof RegExp ? (await this.#cluster.metadata(undefined, waiting)).topics.keys() : []
       const origins = [...names, ...[...all].filter((name) => name.search(to as RegExp) >= 0)]
@@ -135,7 +136,10 @@ export class RetryTopicsRun {
     }
   }
 
-  /** Finds the further retry topics of an earlier run, in which records may still wait. It skips those of others. */
+  /**
+   * Finds additional retry topics from an earlier run, which may still contain records. Stops at the first one that is
+   * missing, or that this client may not read.
+   */
   async #findFormerTopics(origin: string, options: CallOptions): Promise<void> {
     const names = this.#namesOfDelays(origin)
     for (let next = this.#nextName(origin, names); next !== undefined; next = this.#nextName(origin, names)) {
@@ -150,7 +154,7 @@ export class RetryTopicsRun {
     this.#withFormer.set(origin, names)
   }
 
-  /** Undefined if the program's function has no further name. */
+  /** Returns undefined if the application's `topic` function has no further name. */
   #nextName(origin: string, names: readonly string[]): string | undefined {
     try {
       const name = this.#topics.topic(origin, names.length + 1)
@@ -162,8 +166,9 @@ export class RetryTopicsRun {
   }
 
   /**
-   * The stage of the record's topic, if the record is a copy that a run has written there. The headers alone do not
-   * show that, because a handler may pass them on to any topic. Copies of earlier versions do not name their topic.
+   * Returns the retry stage of the record's topic, if a run wrote the record there as a retry. The retry headers alone
+   * do not prove that, because a handler may forward them to any topic. Copies from earlier releases have no
+   * `retry.topic` header.
    */
   readStage(record: AnyRecord): RetryStage | undefined {
     const origin = record.header(header.topic)?.toString()
@@ -197,7 +202,9 @@ export class RetryTopicsRun {
     return this.#topics.delaysMs.map((_, at) => this.#topics.topic(topic, at + 1))
   }
 
-  /** Adds the retry topics. A pattern may match both: retry topics of another topic get none of their own. */
+  /**
+   * Adds each topic's retry topics. A pattern may also match retry topics, and those get no retry topics themselves.
+   */
   expand(names: readonly string[]): string[] {
     const retries = new Set(names.flatMap((name) => this.#namesFor(name)))
     const origins = names.filter((name) => !retries.has(name))
@@ -225,7 +232,7 @@ export class RetryTopicsRun {
     const known = this.#origins.get(record.topic)
     if (known === undefined) return false
 
-    // A former topic is only known by its name, so its records have to name this group.
+    // A former retry topic is identified only by its name, so its records must carry this group's id.
     const groupId = record.header(header.groupId)
     return groupId === undefined ? known.attempt > this.#topics.delaysMs.length : String(groupId) !== this.#groupId
   }
@@ -261,7 +268,7 @@ export class RetryTopicsRun {
     return this.#origins.has(record.topic) ? record.headers.filter(({ key }) => !headerNames.has(key)) : record.headers
   }
 
-  /** True when the partition has to wait; `wake` is called at the end. */
+  /** Returns true if the partition must wait for this record, and then calls `wake` when the record is due. */
   holds(state: PartitionState, record: AnyRecord, wake: () => void): boolean {
     if (state.isHeld) return true
     const waitMs = this.waitMs(record)
@@ -302,7 +309,7 @@ export class RetryTopicsRun {
     return { topic, key: record.rawKey, value: record.rawValue, headers }
   }
 
-  /** Refuses a topic that would delete a copy before it is due. */
+  /** Throws if the topic's retention would delete a copy before it is due. */
   async #checkRetention(topic: string, delayMs: number): Promise<void> {
     if (this.#checked.has(topic)) return
 

@@ -1,4 +1,4 @@
-// The options of `run`: the number of concurrent handlers, and the treatment of failed records.
+// The options of `run`, which control concurrency and the handling of failed records.
 import { invalidConfig } from '../../options.ts'
 import type { ConsumerRecord } from '../record.ts'
 import type { RebalanceListener } from '../types.ts'
@@ -6,7 +6,7 @@ import type { RebalanceListener } from '../types.ts'
 export interface RetryPolicy {
   /** The number of attempts after the first. */
   readonly retries: number
-  /** The delay before the attempt number `attempt` (from 2), ms. */
+  /** Returns the delay in ms before attempt number `attempt`. The first retry is attempt 2. */
   delayMs(attempt: number): number
 }
 
@@ -16,7 +16,7 @@ export interface RetryTopicsOptions {
    * continue. A group with no committed offset reads it from the beginning.
    */
   readonly delaysMs: readonly number[]
-  /** Name of the retry topic of `topic`; `attempt` starts at 1. Default `${topic}.retry.${attempt}`. */
+  /** Returns the name of a retry topic for `topic`. `attempt` starts at 1. Default `${topic}.retry.${attempt}`. */
   readonly topic?: (topic: string, attempt: number) => string
   /** Creates missing topics with the partition count and replication factor of `topic`. Default false. */
   readonly create?: boolean
@@ -34,11 +34,12 @@ export interface HandlerFailure {
 }
 
 export interface RunOptions {
-  /** Ends the run without an error. */
+  /** Aborting this signal stops the run without an error. */
   readonly signal?: AbortSignal
   /**
-   * `{ by: 'key' | 'partition', max }`. Default: by partition, 1 at a time. When a run by key stops, it first handles
-   * the records that precede finished ones, so that no finished record is delivered again.
+   * `{ by: 'key' | 'partition', max }`: runs up to `max` handlers concurrently, and preserves order within each key or
+   * partition. Default: by partition, 1 at a time. Before a run by key stops, it handles the records that precede
+   * finished ones, so that no finished record is redelivered.
    */
   readonly concurrency?: { readonly by: 'key' | 'partition'; readonly max: number }
   /**
@@ -56,13 +57,13 @@ export interface RunOptions {
    */
   readonly deadLetter?: string | { readonly name: string }
   /**
-   * Called for each failure that does not end the run, after the next step is known. Each is also logged as a warning.
-   * It gets `(error, record, { attempt, next, topic })`; `next` is `retry`, `retryTopic` or `deadLetter`.
+   * Called for each failure that does not stop the run, with `(error, record, { attempt, next, topic })`. `next` is
+   * `retry`, `retryTopic` or `deadLetter`. Each such failure is also logged as a warning.
    */
   readonly onFailure?: (error: unknown, record: ConsumerRecord<unknown, unknown>, failure: HandlerFailure) => void
   /**
-   * `onAssigned`, `onRevoked` and `onLost` are awaited. If one throws, the current poll fails and the rebalance
-   * continues. During `close` the error is only logged.
+   * Rebalance callbacks. `onAssigned`, `onRevoked` and `onLost` are awaited. If one throws, the current poll fails and
+   * the rebalance continues. During `close`, the error is only logged.
    */
   readonly listener?: RebalanceListener
   /**

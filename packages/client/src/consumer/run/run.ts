@@ -1,6 +1,7 @@
-// Runs handlers concurrently and in order within a lane, which is a partition or a key. A record is finished when its
-// handler has succeeded or its dead letter is written; commits never skip an unfinished record. A record that exhausts
-// its retries without a dead letter topic ends the run with its error, uncommitted.
+// Implements `run`. Handlers run concurrently, but in order within a lane, which is a partition or a key. A record is
+// finished when its handler has succeeded or its dead letter has been written, and commits never skip an unfinished
+// record. If a record exhausts its retries and there is no dead letter topic, the run rejects with its error, and the
+// record stays uncommitted.
 
 import { exactBackoffMs, warnOfNames, warnProcess } from '@odradek/world'
 import { closedError, timedOut } from '../../errors.ts'
@@ -19,7 +20,7 @@ import type { RetryTopicsRun } from './retry-topics.ts'
 import type { RetryPolicy, RunOptions } from './run-options.ts'
 
 export interface HandlerContext {
-  /** Aborts when the run ends or the partition was lost to another member. */
+  /** Aborts when the run stops, or when the partition is lost to another member. */
   readonly signal: AbortSignal
   /** Starts at 1 and continues across retry topics. */
   readonly attempt: number
@@ -34,7 +35,7 @@ export function backoff(retries: number, options: { initialMs?: number; maxMs?: 
   warnOfNames('backoff()', options, ['initialMs', 'maxMs'])
   if (typeof options !== 'object') warnProcess(`backoff() takes { initialMs, maxMs }, and ignores ${options}`)
 
-  // Values from a file or the environment: null is not set, and an empty string would count as 0.
+  // Values may come from a file or the environment. null means unset, and an empty string must not count as 0.
   const initialMs = options.initialMs ?? 100
   const maxMs = options.maxMs ?? Math.max(10_000, initialMs)
   if (![initialMs, maxMs].every((ms) => Number.parseFloat(String(ms)) >= 0 && ms >= 0)) {
@@ -92,7 +93,10 @@ class Runner<K, V> {
   /** Lanes of paused partitions. */
   readonly #held = new Set<Lane<K, V>>()
   readonly #running = new Set<Worker<K, V>>()
-  /** One signal for all handlers of a partition, because one for each would cost more than the rest of a record. */
+  /**
+   * All handlers of a partition share one signal, because a signal per record would cost more than the rest of its
+   * processing.
+   */
   readonly #aborts = new Map<PartitionState, AbortController>()
   readonly #backlog: HandlerBacklog
   readonly #turn: Turn
@@ -145,7 +149,7 @@ class Runner<K, V> {
     this.#stop.abort(closedError())
     signal?.removeEventListener('abort', onAbort)
 
-    // Let the running handlers end, commit what they have finished, and leave the group.
+    // Let the running handlers finish, commit their records, and leave the group.
     const ending = this.#engine.ending('Ending the run', endTimeoutMs)
     try {
       await this.#end(ending.workMs)
@@ -201,8 +205,8 @@ class Runner<K, V> {
   }
 
   /**
-   * Resolves when the handlers need records, or at the end of this turn of the event loop. Quick handlers are done
-   * before that, which saves the timer and the listeners of a waiting poll.
+   * Resolves when the handlers need more records, or at the end of this event loop iteration. Fast handlers finish
+   * before then, which avoids the timer and listeners of a waiting poll.
    */
   #rest(): Promise<void> {
     return new Promise((resolve) => {
@@ -299,7 +303,7 @@ class Runner<K, V> {
     }
   }
 
-  /** Handles records as long as one is ready, so that a record costs no promise but that of its handler. */
+  /** Handles records for as long as any is ready, so that a record costs no promise other than its handler's. */
   async #runWorker(worker: Worker<K, V>): Promise<void> {
     do {
       const { state, version, record } = worker.work
@@ -351,12 +355,12 @@ class Runner<K, V> {
 
   #abandon({ lane, state }: Work<K, V>, signal: AbortSignal, error: unknown): void {
     if (!signal.aborted) this.#fail(error)
-    // Later records of the lane must not overtake the unfinished one. A partition that was assigned again begins with
-    // it.
+    // Later records in the lane must not overtake the unfinished one. If the partition is reassigned, reading resumes
+    // at that record.
     this.#forgetQueued((other) => other.lane === lane && other.state === state)
   }
 
-  /** The program gets the same `record` in each attempt, but always with the bytes of `original`. */
+  /** The handler receives the same `record` in each attempt, but its bytes are restored from `original`. */
   async #retry(
     { record, original }: Record<'record' | 'original', ConsumerRecord<K, V>>,
     signal: AbortSignal,
@@ -395,8 +399,8 @@ class Runner<K, V> {
   }
 
   /**
-   * Drops waiting records, which other members will read, unless a later record of their partition is finished or in
-   * progress: the later one would otherwise be delivered again.
+   * Drops queued records, which other members will read. A record is kept if a later record of its partition is
+   * finished or in progress, because that later record would otherwise be redelivered.
    */
   #keepGaps(goes: (state: PartitionState) => boolean): void {
     const last = new Map<PartitionState, number>()

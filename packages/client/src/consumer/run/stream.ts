@@ -1,6 +1,7 @@
-// Delivers records one by one on request, so that a slow reader also slows down fetching. A record is finished when the
-// next one is requested, or by `ack()` (with `ack: 'manual'` only then). Ending the loop by break or an error leaves
-// the last record unfinished unless it was acknowledged; then finished records are committed.
+// Implements `stream`. Records are delivered one at a time on demand, so a slow reader applies backpressure to
+// fetching. A record is finished by `ack()`, or, unless `ack` is 'manual', when the next record is requested. Exiting
+// the loop with `break` or an error leaves the last record unfinished unless it was acknowledged, and then commits the
+// finished records.
 import { Readable } from 'node:stream'
 import { ReadableStream } from 'node:stream/web'
 import { warnAsConsumer } from '../../logging.ts'
@@ -13,14 +14,14 @@ import type { RebalanceListener } from '../types.ts'
 import type { ConsumerEngine } from './engine.ts'
 
 export interface StreamOptions {
-  /** Ends the loop without an error. */
+  /** Aborting this signal stops the loop without an error. */
   readonly signal?: AbortSignal
   /**
    * With `manual`, only `record.ack()` marks a record as finished. `toReadable()` and `toReadableStream()` require it,
    * because Node and web streams read ahead.
    */
   readonly ack?: 'auto' | 'manual'
-  /** As for `run`. */
+  /** Rebalance callbacks, as for `run`. */
   readonly listener?: RebalanceListener
 }
 
@@ -179,9 +180,9 @@ export class RecordStream<K = Buffer, V = Buffer>
   }
 
   /**
-   * Undelivered records are dropped, so that others read them. In a rebalance the reader is inside `next`, and its last
-   * record is finished. When the consumer is closed the reader may still handle a record, which is finished when it
-   * returns.
+   * Drops undelivered records, so that other members read them. During a rebalance, the reader is inside `next`, so its
+   * last record is finished. During `close`, the reader may still be handling a record, which is finished when the
+   * reader returns.
    */
   async #drain(states: readonly PartitionState[], limitMs: number): Promise<void> {
     const gone = new Set(states)
@@ -222,13 +223,13 @@ export class RecordStream<K = Buffer, V = Buffer>
     await this.#engine.commitFinished(ending).finally(() => this.#rewind())
   }
 
-  /** Records that were taken and are not finished are read again. */
+  /** Rewinds each partition to its first unfinished record. */
   #rewind(): void {
     for (const state of this.#seen) {
       const first = state.unfinished.first
       if (state.isGone || first === undefined) continue
 
-      // The id shows later whether the topic has been created again.
+      // Keep the topic id, which later shows whether the topic has been recreated.
       const { topicId } = state
       state.seek(first, state.position.epoch)
       state.topicId = topicId

@@ -1,6 +1,6 @@
-// Consumes, transforms and produces exactly once: one batch of records, its results and its offsets are in one
-// transaction. After a failure the consumer returns to the start of the batch. Temporary errors (a rebalance, a
-// coordinator that moves) are retried with the partitions that are assigned then.
+// Exactly-once consume-transform-produce. The output and the offsets of one batch of records are written in one
+// transaction. After a failure, the consumer rewinds to the start of the batch. Transient errors, such as a rebalance
+// or a coordinator change, are retried with the partitions that are assigned at that time.
 import { isError } from '@odradek/base'
 import type { World } from '@odradek/world'
 import { closedError, illegalState, KafkaError, toKafkaError } from '../../errors.ts'
@@ -18,17 +18,17 @@ export interface ConsumeTransaction<K, V> extends Pick<Transaction, 'send' | 'se
 
 export interface ConsumeTransactionOptions extends PollOptions {
   /**
-   * The transactional id of the producer that is created for the consumer. A stable id immediately ends transactions
-   * that a crash left open. Default: a generated id.
+   * The transactional id of the producer that is created for the consumer. With a stable id, a restart immediately
+   * aborts any transaction that a crash left open. Default: a generated id.
    */
   readonly transactionalId?: string
-  /** The number of retries after temporary errors. Default 10. */
+  /** The number of retries after transient errors. Default 10. */
   readonly retries?: number
 }
 
 const BACKOFF = { initialMs: 100, maxMs: 1000 }
 
-/** The temporary errors: the group has rebalanced, or a broker requests an abort. */
+/** The transient errors: the group has rebalanced, or a broker requires an abort. */
 const passing: ReadonlySet<string> = new Set([
   'ILLEGAL_GENERATION',
   'UNKNOWN_MEMBER_ID',
@@ -58,7 +58,7 @@ export class TransactionalWork<K, V> {
     this.#makeProducer = makeProducer
   }
 
-  /** Begins no further transaction, and waits for the running one, which needs its consumer until the commit. */
+  /** Prevents new transactions, and waits for the running one, which needs its consumer until the commit. */
   async stop(timeoutMs: number): Promise<void> {
     this.#isStopped = true
     await this.#producer?.[UNTIL_IDLE](timeoutMs)
@@ -92,8 +92,8 @@ export class TransactionalWork<K, V> {
   ): Promise<number> {
     const { retries = 10, signal, timeoutMs } = options
     if (this.#producer === undefined && options.transactionalId !== undefined) {
-      // Offsets in the open transaction of a crashed predecessor keep the consumer from reading, until this id has
-      // aborted it.
+      // If a crashed predecessor left offsets in an open transaction, the consumer cannot read until a producer with
+      // the same id has aborted it.
       this.#producer = this.#makeProducer(options.transactionalId)
       // The first transaction tries again, and reports the failure.
       this.#producer.initTransactions().catch(() => {})
@@ -114,7 +114,7 @@ export class TransactionalWork<K, V> {
           async ({ sendOffsets, ...sending }) => {
             await body({ records, ...sending })
 
-            // The offsets are sent first, because the coordinator's refusal of a fenced member is worth a retry.
+            // The offsets are sent first, so that a fenced member fails with the coordinator's error, which is retried.
             const offsets = this.#offsetsToCommit(records)
             await sendOffsets(offsets, this.#consumer.groupMetadata(), { signal })
             requireOffsetForEach(records.partitions, offsets)
@@ -144,7 +144,9 @@ export class TransactionalWork<K, V> {
     return this.#consumer.consumedOffsets().filter(({ topic, partition }) => read.has(partitionKey(topic, partition)))
   }
 
-  /** After a failed commit the group's offsets decide where to continue. No transaction begins until they are known. */
+  /**
+   * After a failed commit, the committed offsets decide where to resume. No transaction starts until they are known.
+   */
   async #skipCommitted(records: ConsumerRecords<K, V>, signal: AbortSignal | undefined): Promise<void> {
     this.#inDoubt = records
     const assigned = this.#consumer.assignment().filter((topicPartition) => records.records(topicPartition).length > 0)

@@ -1,4 +1,4 @@
-// The topics that a worker creates for jobs which leave their own topic.
+// Creates the auxiliary topics to which a worker moves jobs, such as the parking log.
 import { ErrorCode } from '@odradek/protocol'
 import { describeConfigs } from '../../admin/configs.ts'
 import { createTopics, describeTopics } from '../../admin/topics.ts'
@@ -14,7 +14,7 @@ interface Companion {
 
 const MIN_ISR = 'min.insync.replicas'
 
-/** Creates a topic that is as safe as the jobs' own. The brokers' default may be a single replica. */
+/** Creates a topic that is as durable as the jobs topic, because the brokers' default may be a single replica. */
 export async function createCompanion(
   cluster: Cluster,
   companion: Companion,
@@ -22,7 +22,7 @@ export async function createCompanion(
 ): Promise<void> {
   const { jobsTopic, configs, ...topic } = companion
   const [{ partitions }] = (await describeTopics(cluster, [jobsTopic], options)).values()
-  // A partition that moves has its old and its new replicas.
+  // Use the minimum, because a partition that is being reassigned lists both its old and its new replicas.
   const replicationFactor = Math.min(...partitions.map(({ replicas }) => replicas.length))
 
   const minIsr = await readSetting(cluster, jobsTopic, MIN_ISR, options).catch(() => undefined)
@@ -36,7 +36,10 @@ export async function readSetting(cluster: Cluster, topic: string, name: string,
   return entries.get(name)
 }
 
-/** `denied` is the first need that ACLs refuse. Of a topic that does not exist, only the lack of all rights shows. */
+/**
+ * Checks permissions. `denied` is the first entry of `needs` that ACLs deny. For a missing topic, a denial is detected
+ * only if the client has no permission on it at all.
+ */
 export async function readPermissions<Need extends { readonly topic: string; readonly operation: 'READ' | 'WRITE' }>(
   cluster: Cluster,
   needs: readonly Need[],

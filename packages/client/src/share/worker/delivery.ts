@@ -15,7 +15,7 @@ export interface Lock {
   /** Identifies the partition. It changes when the topic is deleted and created again. */
   readonly partitionId: string
   readonly deliveryCount: number
-  /** As far as this worker knows. */
+  /** True if the lock is held, as far as this worker knows. */
   readonly isHeld: boolean
   /** Does nothing if the lock is not held. */
   settle(disposition: Disposition): void
@@ -46,10 +46,13 @@ export interface Delivery {
   timer: TimerHandle | undefined
 }
 
-/** What returning a job to the broker uses: nothing, a spare delivery, one that the job needs, or its last one. */
+/**
+ * The cost of returning a job to the broker: nothing, a spare delivery, a delivery that the job needs, or its last
+ * delivery.
+ */
 export type RequeueCost = 'free' | 'spare' | 'scarce' | 'last'
 
-/** The promises never reject. After each of them, `delivery.lock.isHeld` is the result. */
+/** The promises never reject. After each one resolves, `delivery.lock.isHeld` shows the result. */
 export interface JobBackend {
   /** Called when a job gets a lock from this backend. */
   onAcquired(delivery: Delivery): void

@@ -1,5 +1,5 @@
-// Connects the state machine (job.ts) to the world. It turns arrivals, handler results, timers and responses into
-// events, and executes the effects. No other code changes the state of a job.
+// Drives the state machine (job.ts). It converts fetched records, handler results, timers and responses into events,
+// and executes the resulting effects. No other code changes the state of a job.
 import { ErrorCode } from '@odradek/protocol'
 import { exactBackoffMs, type World } from '@odradek/world'
 import { loadAgain } from '../../consumer/fetch/warm-up.ts'
@@ -58,12 +58,12 @@ export class JobExecutor {
     const remembered = history.find(lock.partitionId, record.offset)
     const past = remembered?.timestamp === record.timestamp ? remembered : undefined
     if (past !== undefined && past.released === undefined) {
-      // The broker did not get this job's acknowledgement. Repeat that, and not the job.
+      // The broker did not receive this job's acknowledgement, so repeat the acknowledgement instead of the job.
       lock.settle('accept')
       return
     }
 
-    // Another timestamp means another job: the broker has lost the end of its log, and has reused the offset.
+    // A different timestamp means a different job: the broker's log was truncated, and the offset has been reused.
     const known = deliveries.find(lock.partitionId, record.offset)
     if (known?.record.timestamp === record.timestamp) {
       this.#relock(known, lock, backend)

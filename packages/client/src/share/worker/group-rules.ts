@@ -8,9 +8,12 @@ import type { JobPolicy } from './job.ts'
 export interface GroupRules {
   /** The broker drops a record that is not finished in this number of deliveries. */
   readonly deliveriesMax: number
-  /** True if the broker has not reported that number. */
+  /** True if the broker did not report `deliveriesMax`, so that the default is assumed. */
   readonly isAssumed: boolean
-  /** The window of a partition: Apache Kafka delivers no record that is further from the oldest unfinished one. */
+  /**
+   * The size of a partition's lock window. Apache Kafka delivers no record that is further than this from the oldest
+   * unfinished one.
+   */
   readonly locksMax: number
   /** True if the broker itself writes dead letters of the records that it drops. */
   readonly hasBrokerDeadLetters: boolean
@@ -35,7 +38,7 @@ const NAMES = [
   'share.auto.offset.reset'
 ] as const
 
-/** Resolves to Kafka's defaults when the broker refuses, as it does without DescribeConfigs on the group. */
+/** Resolves to Kafka's defaults if the broker rejects the request, as it does without DescribeConfigs on the group. */
 export async function readGroupRules(cluster: Cluster, groupId: string, options: CallOptions): Promise<GroupRules> {
   try {
     const described = await describeConfigs(cluster, [{ type: 'GROUP', name: groupId }], {

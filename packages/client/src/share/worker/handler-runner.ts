@@ -117,7 +117,7 @@ export function checkRunOptions({ concurrency = 1, retry, deadLetter }: WorkerRu
   throw invalidConfig(`concurrency is ${given}: it must be a whole number from 1 on`)
 }
 
-/** Refuses retry topics for a group that would begin at their end, and so skip the first copies. */
+/** Rejects retry topics if the group would start reading at their end, and so skip the first retries. */
 export async function checkRetryTopics(cluster: Cluster, groupId: string, options: WorkerRunOptions): Promise<void> {
   const { autoOffsetReset } = await readGroupRules(cluster, groupId, { signal: options.signal })
   if (autoOffsetReset !== 'latest') return

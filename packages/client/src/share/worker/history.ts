@@ -4,7 +4,7 @@ import type { Delivery } from './delivery.ts'
 import type { Job } from './job.ts'
 
 export interface PastDelivery {
-  /** With the offset, these identify the record. A broker that has lost the end of its log reuses offsets. */
+  /** With the offset, these two identify the record, because a broker whose log was truncated reuses offsets. */
   readonly timestamp: number
   readonly leaderEpoch: number
   readonly deliveryCount: number

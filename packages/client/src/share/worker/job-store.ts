@@ -92,7 +92,7 @@ export class JobStore {
     return this.#queue?.readAttempts(record) ?? this.#retries?.attemptsBefore(record) ?? 0
   }
 
-  /** A retry topic delivers its records early. */
+  /** Returns the time until the record is due, because a retry topic delivers its records without any delay. */
   readDueInMs(record: AnyRecord): number {
     return this.#retries?.waitMs(record) ?? 0
   }
@@ -177,7 +177,7 @@ export class JobStore {
     return this.#failures.close(0)
   }
 
-  /** A late write would open a producer that nobody closes. */
+  /** Throws after `close`, because a write would then open a producer that is never closed. */
   #openFailures(): Failures {
     if (this.#isClosed) throw closedError()
     return this.#failures
@@ -194,7 +194,7 @@ export class JobStore {
     return { record, jobId, error: failure?.error ?? deliveriesUsedUp(lock.deliveryCount), attempt }
   }
 
-  /** Creates a topic without retention. If that is refused, the write reports the problem. */
+  /** Creates a topic with unlimited retention. If creation is rejected, the subsequent write reports the problem. */
   #create(name: string, jobsTopic: string): Promise<unknown> {
     let creating = this.#creating.get(name)
     if (creating === undefined) {

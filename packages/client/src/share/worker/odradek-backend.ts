@@ -25,7 +25,10 @@ const OFFER_ACTIONS = { none: LockAction.HOLD, retry: LockAction.OFFER, lastAtte
 
 export class OdradekBackend implements JobBackend {
   readonly #options: OdradekBackendOptions
-  /** The last outstanding operation of each job. They run in order, or a renewal could reclaim a released job. */
+  /**
+   * Each job's last outstanding operation. Operations run in order, because a renewal could otherwise reclaim a
+   * released job.
+   */
   readonly #operations = new Map<Delivery, Promise<void>>()
   readonly #accepts = new Set<Promise<unknown>>()
   #isClosed = false
@@ -66,7 +69,7 @@ export class OdradekBackend implements JobBackend {
     return 'free'
   }
 
-  /** Sends an acceptance that has failed to the current leader. False if this worker has not accepted the record. */
+  /** Resends a failed acceptance to the current leader. Returns false if this worker has not accepted the record. */
   acceptAgain({ id, location }: SharePartition, offset: number): boolean {
     const past = this.#options.history.find(id, offset)
     if (this.#isClosed || past === undefined || past.released !== undefined) return false

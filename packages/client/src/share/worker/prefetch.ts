@@ -1,8 +1,9 @@
-// How many jobs a worker may lock beyond its free handlers. None, unless jobs are so quick that the round trip to the
-// broker would dominate: then as many as it finishes in 20 ms, and never more than it has just finished.
+// Decides how many jobs a worker may lock beyond its free handlers. It prefetches none, unless jobs are so short that
+// the broker round trip would dominate. Then it prefetches as many as it finishes in 20 ms, but never more than it has
+// just finished.
 
 const HORIZON_MS = 20
-/** The mean follows about this number of jobs. */
+/** The moving average of the job duration covers about this many jobs. */
 const MEMORY = 100
 
 export class Prefetch {

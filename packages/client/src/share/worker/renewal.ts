@@ -1,5 +1,5 @@
-// Keeps the locks of a worker's jobs alive, and reports the ones that are lost. A lock is lost when the broker refuses
-// to renew it, or when a renewal stays without a response until the lock would have expired.
+// Renews the locks of a worker's jobs, and reports lost locks. A lock is lost if the broker rejects its renewal, or if
+// a renewal gets no response before the lock would have expired.
 import type { Deliveries, Delivery } from './delivery.ts'
 
 /** Covers the time that the previous renewal or the delivery spent in transit. */

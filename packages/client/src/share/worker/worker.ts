@@ -1,6 +1,6 @@
-// The loop behind `run` and `stream` of a share consumer, and so behind `queue.work()`. Once per event loop turn it
-// admits fetched records, starts handlers, and exchanges acknowledgements for new records, so that one request serves
-// many jobs. The decisions are in job.ts and scheduler.ts. See docs/internals/queue.md.
+// The loop behind a share consumer's `run` and `stream`, and so behind `queue.work()`. Once per event loop iteration (a
+// turn), it admits fetched records, starts handlers, and sends acknowledgements together with the next fetch, so that
+// one request serves many jobs. The decisions are in job.ts and scheduler.ts. See docs/internals/queue.md.
 import type { TimerHandle } from '@odradek/world'
 import { closedError, illegalState } from '../../errors.ts'
 import { describeRecord } from '../../failures/failures.ts'
@@ -141,7 +141,9 @@ export class ShareWorker {
     this.stop(error)
   }
 
-  /** Returns all unfinished jobs to the broker, and copies those that it would drop. `signal` ends the waiting. */
+  /**
+   * Returns all unfinished jobs to the broker, and copies those that the broker would drop. `signal` aborts the wait.
+   */
   async exit(signal: AbortSignal): Promise<void> {
     const { cluster, store } = this.#options
     const untilWritten = () => settlesBefore(Promise.all(this.#executor.writes), signal)
@@ -173,7 +175,7 @@ export class ShareWorker {
     }
   }
 
-  /** Returns a job for which no time is left to write a copy. */
+  /** Returns a job to the broker when there is no time left to write a copy. */
   #abandon(delivery: Delivery): void {
     const isAtRisk = delivery.backend.requeueCost(delivery) === 'last' && !this.#rules.hasBrokerDeadLetters
     this.#executor.send(delivery, { type: 'evicted', isLastDelivery: false })

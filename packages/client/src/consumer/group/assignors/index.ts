@@ -1,5 +1,5 @@
-// partition.assignment.strategy: by Kafka's class names, by the assignor's own name, or an object with an assign
-// method.
+// Resolves `partition.assignment.strategy`. Each entry is a Kafka class name, an assignor name, or an object with an
+// `assign` method.
 import { invalidConfig } from '../../../options.ts'
 import { rangeAssignor } from './range.ts'
 import { roundRobinAssignor } from './round-robin.ts'

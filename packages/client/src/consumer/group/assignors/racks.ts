@@ -31,7 +31,7 @@ export class Racks {
     return this.#memberRacks.size > 0
   }
 
-  /** True when the member has a rack without a replica. */
+  /** True if the member has a rack, and that rack has no replica of the partition. */
   mismatch(memberId: string, { topic, partition }: TopicPartition): boolean {
     const rack = this.#memberRacks.get(memberId)
     return rack !== undefined && this.#partitionRacks.get(partitionKey(topic, partition))?.has(rack) !== true
@@ -42,7 +42,7 @@ export class Racks {
     return rack !== undefined && this.#partitionRacks.get(partitionKey(topic, partition))?.has(rack) === true
   }
 
-  /** Partitions with the fewest nearby members first. */
+  /** Sorts partitions by their number of same-rack members, fewest first. */
   sorted<P extends TopicPartition>(partitions: readonly P[]): P[] {
     if (!this.matter) return [...partitions]
     const near = ({ topic, partition }: TopicPartition): number =>
@@ -50,7 +50,9 @@ export class Racks {
     return partitions.toSorted((a, b) => near(a) - near(b))
   }
 
-  /** The next nearby member after `first`, wrapping around; -1 without one. */
+  /**
+   * Returns the index of the next same-rack member, starting at `first` and wrapping around, or -1 if there is none.
+   */
   nextNear(partition: TopicPartition, members: readonly string[], first: number): number {
     for (let step = 0; step < members.length; step++) {
       const at = (first + step) % members.length

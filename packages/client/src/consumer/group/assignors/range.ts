@@ -1,5 +1,5 @@
-// Range assignment: the partitions of each topic are split into consecutive ranges, one for each member. Topics with
-// the same number of partitions and the same members are split equally (co-partitioned), also when racks decide.
+// Range assignment: each topic's partitions are split into consecutive ranges, one per member. Topics with the same
+// partition count and subscribers are split identically (co-partitioned), even with rack awareness.
 import type { TopicPartition } from '../../../types.ts'
 import { compareMembers, needsRacks, wantedTopics } from './members.ts'
 import type {

@@ -1,12 +1,12 @@
-// Sticky assignment for members with the same topics: each keeps its partitions up to a quota, and the others are
-// distributed.
+// Sticky assignment for members with identical subscriptions. Each member keeps its partitions up to a quota, and the
+// remaining partitions are distributed.
 import { compareText, javaStringHash } from '@odradek/base'
 import { inHashOrder } from '@odradek/java'
 import { partitionKey, type TopicPartition } from '../../../types.ts'
 import type { Racks } from './racks.ts'
 
 export interface StickyInput {
-  /** Topics by name, partitions in order. */
+  /** All partitions, sorted by topic name and partition. */
   readonly partitions: readonly TopicPartition[]
   readonly racks: Racks
   /** Partitions by member. */
@@ -99,7 +99,7 @@ class EqualAssignment {
     return mine.length
   }
 
-  /** Assigns partitions to members in the same rack, and returns those without one. */
+  /** Assigns partitions to members in the same rack, and returns the partitions that remain. */
   #dealNear(partitions: readonly TopicPartition[]): TopicPartition[] {
     const { racks } = this.#input
     const left: TopicPartition[] = []

@@ -1,5 +1,5 @@
-// Sticky assignment for members with different topics: owned partitions stay, the others go to the member with the
-// fewest, and then partitions move one by one while that improves the balance.
+// Sticky assignment for members with different subscriptions. Members keep the partitions that they own, and each other
+// partition goes to the least loaded member. Partitions then move one at a time while that improves the balance.
 import { compareText, topicPartitionKey } from '@odradek/base'
 import { partitionKey, type TopicPartition } from '../../../types.ts'
 import { PartitionMoves } from './partition-moves.ts'

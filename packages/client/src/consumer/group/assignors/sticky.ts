@@ -1,6 +1,6 @@
-// The sticky assignors: the balance is as good as possible, with as few moves as possible. `sticky` is eager and sends
-// previous assignments as user data. `cooperative-sticky` reads them from the subscriptions, and leaves a partition
-// that changes its member unassigned in the first rebalance, so that its owner revokes it before another one starts.
+// The sticky assignors, which maximize balance while moving as few partitions as possible. `sticky` is eager, and sends
+// the previous assignment as user data. `cooperative-sticky` reads it from the subscription. It leaves a moving
+// partition unassigned in the first rebalance, so that the old owner revokes it before the new owner starts.
 import { compareText } from '@odradek/base'
 import { stringsInHashOrder } from '@odradek/java'
 import type { TopicPartition } from '../../../types.ts'
@@ -79,7 +79,10 @@ export function assignSticky(input: AssignorInput, claimOf: (member: MemberSubsc
   return assignGeneral({ ...sticky, wanted, previous: previousOwners(claims, maxGeneration) })
 }
 
-/** The newest generation wins; two claims of one generation cancel each other. */
+/**
+ * Resolves conflicting claims to a partition. The newest generation wins, and two claims from the same generation
+ * cancel each other.
+ */
 function settleClaims(
   claims: ReadonlyMap<string, Claim>,
   known: ReadonlySet<string>
@@ -163,7 +166,7 @@ function claimOfSubscription({ ownedPartitions, generationId, userData }: Member
   }
 }
 
-/** Data from members may be invalid: it then claims no partitions. */
+/** A member whose user data is invalid claims no partitions. */
 function claimOfUserData({ userData }: MemberSubscription): Claim {
   if (userData === null || userData.length === 0) return { partitions: [], generation: undefined }
   try {

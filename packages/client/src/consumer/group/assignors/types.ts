@@ -13,7 +13,7 @@ export interface MemberSubscription {
   readonly groupInstanceId?: string | null
   readonly rackId?: string | null
   readonly ownedPartitions: readonly TopicPartition[]
-  /** -1: not known. */
+  /** -1 if unknown. */
   readonly generationId: number
   readonly userData: Buffer | null
 }
@@ -32,9 +32,12 @@ export interface AssignorInput {
 export type RebalanceProtocol = 'eager' | 'cooperative'
 
 export interface ConsumerAssignor {
-  /** The common name in the group: `range`. */
+  /** The name by which the group's members agree on this assignor, for example `range`. */
   readonly name: string
-  /** cooperative: a member keeps its remaining partitions during a rebalance. Default: eager only. */
+  /**
+   * The supported protocols. With `cooperative`, a member keeps the partitions that do not move during a rebalance.
+   * Default: only `eager`.
+   */
   readonly protocols?: readonly RebalanceProtocol[]
   /** Sent with the subscription of this member. */
   userData?(topics: readonly string[]): Buffer | null

@@ -36,7 +36,7 @@ interface ApacheBackendOptions {
 /** How often the lock windows are checked, and how long a job must have been locked to be parked. */
 const CHECK_MS = 2000
 const CHECK_AFTER_FAILURE_MS = 30_000
-/** The longest time for which no handler starts because a job at risk is not parked yet. */
+/** The maximum time for which handlers are blocked from starting while an at-risk job is being parked. */
 const PROTECT_MS = 10_000
 const LAST_SCAN_MS = 1000
 
@@ -64,7 +64,7 @@ export class ApacheBackend implements JobBackend {
     if (mustPark(lock.deliveryCount, this.#options.rules())) this.#protect(delivery, lock.deliveryCount)
   }
 
-  /** The next job may crash the worker. That must not end the last run of a job that is only waiting. */
+  /** The next job may crash the worker, which must not use up the last delivery of a job that is only waiting. */
   onBackoff(delivery: Delivery): void {
     const { lastRun, hasBrokerDeadLetters } = this.#options.rules()
     const isAtRisk = lastRun > 1 && delivery.lock.deliveryCount === lastRun && !hasBrokerDeadLetters
@@ -175,7 +175,7 @@ export class ApacheBackend implements JobBackend {
     })
   }
 
-  /** The moves of one job run in order. */
+  /** Parks a job. Repeated calls for the same job run in order. */
   #park(delivery: Delivery, deliveryCount: number): Promise<void> {
     const replace = () => this.#replaceLock(delivery, deliveryCount)
     const move = (this.#moves.get(delivery)?.then(replace, replace) ?? replace()).finally(() => {

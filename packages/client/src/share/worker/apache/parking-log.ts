@@ -1,9 +1,10 @@
-// The compacted topic `TOPIC.set-aside`, which holds parked jobs.
+// The compacted topic `TOPIC.set-aside`, which stores parked jobs.
 //
-// The newest record of a key is a complete job, with the member that owns it. A tombstone means that the job is finished.
-// Only offsets and owners are held in memory, so the jobs themselves take a second pass.
+// The newest record for a key contains the complete job and the member that owns it. A tombstone means that the job is
+// finished. Only offsets and owners are kept in memory, so reading the jobs themselves takes a second pass.
 //
-// A job ends with its topic. A restore writes it again with the new ids of both topics. A copy has neither of them.
+// A parked job becomes obsolete when its jobs topic is deleted. A restore rewrites the job with the new ids of both
+// topics, whereas in a plain copy of the topics neither id matches.
 import { SET_ASIDE_STATE_HEADER, setAsideTopic } from '@odradek/base'
 import { ErrorCode, type RecordHeader, type TimestampType } from '@odradek/protocol'
 import { describeShareGroups } from '../../../admin/share-groups.ts'
@@ -17,7 +18,7 @@ import type { Cluster } from '../../../network/cluster.ts'
 import type { CallOptions } from '../../../types.ts'
 import { createCompanion, readSetting } from '../companion-topic.ts'
 
-/** Where the job's record was, and who has the job. */
+/** The location of the job's original record, and the job's current owner. */
 export interface ParkedState {
   /** The id of a member, or '' for a job that was released. */
   readonly owner: string
@@ -33,7 +34,7 @@ export interface ParkedState {
 }
 
 export interface ParkedJob {
-  /** Unique for each move, so that a tombstone never ends another worker's copy of the same record. */
+  /** Unique each time a job is parked, so that a tombstone never deletes another worker's copy of the same record. */
   readonly id: string
   readonly state: ParkedState
   readonly key: Buffer | null
@@ -57,13 +58,13 @@ const KEY_HEADER = 'aside.key'
 const POLL_MS = 100
 const CLOSE_MS = 100
 const SETTINGS = {
-  // A restore as of a time compares these records with acknowledgements, which have a broker's time.
+  // A point-in-time restore compares these records with acknowledgements, whose timestamps come from a broker.
   'message.timestamp.type': 'LogAppendTime',
   'cleanup.policy': 'compact',
   'segment.ms': '3600000',
   'segment.bytes': String(128 * 2 ** 20)
 }
-/** The room that a job needs for its key and state. */
+/** The additional space that a parked job needs for its key and state. */
 const STATE_BYTES = 16 * 1024
 
 export class ParkingLog {
@@ -96,7 +97,7 @@ export class ParkingLog {
     return described?.topicId
   }
 
-  /** Creates the topic if it is missing. A write would have the broker create it, without compaction. */
+  /** Creates the topic if it is missing. Otherwise a write would auto-create it without compaction. */
   async create(options: CallOptions): Promise<void> {
     const { cluster, jobsTopic } = this.#options
     if ((await this.#findTopic(this.topic, options)) !== undefined) return
@@ -108,7 +109,7 @@ export class ParkingLog {
     await createCompanion(cluster, topic, options)
   }
 
-  /** Reads what is new. `onJob` gets each record of the group, with undefined for a tombstone. */
+  /** Reads all new records. `onJob` is called for each record of the group, with undefined for a tombstone. */
   async catchUp(signal: AbortSignal, onJob?: (id: string, job: ParkedJob | undefined) => void): Promise<void> {
     const topicId = (await this.#findTopic(this.topic, { signal }))?.topicId
     if (topicId !== this.#topicId) {
@@ -145,8 +146,8 @@ export class ParkingLog {
   }
 
   /**
-   * The offsets of those entries whose owner is no member of the group, or is `self`. The members are read after the
-   * log, so that each living owner is among them.
+   * Returns the offsets of the entries whose owner is not a group member, or is `self`. The members are read after the
+   * log, so that they include every live owner.
    */
   async findOrphans(ids: readonly string[], signal: AbortSignal, self?: string): Promise<Map<string, number>> {
     const { cluster, groupId } = this.#options
@@ -165,7 +166,7 @@ export class ParkingLog {
     return orphans
   }
 
-  /** Reads the jobs of these entries. One that has a newer record by now may be missing. */
+  /** Reads the jobs of these entries. A job that has since been rewritten may be missing. */
   async read(ids: readonly string[], signal: AbortSignal): Promise<ParkedJob[]> {
     const wanted = new Map(ids.map((id) => [this.entries.get(id)?.offset ?? -1, id]))
     wanted.delete(-1)

@@ -1,9 +1,9 @@
-// Holds jobs in place of the broker: those that fill its lock window, and those that Apache Kafka is about to drop.
+// Takes over jobs from the broker: those that fill its lock window, and those that Apache Kafka is about to drop.
 //
-// A job is written to the parking log (parking-log.ts) before its original is accepted, so one of the two always has it.
-// Its handler notices nothing. A job belongs to its worker while that is a member of the group. After a crash or a
-// stop another worker claims it by writing it again under its own name, and the first such record wins.
-// Races can run a job twice, but only the end of a job writes a tombstone.
+// A job is written to the parking log (parking-log.ts) before its original record is accepted, so it always exists in
+// one of the two. Parking is invisible to the handler. A worker owns its parked jobs while it is a group member. After
+// it crashes or stops, another worker claims each job by rewriting it with its own member id, and the first claim wins.
+// A race can run a job twice, but a tombstone is written only when a job is finished.
 
 import { topicIdPartitionKey } from '@odradek/base'
 import { ErrorCode } from '@odradek/protocol'
@@ -60,7 +60,9 @@ interface Orphans {
 }
 
 const SCAN_INTERVAL_MS = 10_000
-/** The interval while other workers have jobs, which their stop or crash would leave. */
+/**
+ * The scan interval while other workers own parked jobs, which would be orphaned if those workers stopped or crashed.
+ */
 const WATCH_INTERVAL_MS = 2000
 const SCAN_TIMEOUT_MS = 60_000
 /** A worker fetches nothing during a claim. */
@@ -147,14 +149,17 @@ export class ParkingLot {
     if (this.#task?.isClaim) await this.#task.done
   }
 
-  /** Call it before releasing jobs, which would write those of a deleted topic to the parking log of its successor. */
+  /**
+   * Call this before releasing jobs, or the jobs of a deleted topic would be written to the recreated topic's parking
+   * log.
+   */
   async dropDeleted(): Promise<void> {
     await this.#task?.done
     this.#begin(false, (signal) => this.#scan(signal))
     await this.#task?.done
   }
 
-  /** Waits for the last writes, until the signal aborts. A job without one goes to the next worker. */
+  /** Waits for the final writes until the signal aborts. A job whose final write is missing goes to the next worker. */
   async close(signal: AbortSignal): Promise<void> {
     await unlessAborted(Promise.all(this.#writes), signal).catch(() => {})
     this.#closing.abort()
@@ -207,7 +212,7 @@ export class ParkingLot {
     this.#orphans = found
   }
 
-  /** Ends the locks of jobs whose topic was deleted, as a broker does. */
+  /** Drops the locks of jobs whose topic was deleted, as a broker does. */
   async #dropObsolete(topic: string, signal: AbortSignal): Promise<void> {
     const log = this.#log(topic)
     const held = [...this.#held].filter(([, lock]) => lock?.location.topic === topic)
@@ -255,7 +260,7 @@ export class ParkingLot {
     }
     if (offsets.size === 0) this.#orphans.shift()
 
-    // A job that has this worker's name already is from a claim that was interrupted, and has been counted.
+    // A job that this worker already owns comes from an interrupted claim, whose delivery was already counted.
     const claims = (await log.read(ids, signal)).map((job) =>
       job.state.owner === memberId
         ? job
@@ -276,11 +281,11 @@ export class ParkingLot {
     if (winners.size > 0) await this.#undoClaims(log, winners, signal)
   }
 
-  /** Writes the records that count again, because compaction would keep this worker's late claims in their place. */
+  /** Rewrites the winning records, because compaction would otherwise keep this worker's losing claims instead. */
   async #undoClaims(log: ParkingLog, winners: Map<string, ParkedJob | undefined>, signal: AbortSignal): Promise<void> {
     await unlessAborted(Promise.all(Array.from(winners, ([id, job]) => this.#send(log, id, job))), signal)
 
-    // If the winner has finished a job meanwhile, that record has brought it back.
+    // If the winner has finished a job in the meantime, the rewrite has resurrected it, so write its tombstone again.
     await log.catchUp(signal, (id, job) => {
       if (job === undefined && winners.get(id) !== undefined) this.#write(log, id, undefined)
     })
@@ -315,7 +320,7 @@ export class ParkingLot {
     return lock
   }
 
-  /** Writes this worker's last record of a job in the background, and repeats that through an outage. */
+  /** Writes this worker's final record for a job in the background, and retries during an outage. */
   #write(log: ParkingLog, id: string, job: ParkedJob | undefined): void {
     const { signal } = this.#closing
     const tryOnce = () =>
@@ -353,7 +358,9 @@ export class ParkingLot {
     await this.#sender.send(log.encode(id, job))
   }
 
-  /** Moves that begin together share one check. Later ones check again, because somebody may delete the topic. */
+  /**
+   * Jobs that are parked concurrently share one check. Later ones check again, because the topic may have been deleted.
+   */
   #prepare(log: ParkingLog): Promise<string | undefined> {
     let preparing = this.#preparing.get(log)
     if (preparing === undefined) {
@@ -363,7 +370,10 @@ export class ParkingLot {
     return preparing
   }
 
-  /** Writes that begin together share one check. They are tried even if it fails, so that no job is lost by it. */
+  /**
+   * Concurrent writes share one check. They are attempted even if the check fails, so that it cannot cause a job to be
+   * lost.
+   */
   #create(log: ParkingLog): Promise<void> {
     let creating = this.#creating.get(log)
     if (creating === undefined) {

@@ -1,5 +1,5 @@
-// Finds the partitions that are about to stall because of a worker's jobs. A broker locks a limited number of
-// records in a partition, and Apache Kafka counts all from the oldest unfinished one on, including finished ones.
+// Finds the partitions that are about to stall because of a worker's jobs. A broker limits the number of locked records
+// per partition, and Apache Kafka counts every record from the oldest unfinished one, including finished records.
 
 import { listOffsets } from '../../../admin/offsets.ts'
 import { listShareGroupOffsets } from '../../../admin/share-groups.ts'
@@ -14,7 +14,7 @@ interface WindowQuery {
   readonly jobs: readonly Delivery[]
   /** The highest offset that this worker has fetched from each partition, by its id. */
   readonly newestOffsets: ReadonlyMap<string, number>
-  /** True if the worker has a free handler, and has got no job for a while. */
+  /** True if the worker has a free handler, and has received no job for a while. */
   readonly isStarved: boolean
   readonly locksMax: number
   readonly signal: AbortSignal
@@ -23,7 +23,7 @@ interface WindowQuery {
 interface FullWindow {
   /** The jobs that have to leave the window. */
   readonly jobs: readonly Delivery[]
-  /** For the case that they cannot. */
+  /** The warning to log if the jobs cannot be parked. */
   readonly warning: string
 }
 
