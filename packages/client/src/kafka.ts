@@ -29,8 +29,8 @@ import type { LogMethods } from './logging.ts'
 import type { FindBrokers } from './network/bootstrap.ts'
 import { Cluster } from './network/cluster.ts'
 import { type ClusterIdentity, clusterOptions, type NetworkSettings } from './network/cluster-options.ts'
-import { END_TIMEOUT_MS, workBudgetMs } from './network/ending.ts'
 import { KnownGeneration } from './network/generation.ts'
+import { SHUTDOWN_TIMEOUT_MS, workBudgetMs } from './network/shutdown-deadline.ts'
 import { worldOf } from './open-world.ts'
 import {
   type ClientOptions,
@@ -250,8 +250,8 @@ export class Kafka implements AsyncDisposable {
     warnOfNames('close()', options, ['timeoutMs'], this.#world.logger)
     const { timeoutMs } = withTimeouts('close()', options)
     const { clock } = this.#world
-    const deadlineMs = clock.monotonicMs() + (timeoutMs ?? END_TIMEOUT_MS)
-    const workDeadlineMs = clock.monotonicMs() + workBudgetMs(timeoutMs ?? END_TIMEOUT_MS)
+    const deadlineMs = clock.monotonicMs() + (timeoutMs ?? SHUTDOWN_TIMEOUT_MS)
+    const workDeadlineMs = clock.monotonicMs() + workBudgetMs(timeoutMs ?? SHUTDOWN_TIMEOUT_MS)
 
     // Send lingering records now, because a consumer whose coordinator hangs can use up the whole time.
     for (const client of this.#clients) {
@@ -283,7 +283,7 @@ export class Kafka implements AsyncDisposable {
     if (work === undefined) return reader.close({ timeoutMs })
 
     const { clock } = this.#world
-    const limitMs = timeoutMs ?? END_TIMEOUT_MS
+    const limitMs = timeoutMs ?? SHUTDOWN_TIMEOUT_MS
     const deadlineMs = clock.monotonicMs() + limitMs
     await work.stop(workBudgetMs(limitMs))
     await reader.close({ timeoutMs: Math.max(0, deadlineMs - clock.monotonicMs()) })
@@ -310,7 +310,7 @@ export class Kafka implements AsyncDisposable {
     const close = client.close.bind(client)
     client.close = async (...args) => {
       const { clock } = this.#world
-      const { timeoutMs = END_TIMEOUT_MS } = withTimeouts<CallOptions>('close()', args[0] ?? {})
+      const { timeoutMs = SHUTDOWN_TIMEOUT_MS } = withTimeouts<CallOptions>('close()', args[0] ?? {})
       const deadlineMs = clock.monotonicMs() + timeoutMs
       await close(...args).finally(() => {
         this.#clients.delete(client)

@@ -71,7 +71,7 @@ export function createAcls(
   acls: readonly AclBinding[],
   options: CallOptions = {}
 ): KeyedResult<void> {
-  for (const acl of acls) refuseLostRestriction(acl)
+  for (const acl of acls) rejectMisnamedRestriction(acl)
   warnOfNames('An entry of createAcls()', acls, Object.keys(filterNames), cluster.world.logger)
   const wanted = new Map(acls.map(complete).map((acl) => [aclKey(acl), acl]))
   return drive<void>(
@@ -188,7 +188,7 @@ const filterNames: NamesOf<AclBindingFilter> = {
 const filterHints = { resourcePatternType: 'patternType', permissionType: 'permission' }
 
 /** Rejects DENY or PREFIXED in a misnamed field. Ignoring the field would create a different or opposite rule. */
-function refuseLostRestriction(acl: AclBinding): void {
+function rejectMisnamedRestriction(acl: AclBinding): void {
   const restrictions = Object.entries(acl).filter(([, value]) => /^(deny|prefixed)$/i.test(String(value)))
   requireNames('An entry of createAcls()', Object.fromEntries(restrictions), filterNames, filterHints)
 }

@@ -30,7 +30,7 @@ const SILENCE_MS = 5_000
 const BACKOFF = { initialMs: 10, maxMs: 250 }
 
 /** Resolves when all brokers that respond know the topics, or when the timeout expires. Only the signal rejects it. */
-export async function untilBrokersKnow(
+export async function awaitTopicPropagation(
   cluster: Cluster,
   topics: readonly ExpectedTopic[],
   { timeoutMs = WAIT_MAX_MS, signal }: CallOptions
@@ -61,7 +61,7 @@ export async function untilBrokersKnow(
 }
 
 /** Resolves when all responsive brokers have the settings. Rejects if one of them does not catch up in time. */
-export async function untilBrokersHaveSettings(
+export async function awaitConfigPropagation(
   cluster: Cluster,
   { type, name }: ConfigResource,
   settings: Readonly<Record<string, string>>

@@ -25,7 +25,7 @@ import { DELAY_SETTING, describeConfigs, findDelayObstacle } from './configs.ts'
 import { controllerRetries, drive, type Router, sharedDeadline, toAnyNode, toController } from './driver.ts'
 import { KeyedResult, type Outcomes } from './keyed-result.ts'
 import { type AclOperationName, authorizedOperations, type ConfigSourceName, configSourceName } from './names.ts'
-import { untilBrokersKnow } from './propagation.ts'
+import { awaitTopicPropagation } from './propagation.ts'
 
 export interface NewTopic {
   readonly name: string
@@ -157,7 +157,10 @@ export function createTopics(
     const topics = expected.map(({ name, topicId }) => ({ name, topicId, partitionsMin: 1 }))
     const { signal, timeoutMs = 0 } = rest()
     // Existing topics are described afterwards, which needs time too.
-    await untilBrokersKnow(cluster, topics, { signal, timeoutMs: existing.length > 0 ? timeoutMs * 0.8 : timeoutMs })
+    await awaitTopicPropagation(cluster, topics, {
+      signal,
+      timeoutMs: existing.length > 0 ? timeoutMs * 0.8 : timeoutMs
+    })
     const outcomes = await withExisting(cluster, made, new Set(existing.map(({ name }) => name)), rest())
     await Promise.all(existing.map(({ name }) => warnOfMissingDelay(cluster, wanted.get(name) as NewTopic, rest())))
     return outcomes
@@ -368,7 +371,7 @@ export function createPartitions(
       const wanted = topics[name]
       return { name, topicId: ZERO_UUID, partitionsMin: typeof wanted === 'number' ? wanted : wanted.totalCount }
     })
-    if (options.validateOnly !== true) await untilBrokersKnow(cluster, expected, rest())
+    if (options.validateOnly !== true) await awaitTopicPropagation(cluster, expected, rest())
     return outcomes
   }
   return new KeyedResult(changed.outcomes().then(finish))

@@ -110,7 +110,7 @@ export class Assignment {
     }
   }
 
-  noteCommitted(offsets: readonly TopicPartitionOffset[]): void {
+  recordCommitted(offsets: readonly TopicPartitionOffset[]): void {
     for (const { topic, partition, offset } of offsets) this.#committed.set(partitionKey(topic, partition), offset)
   }
 }

@@ -59,8 +59,8 @@ export class ConsumerMetrics {
     this.#polls.polled()
   }
 
-  handedOut(records: number): void {
-    this.#polls.handedOut(records)
+  recordDelivered(records: number): void {
+    this.#polls.recordDelivered(records)
   }
 
   /** The size of one partition's records in a response. */
@@ -145,7 +145,7 @@ export class PollMetrics {
     this.#lastMs = now
   }
 
-  handedOut(records: number): void {
+  recordDelivered(records: number): void {
     this.#records.record(records)
   }
 }

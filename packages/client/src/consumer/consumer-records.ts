@@ -7,7 +7,7 @@ import type { ConsumerRecord } from './record.ts'
 import type { SkippedOffsets } from './types.ts'
 
 /** A range of one partition's records in a poll's array, from index `from` (inclusive) to `to` (exclusive). */
-export interface Taken {
+export interface RecordRange {
   readonly state: PartitionState
   readonly from: number
   readonly to: number
@@ -16,9 +16,9 @@ export interface Taken {
 /** Filters `records` in place, and returns their new ranges. */
 export function keepRecords<R>(
   records: R[],
-  taken: readonly Taken[],
+  taken: readonly RecordRange[],
   isKept: (record: R, state: PartitionState) => boolean
-): Taken[] {
+): RecordRange[] {
   const all = records.splice(0)
   return taken.flatMap(({ state, from, to }) => {
     const start = records.length
@@ -33,13 +33,13 @@ export class ConsumerRecords<K = Buffer, V = Buffer> implements Iterable<Consume
   /** The offset ranges that this poll skipped because they contain only transaction markers or aborted records. */
   readonly skipped: readonly SkippedOffsets[]
   readonly #records: readonly ConsumerRecord<K, V>[]
-  readonly #taken: readonly Taken[]
+  readonly #taken: readonly RecordRange[]
   readonly #versions: readonly number[]
-  #byPartition: Map<string, Taken[]> | undefined
+  #byPartition: Map<string, RecordRange[]> | undefined
 
   constructor(
     records: readonly ConsumerRecord<K, V>[],
-    taken: readonly Taken[],
+    taken: readonly RecordRange[],
     skipped: readonly SkippedOffsets[] = []
   ) {
     this.skipped = skipped

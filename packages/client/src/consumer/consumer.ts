@@ -9,11 +9,11 @@ import { publish } from '../diagnostics.ts'
 import { closedError, illegalState, type KafkaError } from '../errors.ts'
 import type { DeadLetterSender } from '../failures/copies.ts'
 import { MeasuredClient } from '../metrics/measured-client.ts'
-import { Closing } from '../network/closing.ts'
+import { CloseCoordinator } from '../network/close-coordinator.ts'
 import type { Cluster } from '../network/cluster.ts'
-import { END_TIMEOUT_MS, Ending } from '../network/ending.ts'
 import { fetchPartitionInfos, type PartitionInfo } from '../network/partition-info.ts'
 import { endsWithin, linked, unlessAborted } from '../network/retry.ts'
+import { SHUTDOWN_TIMEOUT_MS, ShutdownDeadline } from '../network/shutdown-deadline.ts'
 import { invalidConfig } from '../options.ts'
 import { requireOffset } from '../partition-checks.ts'
 import { readTopicIds } from '../read-topic-ids.ts'
@@ -21,14 +21,14 @@ import type { Topic } from '../topic.ts'
 import { type CallOptions, type Named, type TopicName, type TopicPartition, toTopicName, withNames } from '../types.ts'
 import { Assignment } from './assignment.ts'
 import { ConsumerMetrics } from './consumer-metrics.ts'
-import { ConsumerRecords, type Taken } from './consumer-records.ts'
+import { ConsumerRecords, type RecordRange } from './consumer-records.ts'
 import { Fetcher, fetcherSettings } from './fetch/fetcher.ts'
 import { type Isolation, listLogOffsets, offsetsForTimes } from './fetch/log-offsets.ts'
 import type { PartitionState } from './fetch/partition-state.ts'
 import { Positions } from './fetch/positions.ts'
+import { holdUntilLoaded, preloadDeserializers } from './fetch/preload.ts'
 import { parseResetStrategy } from './fetch/reset-strategy.ts'
 import { TopicDeserializers } from './fetch/topic-deserializers.ts'
-import { holdUntilLoaded, warmUp } from './fetch/warm-up.ts'
 import { type ConsumerAssignor, resolveAssignors } from './group/assignors/index.ts'
 import { Commits } from './group/commits.ts'
 import { createMembership } from './group/create-membership.ts'
@@ -41,11 +41,11 @@ import { ConsumerInterceptors } from './interceptors.ts'
 import type { ConsumerInit } from './options.ts'
 import { PollWait } from './poll-wait.ts'
 import type { ConsumerRecord } from './record.ts'
-import { type ConsumerEngine, type TakeOptions, timeUp } from './run/engine.ts'
+import { type ConsumerEngine, POLL_TIMED_OUT, type TakeOptions } from './run/engine.ts'
 import { withFormerRetryTopics } from './run/former-retry-topics.ts'
 import { withRetryTopics } from './run/retry-topics.ts'
 import { type Handler, runHandlers } from './run/run.ts'
-import { type RunOptions, valid } from './run/run-options.ts'
+import { type RunOptions, validateRunOptions } from './run/run-options.ts'
 import { RecordStream, type StreamOptions } from './run/stream.ts'
 import type {
   CloseOptions,
@@ -91,10 +91,10 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
   #groupWorkStop = new AbortController()
   #closed: Promise<void> | undefined
   readonly #pollTimer: PollTimer
-  readonly #closing: Closing
+  readonly #closing: CloseCoordinator
   #unsubscribing: Promise<void> | undefined
   /** Set while the consumer leaves its group, so that commits from rebalance listeners share the shutdown deadline. */
-  #ending: Ending | undefined
+  #shutdown: ShutdownDeadline | undefined
 
   constructor(init: ConsumerInit) {
     const { cluster, settings } = init
@@ -103,7 +103,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
     this.#world = cluster.world
     this.#wait = new PollWait(cluster.world)
     this.#pollTimer = new PollTimer(cluster.world, settings['max.poll.interval.ms'], () => this.#onPollTimeout())
-    this.#closing = new Closing(cluster, settings['max.poll.interval.ms'])
+    this.#closing = new CloseCoordinator(cluster, settings['max.poll.interval.ms'])
     this.#settings = settings
     this.#deserializers = new TopicDeserializers(settings)
     this.#deadLetters = init.deadLetters
@@ -217,14 +217,14 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
    * Drops the subscription and the assignment. A group member first commits its finished records, if auto-commit is on,
    * and leaves the group. Await this call before you subscribe again.
    */
-  async unsubscribe({ timeoutMs = END_TIMEOUT_MS, signal }: CallOptions = {}): Promise<void> {
-    const ending = new Ending(this.#cluster, 'Leaving the group', timeoutMs)
-    await this.#unsubscribe(ending, signal).finally(() => ending.done(LEAVE_UNCONFIRMED))
+  async unsubscribe({ timeoutMs = SHUTDOWN_TIMEOUT_MS, signal }: CallOptions = {}): Promise<void> {
+    const shutdown = new ShutdownDeadline(this.#cluster, 'Leaving the group', timeoutMs)
+    await this.#unsubscribe(shutdown, signal).finally(() => shutdown.done(LEAVE_UNCONFIRMED))
   }
 
-  async #unsubscribe(ending: Ending, signal?: AbortSignal): Promise<void> {
+  async #unsubscribe(shutdown: ShutdownDeadline, signal?: AbortSignal): Promise<void> {
     this.#subscriber.beginUnsubscribe()
-    const left = this.#subscriber.isAutomatic ? this.#leave(ending) : Promise.resolve()
+    const left = this.#subscriber.isAutomatic ? this.#leave(shutdown) : Promise.resolve()
     this.#unsubscribing = left.catch(() => {})
     try {
       await unlessAborted(left, signal)
@@ -295,7 +295,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
       return [...offsets.values()].filter((offset) => offset !== null)
     }
 
-    return withRetryTopics(cluster, groupId, to as SubscribeTo | undefined, valid(options), (retries) => {
+    return withRetryTopics(cluster, groupId, to as SubscribeTo | undefined, validateRunOptions(options), (retries) => {
       this.#deserializers.retries = retries
       if (to !== undefined) this.subscribe(to as SubscribeTo, options.listener)
 
@@ -433,7 +433,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
   async commitSync(offsets?: readonly Named<TopicPartitionOffset>[], options: CallOptions = {}): Promise<void> {
     const given = this.#commits.prepare(offsets)
     await this.#wakeable(options, (own) => this.#commits.store.commit(given, own))
-    this.#assignment.noteCommitted(given)
+    this.#assignment.recordCommitted(given)
   }
 
   /**
@@ -571,7 +571,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
       wake: () => this.#wait.wake(),
       closing: this.#closing,
       isClosing: () => this.#closed !== undefined,
-      ending: (what, timeoutMs) => new Ending(this.#cluster, what, timeoutMs),
+      beginShutdown: (what, timeoutMs) => new ShutdownDeadline(this.#cluster, what, timeoutMs),
       commitFinished: async ({ signal }) => {
         if (!this.commitsAutomatically || this.#closed !== undefined) return
         await unlessAborted(this.#commits.finished({ signal, isAutomatic: true }), signal).catch((error) => {
@@ -580,12 +580,12 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
           this.#log('WARN', `The last commit came too late: ${error.message}`)
         })
       },
-      unsubscribe: (ending) => this.#closed ?? this.#unsubscribe(ending)
+      unsubscribe: (shutdown) => this.#closed ?? this.#unsubscribe(shutdown)
     }
   }
 
   /** The loop of every poll. Appends records to `records`, and resolves to their ranges by partition. */
-  async #take(records: ConsumerRecord<K, V>[], options: TakeOptions): Promise<Taken[]> {
+  async #take(records: ConsumerRecord<K, V>[], options: TakeOptions): Promise<RecordRange[]> {
     const { timeoutMs, signal, max } = options
     const deadlineMs = this.#now() + timeoutMs
     const findDeserializers = this.#deserializers.find
@@ -605,11 +605,11 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
       this.#wait.throwPending()
 
       // Collect the buffered records, and prefetch more while the application processes them.
-      let found = max > 0 ? this.#fetcher.collect(max, findDeserializers, records, options.maxOf) : []
+      let found = max > 0 ? this.#fetcher.collect(max, findDeserializers, records, options.partitionLimit) : []
       this.#fetcher.pump()
 
       // Wait for the schemas that these records need.
-      const loading = warmUp(records, found, findDeserializers)
+      const loading = preloadDeserializers(records, found, findDeserializers)
       if (loading !== undefined) {
         found = await holdUntilLoaded(loading, records, found, this.#schemaWaitOptions(signal))
         if (found.length === 0) continue
@@ -638,14 +638,14 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
 
     this.#groupWorkStop = new AbortController()
     const onAbort = (): void => stop.abort(signal?.reason)
-    const timer = this.#world.timers.schedule(Math.max(0, deadlineMs - this.#now()), () => stop.abort(timeUp))
-    this.#wait.onWake(() => this.#wait.isWokenUp && stop.abort(timeUp))
+    const timer = this.#world.timers.schedule(Math.max(0, deadlineMs - this.#now()), () => stop.abort(POLL_TIMED_OUT))
+    this.#wait.onWake(() => this.#wait.isWokenUp && stop.abort(POLL_TIMED_OUT))
     signal?.addEventListener('abort', onAbort, { once: true })
 
     try {
       await work
     } catch (error) {
-      if (error !== timeUp && !this.#cluster.isClosed) throw error
+      if (error !== POLL_TIMED_OUT && !this.#cluster.isClosed) throw error
     } finally {
       this.#wait.onWake(undefined)
       timer.cancel()
@@ -713,8 +713,8 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
    */
   async #wakeable<T>(options: CallOptions, call: (options: CallOptions) => Promise<T>): Promise<T> {
     if (this.#cluster.isClosed) throw closedError()
-    if (this.#ending !== undefined) {
-      const { controller, unlink } = linked(options.signal, this.#ending.signal)
+    if (this.#shutdown !== undefined) {
+      const { controller, unlink } = linked(options.signal, this.#shutdown.signal)
       return call({ ...options, signal: controller.signal }).finally(unlink)
     }
     if (this.#isPolling || this.#closed !== undefined) return call(options)
@@ -728,7 +728,7 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
       maxPollIntervalMs: this.#settings['max.poll.interval.ms'],
       commitFinished: (options, only) => {
         const commit = () => this.#commits.finished(options, only)
-        const resets = this.commitsAutomatically ? this.#positions.lateResets(options.timeoutMs) : undefined
+        const resets = this.commitsAutomatically ? this.#positions.awaitPendingResets(options.timeoutMs) : undefined
         return resets?.then(commit) ?? commit()
       },
       onRemoved: () => this.#fetcher.sweep(),
@@ -754,46 +754,46 @@ export class Consumer<K = Buffer, V = Buffer> extends MeasuredClient implements 
     this.#membership?.onPollTimeout()
   }
 
-  async #leave(ending: Ending, leaves?: boolean): Promise<void> {
+  async #leave(shutdown: ShutdownDeadline, leaves?: boolean): Promise<void> {
     this.#pollTimer.cancel()
-    this.#ending = ending
-    await this.#handover.revoke(this.#assignment.list(), ending)
-    await this.#membership?.leave({ leaves, signal: ending.signal })
-    this.#ending = undefined
+    this.#shutdown = shutdown
+    await this.#handover.revoke(this.#assignment.list(), shutdown)
+    await this.#membership?.leave({ leaves, signal: shutdown.signal })
+    this.#shutdown = undefined
   }
 
   async #close({ timeoutMs, leaveGroup, signal }: CloseOptions): Promise<void> {
-    const ending = this.#closing.begin('Closing the consumer', timeoutMs)
+    const shutdown = this.#closing.begin('Closing the consumer', timeoutMs)
     try {
-      await unlessAborted(this.#end(ending, leaveGroup), signal)
+      await unlessAborted(this.#end(shutdown, leaveGroup), signal)
     } catch (error) {
-      if (signal?.aborted) ending.abort(error)
-      if (!ending.signal.aborted) this.#log('WARN', 'The consumer did not close cleanly', error)
+      if (signal?.aborted) shutdown.abort(error)
+      if (!shutdown.signal.aborted) this.#log('WARN', 'The consumer did not close cleanly', error)
     }
 
     this.#pollTimer.cancel()
     this.#positions.close()
     this.#subscriber.close()
-    await endsWithin(this.#world, this.#fetcher.close(1000), Math.min(1000, ending.leftMs))
+    await endsWithin(this.#world, this.#fetcher.close(1000), Math.min(1000, shutdown.leftMs))
 
-    ending.done(LEAVE_UNCONFIRMED)
+    shutdown.done(LEAVE_UNCONFIRMED)
     this.#assignment.replace([])
     this.#interceptors.close()
-    this.#cluster.close({ isOverdue: ending.signal.aborted })
+    this.#cluster.close({ isOverdue: shutdown.signal.aborted })
   }
 
-  async #end(ending: Ending, leaves: boolean | undefined): Promise<void> {
+  async #end(shutdown: ShutdownDeadline, leaves: boolean | undefined): Promise<void> {
     // If no broker is reachable, the signal has already aborted, but handlers must still finish and heartbeats must
     // stop.
-    await unlessAborted(this.#unsubscribing ?? Promise.resolve(), ending.signal).catch(() => {})
+    await unlessAborted(this.#unsubscribing ?? Promise.resolve(), shutdown.signal).catch(() => {})
 
     if (this.#subscriber.isAutomatic) {
-      await this.#leave(ending, leaves)
+      await this.#leave(shutdown, leaves)
     } else {
-      await this.#handover.finish([...this.#assignment.states()], ending.workMs)
-      if (this.commitsAutomatically) await this.#commits.finished({ signal: ending.signal, isAutomatic: true })
+      await this.#handover.finish([...this.#assignment.states()], shutdown.workMs)
+      if (this.commitsAutomatically) await this.#commits.finished({ signal: shutdown.signal, isAutomatic: true })
     }
-    await unlessAborted(this.#offsets?.settled() ?? Promise.resolve(), ending.signal)
+    await unlessAborted(this.#offsets?.settled() ?? Promise.resolve(), shutdown.signal)
   }
 
   #now(): number {

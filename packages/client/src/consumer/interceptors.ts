@@ -1,7 +1,7 @@
 // Calls the interceptors of a consumer in order. Their errors are logged and have no effect, as in Java.
 import type { Logger } from '@odradek/world'
 import { invalidConfig } from '../options.ts'
-import { keepRecords, type Taken } from './consumer-records.ts'
+import { keepRecords, type RecordRange } from './consumer-records.ts'
 import type { ConsumerRecord } from './record.ts'
 import type { TopicPartitionOffset } from './types.ts'
 
@@ -32,7 +32,7 @@ export class ConsumerInterceptors {
   }
 
   /** Changes `records` in place; `taken` lists the partition and number of the records. */
-  consume(records: AnyRecord[], taken: Taken[]): Taken[] {
+  consume(records: AnyRecord[], taken: RecordRange[]): RecordRange[] {
     if (this.#interceptors.length === 0 || records.length === 0) return taken
     let left: readonly AnyRecord[] = [...records]
     for (const each of this.#interceptors)
@@ -43,7 +43,7 @@ export class ConsumerInterceptors {
 
     const given = new Set(records)
     if (!left.every((record) => given.has(record))) {
-      putBack(records, taken)
+      rewind(records, taken)
       throw invalidConfig('onConsume has to return some of the records that it gets: change values in a deserializer')
     }
 
@@ -69,7 +69,7 @@ export class ConsumerInterceptors {
 }
 
 /** Rewinds the positions to these records, so that no commit skips them. */
-function putBack(records: AnyRecord[], taken: readonly Taken[]): void {
+function rewind(records: AnyRecord[], taken: readonly RecordRange[]): void {
   for (const { state, from } of taken) {
     state.loadingFrom ??= { offset: records[from].offset, epoch: records[from].leaderEpoch ?? -1 }
   }

@@ -17,7 +17,7 @@ export interface RecordSource<K, V> {
   readonly key: Deserializer<K> | undefined
   readonly value: Deserializer<V> | undefined
   readonly onAck: ((offset: number) => void) | undefined
-  readonly deliveryCountOf?: ((offset: number) => number) | undefined
+  readonly getDeliveryCount?: ((offset: number) => number) | undefined
 }
 
 /** Where the parts of a record lie in a buffer. */
@@ -94,7 +94,7 @@ export class ConsumerRecord<K = Buffer, V = Buffer> {
    * Undefined outside share groups.
    */
   get deliveryCount(): number | undefined {
-    return this.source.deliveryCountOf?.(this.offset)
+    return this.source.getDeliveryCount?.(this.offset)
   }
 
   get timestampType(): TimestampType {

@@ -156,7 +156,7 @@ export class MetadataLoader {
     this.#askedSinceMs ??= this.#options.world.clock.monotonicMs()
     if (await this.#tryCandidates(wants, failures, signal)) return
 
-    this.lastFailure = this.#verdict(failures)
+    this.lastFailure = this.#combineFailures(failures)
     this.#failedRounds++
     this.#options.onSilence()
     throw this.lastFailure
@@ -317,7 +317,7 @@ export class MetadataLoader {
   }
 
   /** Combines the errors of a round without a response. */
-  #verdict(failures: readonly KafkaError[]): KafkaError {
+  #combineFailures(failures: readonly KafkaError[]): KafkaError {
     const { known, world, resolveUntilMs } = this.#options
     const isResolving = world.clock.monotonicMs() < resolveUntilMs
     const addresses = this.#addresses.map(({ host, port }) => `${host}:${port}`).join(',')

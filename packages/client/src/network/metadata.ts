@@ -112,11 +112,11 @@ function mergeTopic(
   })
   partitions.sort((a, b) => a.partition - b.partition)
   const { name, errorCode, isInternal } = topic
-  return { name, topicId, errorCode, isInternal, partitions: partitions.filter(isSound), fetchedAtMs: now }
+  return { name, topicId, errorCode, isInternal, partitions: partitions.filter(isValidPartition), fetchedAtMs: now }
 }
 
 /** True if the partition index is not negative and not a duplicate. */
-function isSound({ partition }: PartitionMetadata, at: number, all: readonly PartitionMetadata[]): boolean {
+function isValidPartition({ partition }: PartitionMetadata, at: number, all: readonly PartitionMetadata[]): boolean {
   return partition >= 0 && all[at - 1]?.partition !== partition
 }
 

@@ -47,7 +47,7 @@ export class Accumulator {
   /** The number of running flushes; during a flush every batch is ready. */
   flushes = 0
   /** True while sends are waiting for memory. Batches are then sent without lingering. */
-  isShort = false
+  isWaitingForMemory = false
   /** True while no request is in flight. */
   isIdle = false
   /** True while the record that is being appended belongs to a `sendBatch` call. */
@@ -77,7 +77,7 @@ export class Accumulator {
     const first = queue.batches[0]
     if (first === undefined) return false
     if (first.attempts > 0) return now >= first.retryAtMs
-    if (this.flushes > 0 || this.isShort || queue.batches.length > 1 || first.isSealed) return true
+    if (this.flushes > 0 || this.isWaitingForMemory || queue.batches.length > 1 || first.isSealed) return true
     if (this.isIdle && this.#options.sendsWhenIdle) return true
     return now - first.createdMs >= this.#options.lingerMs || this.isFull(first)
   }
@@ -106,7 +106,7 @@ export class Accumulator {
   }
 
   /** Requeues a batch at its original position, for a retry. */
-  putBack(batch: ProducerBatch): void {
+  requeue(batch: ProducerBatch): void {
     const { queue } = batch
     // Batches may be requeued in any order, and the parts of a split batch have the same creation time.
     const earlier = new Set(queue.unreported.slice(0, queue.unreported.indexOf(batch)))

@@ -3,8 +3,8 @@
 // the remainder immediately.
 import { unlessAborted } from '../network/retry.ts'
 import { observe, settleAll } from './delivery.ts'
+import type { PendingSends } from './pending-sends.ts'
 import type { RecordMetadata } from './types.ts'
-import type { WaitingRoom } from './waiting-room.ts'
 
 interface List {
   readonly topic: string
@@ -16,12 +16,12 @@ interface List {
 }
 
 export class ListSender {
-  readonly #room: WaitingRoom
+  readonly #room: PendingSends
   /** The lists with records that have not been forwarded yet, in call order. */
   readonly #lists = new Set<List>()
   #isWaiting = false
 
-  constructor(room: WaitingRoom) {
+  constructor(room: PendingSends) {
     this.#room = room
   }
 

@@ -7,12 +7,12 @@
 import { murmur2, toPositive } from '@odradek/base'
 import type { Bytes } from './producer-batch.ts'
 
-export interface Draw {
+export interface RandomSource {
   /** An integer in [0, bound). */
   below(bound: number): number
 }
 
-export function partitionOfKey(key: Exclude<Bytes, null>, partitionCount: number): number {
+export function partitionForKey(key: Exclude<Bytes, null>, partitionCount: number): number {
   const hash = typeof key === 'string' ? (murmur2OfAscii(key) ?? murmur2(Buffer.from(key))) : murmur2(key)
   return toPositive(hash) % partitionCount
 }
@@ -53,13 +53,13 @@ export interface PartitionLoad {
 
 export class StickyPartitioner {
   readonly #stickyBytes: number
-  readonly #draw: Draw
+  readonly #draw: RandomSource
   readonly #load: (() => PartitionLoad) | undefined
   #partition: number | undefined
   #bytes = 0
 
   /** `stickyBytes` is batch.size. `load` is called to choose each new partition. Without it, all are equally likely. */
-  constructor(stickyBytes: number, draw: Draw, load?: () => PartitionLoad) {
+  constructor(stickyBytes: number, draw: RandomSource, load?: () => PartitionLoad) {
     this.#stickyBytes = Math.max(1, stickyBytes)
     this.#draw = draw
     this.#load = load

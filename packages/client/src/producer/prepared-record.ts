@@ -59,9 +59,9 @@ export class RecordPreparer {
     const keySerializer = (isNamed ? this.#keySerializer : target.key) as Serializer<unknown>
     const valueSerializer = (isNamed ? this.#valueSerializer : target.value) as Serializer<unknown>
 
-    if (record === undefined || record === null) throw withoutValue(record)
+    if (record === undefined || record === null) throw missingValueError(record)
     const { key: givenKey, value: givenValue, partition, timestamp } = record
-    if (givenValue === undefined) throw withoutValue(record)
+    if (givenValue === undefined) throw missingValueError(record)
     this.#checkFields(record)
     if (partition !== undefined && !(Number.isInteger(partition) && partition >= 0))
       throw invalidConfig(`A partition must be a whole number from 0 on, not ${quoted(partition)}`)
@@ -113,7 +113,7 @@ export class RecordPreparer {
 }
 
 /** Creates the error for a record without a value, with a hint if it uses the kafkajs field `messages`. */
-function withoutValue(record: AnyRecord): KafkaError {
+function missingValueError(record: AnyRecord): KafkaError {
   if (typeof record !== 'object' || record === null)
     return invalidConfig(`A record must be an object with a value, not ${describeType(record)}`)
   if (Array.isArray(record))
@@ -133,7 +133,7 @@ export function estimateSize(key: Bytes, value: Bytes, headers: RecordInput['hea
 }
 
 /** Copies the bytes of a record that must wait, because the caller may reuse its buffers as soon as `send` returns. */
-export function withOwnBytes(record: PreparedRecord): PreparedRecord {
+export function withCopiedBytes(record: PreparedRecord): PreparedRecord {
   const key = copyBytes(record.key)
   const value = copyBytes(record.value)
   const headers = record.headers?.map((header) => ({ key: header.key, value: copyBytes(header.value as Bytes) }))

@@ -14,10 +14,10 @@ import { hasSubscribers, publish } from '../diagnostics.ts'
 import { closedError, errorForCode, KafkaError, toKafkaError } from '../errors.ts'
 import { MeasuredClient } from '../metrics/measured-client.ts'
 import type { Cluster } from '../network/cluster.ts'
-import { END_TIMEOUT_MS } from '../network/ending.ts'
 import type { TopicMetadata } from '../network/metadata.ts'
 import { type PartitionInfo, partitionInfos } from '../network/partition-info.ts'
 import { endsWithin, retrying, unlessAborted } from '../network/retry.ts'
+import { SHUTDOWN_TIMEOUT_MS } from '../network/shutdown-deadline.ts'
 import { type ClientOptions, invalidConfig, type ResolvedOptions } from '../options.ts'
 import { requireOffsets } from '../partition-checks.ts'
 import type { Serializer } from '../serdes/serde.ts'
@@ -30,7 +30,8 @@ import { Interceptors } from './interceptors.ts'
 import { type BatchOptions, DELIVERIES, JOIN, type JoinedWork } from './joining.ts'
 import { ListSender } from './list-sender.ts'
 import type { PartitionQueue } from './partition-queue.ts'
-import { partitionOfKey } from './partitioner.ts'
+import { partitionForKey } from './partitioner.ts'
+import { PendingSends } from './pending-sends.ts'
 import { type PreparedRecord, RecordPreparer, topicName } from './prepared-record.ts'
 import type { Bytes } from './producer-batch.ts'
 import { ProducerMetrics } from './producer-metrics.ts'
@@ -55,7 +56,6 @@ import type {
   SendTarget,
   TopicLike
 } from './types.ts'
-import { WaitingRoom } from './waiting-room.ts'
 
 export type RecordWithTopic<K, V> = ProducerRecord<K, V> & { readonly topic: TopicLike<K, V> }
 
@@ -118,7 +118,7 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
   readonly #settings: ProducerSettings
   readonly #accumulator: Accumulator
   readonly #sender: Sender
-  readonly #waiting: WaitingRoom
+  readonly #waiting: PendingSends
   /** Sends the records of `sendBatch`. */
   readonly #lists: ListSender
   readonly #preparer: RecordPreparer
@@ -206,7 +206,7 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
       metrics
     })
 
-    this.#waiting = new WaitingRoom(
+    this.#waiting = new PendingSends(
       cluster.world,
       { maxBlockMs: settings['max.block.ms'], memoryBytes: settings['buffer.memory'] },
       (record) => this.#appendWaiting(record)
@@ -260,7 +260,7 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
     const record = (isTopicFirst ? rest[0] : first) as AnyRecord
     const options = (isTopicFirst ? rest[1] : rest[0]) as SendOptions | SendCallback | undefined
 
-    if (this.#isForeignCall) return this.#refuseForeignWrite(options)
+    if (this.#isForeignCall) return this.#rejectForeignWrite(options)
     if (typeof options === 'object') warnOfNames('send()', options, ['signal'], this.#world.logger)
 
     // The waiting records of an earlier sendBatch go first, to keep the order.
@@ -281,7 +281,7 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
     records: readonly RecordFor<T>[],
     options: SendOptions = {}
   ): Promise<RecordMetadata[]> {
-    if (this.#isForeignCall) return this.#refuseForeignWrite()
+    if (this.#isForeignCall) return this.#rejectForeignWrite()
 
     const target = topic as AnyTopic
     const { signal, [DELIVERIES]: deliveries }: BatchOptions = options
@@ -334,7 +334,7 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
    * Flushes all records, then closes the connections. Waits up to `timeoutMs`. Without that option, it waits as long as
    * brokers acknowledge a batch every `idleTimeoutMs` (default 9,000). Safe to call more than once.
    */
-  close({ timeoutMs = Infinity, idleTimeoutMs = END_TIMEOUT_MS }: ProducerCloseOptions = {}): Promise<void> {
+  close({ timeoutMs = Infinity, idleTimeoutMs = SHUTDOWN_TIMEOUT_MS }: ProducerCloseOptions = {}): Promise<void> {
     this.#lists.drain()
     this.#closing ??= this.#close(timeoutMs, timeoutMs === Infinity ? idleTimeoutMs : timeoutMs)
     return this.#closing
@@ -450,7 +450,7 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
     options: CallOptions = {}
   ): Promise<void> {
     requireOffsets(offsets)
-    if (this.#isForeignCall) return this.#refuseForeignWrite()
+    if (this.#isForeignCall) return this.#rejectForeignWrite()
     const transactions = this.#transactional()
     const metadata = typeof group === 'string' ? { groupId: group } : group
     await this.#cluster.within('Sending offsets to the transaction', options, (signal) =>
@@ -478,7 +478,7 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
 
   /** @internal Makes work that sends its records later a part of the open transaction (joining.ts). */
   [JOIN](work: JoinedWork): Promise<void> {
-    if (this.#isForeignCall) return this.#refuseForeignWrite()
+    if (this.#isForeignCall) return this.#rejectForeignWrite()
     const transactions = this.#transactions
     const joined = this.#joined
     const hasEnded = () => joined !== this.#joined
@@ -506,7 +506,7 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
    */
   #callOfTx<A extends unknown[], R>(call: (...args: A) => Promise<R>, hasEnded: () => boolean) {
     return (...args: A): Promise<R> => {
-      if (hasEnded()) return refuseCall(stateError(LATE_CALL), Object.is(call, this[JOIN]) ? undefined : args.at(-1))
+      if (hasEnded()) return rejectCall(stateError(LATE_CALL), Object.is(call, this[JOIN]) ? undefined : args.at(-1))
       this.#isCallOfTx = true
       try {
         return call.apply(this, args)
@@ -526,10 +526,10 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
    * passed to an emitter or a pool runs in another async context. The rejected write may therefore belong to the
    * transaction, which must not commit without it.
    */
-  #refuseForeignWrite(lastArgument?: unknown): Promise<never> {
+  #rejectForeignWrite(lastArgument?: unknown): Promise<never> {
     const error = foreignCallError()
     if (this.#transactions?.reportsFailures) this.#transactions.workFailed(error)
-    return refuseCall(error, lastArgument)
+    return rejectCall(error, lastArgument)
   }
 
   async #runTransaction<T>(body: (transaction: Transaction) => Promise<T>, options: CallOptions): Promise<T> {
@@ -625,14 +625,14 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
     if (signal?.aborted) return this.#trackInTransaction(Promise.reject(signal.reason))
 
     // While earlier records wait for memory, a smaller one must not overtake them.
-    const delivery = waiting.isShort ? undefined : this.#append(record, state)
+    const delivery = waiting.isWaitingForMemory ? undefined : this.#append(record, state)
     if (delivery !== undefined) {
       return signal === undefined ? delivery : this.#trackInTransaction(unlessAborted(delivery, signal))
     }
 
     // The record waits for memory, which the sender frees sooner when batches stop lingering.
     const delayed = this.#trackInTransaction(waiting.forMemory(record, signal))
-    this.#accumulator.isShort = true
+    this.#accumulator.isWaitingForMemory = true
     this.#sender.wake()
     return delayed
   }
@@ -689,7 +689,7 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
     if (record.partition !== undefined) return record.partition
 
     const { key, value, given } = record
-    if (this.#partitioner === undefined) return partitionOfKey(key as Exclude<Bytes, null>, partitionCount)
+    if (this.#partitioner === undefined) return partitionForKey(key as Exclude<Bytes, null>, partitionCount)
 
     const context: PartitionerContext = {
       topic: name,
@@ -709,7 +709,7 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
   /** Appends the records that have waited for the topic's metadata. */
   #releaseWaiting({ name, partitionCount }: TopicState): void {
     if (!this.#waiting.release(name, partitionCount)) return
-    this.#accumulator.isShort = this.#waiting.isShort
+    this.#accumulator.isWaitingForMemory = this.#waiting.isWaitingForMemory
     this.#sender.wake()
   }
 
@@ -771,9 +771,9 @@ export class Producer extends MeasuredClient implements AsyncDisposable {
 
   /** Appends the records that have waited for memory. */
   #onMemoryFreed(): void {
-    if (!this.#waiting.isShort) return
+    if (!this.#waiting.isWaitingForMemory) return
     this.#waiting.pump()
-    this.#accumulator.isShort = this.#waiting.isShort
+    this.#accumulator.isWaitingForMemory = this.#waiting.isWaitingForMemory
   }
 
   /** Requests the producer id for idempotence. A transactional producer gets its own from `initTransactions`. */
@@ -896,7 +896,7 @@ function isTopic(first: unknown): boolean {
 }
 
 /** The last argument of `send` may be a callback, which then gets the error. */
-function refuseCall(refusal: KafkaError, lastArgument?: unknown): Promise<never> {
+function rejectCall(refusal: KafkaError, lastArgument?: unknown): Promise<never> {
   const refused = Promise.reject(refusal)
   if (typeof lastArgument === 'function') refused.catch((error) => lastArgument(error, null))
   return refused

@@ -423,14 +423,14 @@ export class Sender {
       batch.replaceBy(parts)
       for (const part of parts) {
         if (part.recordErrors) this.#fail(part, error, wasNotWritten)
-        else accumulator.putBack(part)
+        else accumulator.requeue(part)
       }
       return
     }
 
     if (verdict === 'restart') {
       if (error.errorCode === ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER && batch.attempts > 0) {
-        this.#askWhetherWritten(batch)
+        this.#checkWhetherWritten(batch)
         return
       }
       identity?.requestRestart(queue)
@@ -443,7 +443,7 @@ export class Sender {
       batch.attempts++
       this.#metrics.retried(batch)
       this.#lastError = error
-      accumulator.putBack(batch)
+      accumulator.requeue(batch)
       return
     }
 
@@ -455,14 +455,14 @@ export class Sender {
    * more. A batch that it reports as out of order may therefore be a duplicate of an earlier one, so this asks the
    * broker for its last sequence number. Without a response, the batch counts as not written, as in the Java client.
    */
-  #askWhetherWritten(batch: ProducerBatch): void {
+  #checkWhetherWritten(batch: ProducerBatch): void {
     const { queue, identity } = batch
     const { topic, partition } = queue
     // The batch may get new sequence numbers before the response arrives.
     const { lastSequence } = batch
     batch.attempts++
     batch.retryAtMs = Infinity
-    this.#accumulator.putBack(batch)
+    this.#accumulator.requeue(batch)
 
     const settle = (producers: readonly ProducerState[] | undefined): void => {
       if (batch.isDone) return

@@ -79,7 +79,7 @@ export class TransactionManager implements SenderTransactions {
    * Brokers before 2.5 cannot bump a producer's epoch, so the producer can continue only while its sequence numbers are
    * known.
    */
-  #canRaiseEpoch = true
+  #canBumpEpoch = true
   /** Undefined if the brokers accept offsets only by topic name. */
   #topicIds: OffsetTopicIds | undefined
   readonly #cluster: Cluster
@@ -145,7 +145,7 @@ export class TransactionManager implements SenderTransactions {
 
   /** True if the coordinator no longer knows this producer, so that `renew` may help. */
   get isExpired(): boolean {
-    return this.#canRaiseEpoch && this.fatalError?.errorCode === ErrorCode.INVALID_PRODUCER_ID_MAPPING
+    return this.#canBumpEpoch && this.fatalError?.errorCode === ErrorCode.INVALID_PRODUCER_ID_MAPPING
   }
 
   /**
@@ -261,7 +261,7 @@ export class TransactionManager implements SenderTransactions {
       this.#isStarted = true
       await this.#commitOffsets(offsets, group, options)
     } catch (error) {
-      throw this.#failedInside(error)
+      throw this.#failTransaction(error)
     }
   }
 
@@ -305,7 +305,7 @@ export class TransactionManager implements SenderTransactions {
         throw error
       }
     })
-    this.#canRaiseEpoch = connection.versionFor(InitProducerIdRequest) >= 3
+    this.#canBumpEpoch = connection.versionFor(InitProducerIdRequest) >= 3
     this.isVersion2 = (connection.features.get('transaction.version') ?? 0) >= 2
     const hasTopicIds = this.isVersion2 && connection.versionFor(TxnOffsetCommitRequest) >= TOPIC_IDS_FROM
     this.#topicIds = hasTopicIds ? new OffsetTopicIds(cluster) : undefined
@@ -321,7 +321,7 @@ export class TransactionManager implements SenderTransactions {
           for (const queue of queues) this.#added.add(queue)
         },
         (error) => {
-          this.#failedInside(error)
+          this.#failTransaction(error)
         }
       )
       .finally(() => {
@@ -423,7 +423,7 @@ export class TransactionManager implements SenderTransactions {
   async #end(isCommit: boolean, options: CallOptions): Promise<void> {
     assert(!isCommit || this.#error === undefined, 'a transaction that lacks a record or an offset is not committed')
     const needsEpoch =
-      this.#needsEpoch || this.#identity.needsNewEpoch || (this.#error !== undefined && this.#canRaiseEpoch)
+      this.#needsEpoch || this.#identity.needsNewEpoch || (this.#error !== undefined && this.#canBumpEpoch)
 
     try {
       if (this.#isStarted) {
@@ -441,7 +441,7 @@ export class TransactionManager implements SenderTransactions {
       // sequence numbers may have been lost.
       if (needsEpoch && !this.isVersion2) await this.#initProducerId(this.#current, options)
     } catch (error) {
-      throw this.#failedEnd(this.#explainEnd(error, isCommit))
+      throw this.#failCompletion(this.#explainEnd(error, isCommit))
     }
     this.#becomeReady()
   }
@@ -471,7 +471,7 @@ export class TransactionManager implements SenderTransactions {
   /**
    * Handles a failure to add a record or offset to the transaction. Updates the state, and returns the error to throw.
    */
-  #failedInside(cause: unknown): unknown {
+  #failTransaction(cause: unknown): unknown {
     const error = this.#fatalOrSame(cause)
     if (this.#isRunning) this.#becomeAbortable(toKafkaError(error))
     return error
@@ -491,8 +491,8 @@ export class TransactionManager implements SenderTransactions {
     return error
   }
 
-  /** Like `#failedInside`, for a failed commit or abort. */
-  #failedEnd(cause: unknown): unknown {
+  /** Like `#failTransaction`, for a failed commit or abort. */
+  #failCompletion(cause: unknown): unknown {
     const error = this.#fatalOrSame(cause)
     if (this.#state !== 'committing') return error
     // A call that timed out or was cancelled may be repeated.

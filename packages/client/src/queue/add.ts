@@ -86,7 +86,10 @@ async function write<In>(
   const records = serialized.map((record, at) => withDueTime(record, dueTimes[at], clockLeadMs))
 
   progress.isSent = true
-  const results = await sendJobs({ context, producer, isOwnProducer, signal, detours: pool.detours }, records)
+  const results = await sendJobs(
+    { context, producer, isOwnProducer, signal, fallbackPartitions: pool.fallbackPartitions },
+    records
+  )
 
   const topicId = producer.topicId(context.layout.topic)
   await unlessAborted(setup.confirmTopic(topicId), signal)

@@ -8,12 +8,12 @@ import { CAUSE_HEADER, STACK_HEADER } from './error-details.ts'
 import type { FailedJob, RawJob } from './jobs.ts'
 import { type LogRange, readLogRanges } from './progress.ts'
 
-export interface Letter extends RawJob, Pick<FailedJob<unknown>, 'id' | 'error' | 'attempts' | 'failedAt'> {}
+export interface FailedRecord extends RawJob, Pick<FailedJob<unknown>, 'id' | 'error' | 'attempts' | 'failedAt'> {}
 
 /** Polls are short, because a poll that only skips a transaction marker does not return before its timeout. */
 const POLL_MS = 20
 
-export function createMark(id: string) {
+export function createResolutionRecord(id: string) {
   return { partition: 0, value: null, headers: { [RESOLUTION_HEADER]: id } }
 }
 
@@ -43,11 +43,11 @@ export async function indexFailedJobs(context: QueueContext, signal: AbortSignal
 }
 
 /** Yields the dead letters of index entries, which must be in log order. Those deleted in the meantime are skipped. */
-export async function* readLetters(
+export async function* readFailedRecords(
   context: QueueContext,
   entries: ReturnType<FailedJobIndex['listFailed']>,
   signal: AbortSignal
-): AsyncGenerator<Letter> {
+): AsyncGenerator<FailedRecord> {
   const topic = context.layout.failedTopic
   for (const [partition, own] of Map.groupBy(entries, (entry) => entry.partition)) {
     const ids = new Map(own.map(({ offset, id }) => [offset, id]))
@@ -55,8 +55,8 @@ export async function* readLetters(
 
     for await (const records of readRecords(context, [range], signal)) {
       for (const record of records.filter(({ offset }) => ids.has(offset))) {
-        const letter = readLetter(record)
-        if (letter.id === ids.get(record.offset)) yield letter
+        const failedRecord = parseFailedRecord(record)
+        if (failedRecord.id === ids.get(record.offset)) yield failedRecord
       }
     }
   }
@@ -94,7 +94,7 @@ async function* readRecords(
   }
 }
 
-function readLetter(record: ConsumerRecord): Letter {
+function parseFailedRecord(record: ConsumerRecord): FailedRecord {
   const { id, timestamp, headers, readReport } = parseFailedJob(record)
   const stack = readReport(STACK_HEADER)
   const cause = readReport(CAUSE_HEADER)

@@ -52,7 +52,7 @@ export class QueuePool {
   /** The queues with a running `add` or `work`. */
   readonly busy = new Set<Closeable>()
   /** For each queue, the partition to use for delayed jobs after another partition was full. */
-  readonly detours = new Map<string, { readonly partition: number; readonly untilMs: number }>()
+  readonly fallbackPartitions = new Map<string, { readonly partition: number; readonly untilMs: number }>()
   /** The queues that have logged a warning about a value that JSON cannot store. */
   readonly warnedQueues = new Set<string>()
   #connections: QueueConnections | undefined

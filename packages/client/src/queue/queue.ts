@@ -6,8 +6,8 @@ import { ErrorCode } from '@odradek/protocol'
 import type { Backlog } from '../admin/backlog.ts'
 import { withTimeouts } from '../call-checks.ts'
 import { closedError, KafkaError } from '../errors.ts'
-import { END_TIMEOUT_MS } from '../network/ending.ts'
 import { endsWithin, linked, unlessAborted } from '../network/retry.ts'
+import { SHUTDOWN_TIMEOUT_MS } from '../network/shutdown-deadline.ts'
 import { describeType, invalidConfig } from '../options.ts'
 import { Interceptors } from '../producer/interceptors.ts'
 import { JOIN, type Joinable } from '../producer/joining.ts'
@@ -20,7 +20,7 @@ import { type Topic, topic } from '../topic.ts'
 import type { CallOptions } from '../types.ts'
 import { type AddHost, addJobs } from './add.ts'
 import { hasErrorCode, type QueueContext } from './context.ts'
-import { countFailedJobs, indexFailedJobs, readLetters } from './failed-log.ts'
+import { countFailedJobs, indexFailedJobs, readFailedRecords } from './failed-log.ts'
 import {
   type DelayedJob,
   type FailedJob,
@@ -52,10 +52,10 @@ import {
   requireNoThird,
   requireOptions
 } from './options.ts'
+import { readParkedJobs } from './parked-jobs.ts'
 import type { QueueConnections, QueuePool } from './pool.ts'
 import { readBacklog, readProgress, trimFinishedJobs } from './progress.ts'
 import { type Resolution, resolveFailedJobs } from './resolve-failed.ts'
-import { readAsideJobs } from './set-aside.ts'
 import { Setup } from './setup.ts'
 import { runWorker } from './work.ts'
 import type { JobHandler, WorkOptions } from './work-options.ts'
@@ -153,9 +153,9 @@ export class Queue<V = unknown, In = V> implements AsyncDisposable {
     return this.#within('counts()', options, async (signal) => {
       // The states are read in the order in which a job passes through them, so that none is missed.
       const { waiting, acquired, delayed, isExact } = await readProgress(this.#context, { signal })
-      const aside = await readAsideJobs(this.#context, 0, signal)
+      const parked = await readParkedJobs(this.#context, 0, signal)
       const failed = await countFailedJobs(this.#context, signal)
-      return { waiting: waiting + aside.waiting, active: acquired + aside.acquired, delayed, failed, isExact }
+      return { waiting: waiting + parked.waiting, active: acquired + parked.acquired, delayed, failed, isExact }
     })
   }
 
@@ -163,11 +163,11 @@ export class Queue<V = unknown, In = V> implements AsyncDisposable {
   async listWaiting(options: ListJobsOptions = {}): Promise<WaitingJob<V>[]> {
     const { unfinishedRecords, limits } = await this.#readBacklog('listWaiting()', options)
     const { limit, ...call } = checkListOptions('listWaiting()', options)
-    requireWholeList(limit, limits.unfinished)
-    const aside = await this.#within('listWaiting()', call, (signal) => readAsideJobs(this.#context, limit, signal))
+    requireCompleteList(limit, limits.unfinished)
+    const parked = await this.#within('listWaiting()', call, (signal) => readParkedJobs(this.#context, limit, signal))
 
     // A job that is being parked appears in both lists.
-    const byId = new Map([...unfinishedRecords, ...aside.records].map((record) => [jobId(record), record]))
+    const byId = new Map([...unfinishedRecords, ...parked.records].map((record) => [jobId(record), record]))
     const oldest = [...byId.values()].sort((a, b) => a.timestamp - b.timestamp).slice(0, limit)
     const jobs = oldest.map(async (record) => ({
       id: jobId(record),
@@ -181,7 +181,7 @@ export class Queue<V = unknown, In = V> implements AsyncDisposable {
   /** Lists delayed jobs, earliest due time first. Not supported on Apache Kafka, where the call rejects. */
   async listDelayed(options: ListJobsOptions = {}): Promise<DelayedJob<V>[]> {
     const { delayedRecords, limits } = await this.#readBacklog('listDelayed()', options)
-    requireWholeList(checkListOptions('listDelayed()', options).limit, limits.delayed)
+    requireCompleteList(checkListOptions('listDelayed()', options).limit, limits.delayed)
 
     const jobs = delayedRecords.map(async (record) => ({
       ...(await this.#toListed(record)),
@@ -198,9 +198,12 @@ export class Queue<V = unknown, In = V> implements AsyncDisposable {
     return this.#within('listFailed()', call, async (signal) => {
       const { index } = await indexFailedJobs(this.#context, signal)
       const page = inOrder(inOrder(index.listFailed()).slice(offset, offset + limit))
-      const letters = readLetters(this.#context, page, signal)
+      const failedRecords = readFailedRecords(this.#context, page, signal)
       return inOrder(
-        await Array.fromAsync(letters, async (letter) => ({ ...letter, ...(await this.#toListed(letter)) }))
+        await Array.fromAsync(failedRecords, async (failedRecord) => ({
+          ...failedRecord,
+          ...(await this.#toListed(failedRecord))
+        }))
       )
     })
   }
@@ -242,7 +245,7 @@ export class Queue<V = unknown, In = V> implements AsyncDisposable {
   async #close({ timeoutMs }: CallOptions): Promise<void> {
     const { world } = this.#pool.options
     const { clock } = world
-    const deadlineMs = clock.monotonicMs() + (timeoutMs ?? END_TIMEOUT_MS)
+    const deadlineMs = clock.monotonicMs() + (timeoutMs ?? SHUTDOWN_TIMEOUT_MS)
     const leftMs = () => Math.max(0, deadlineMs - clock.monotonicMs())
 
     // Workers stop first, because their handlers may still add jobs.
@@ -349,7 +352,7 @@ export class Queue<V = unknown, In = V> implements AsyncDisposable {
   }
 }
 
-function requireWholeList(limit: number, limitMet: number): void {
+function requireCompleteList(limit: number, limitMet: number): void {
   if (limitMet >= limit) return
   const message = `The jobs are too large for a list of ${limit}: set limit to ${limitMet} or less`
   throw new KafkaError(ErrorCode.MESSAGE_TOO_LARGE, { message })

@@ -10,7 +10,7 @@ import { isTooLarge } from '../failures/copies.ts'
 import { backoffMs, sleep, unlessAborted } from '../network/retry.ts'
 import type { Producer } from '../producer/producer.ts'
 import { ANY_SIZE, explainDenial, hasErrorCode, type QueueContext, warn } from './context.ts'
-import { createMark, indexFailedJobs, type Letter, readLetters } from './failed-log.ts'
+import { createResolutionRecord, type FailedRecord, indexFailedJobs, readFailedRecords } from './failed-log.ts'
 import type { FailedJobSelection } from './options.ts'
 import { beginTrim } from './trim.ts'
 
@@ -80,20 +80,20 @@ async function resolvePass(
   const producer = context.clients.producer(settings)
   const tooLarge: string[] = []
 
-  const commitWhatFits = async (letters: readonly Letter[]): Promise<void> => {
+  const commitWhatFits = async (failedRecords: readonly FailedRecord[]): Promise<void> => {
     try {
-      await commit(context, producer, letters, resolution)
-      progress.count += letters.length
+      await commit(context, producer, failedRecords, resolution)
+      progress.count += failedRecords.length
     } catch (error) {
       if (!isTooLarge(error)) throw error
-      if (letters.length === 1) {
-        tooLarge.push(letters[0].id)
+      if (failedRecords.length === 1) {
+        tooLarge.push(failedRecords[0].id)
         return
       }
 
-      const half = Math.ceil(letters.length / 2)
-      await commitWhatFits(letters.slice(0, half))
-      await commitWhatFits(letters.slice(half))
+      const half = Math.ceil(failedRecords.length / 2)
+      await commitWhatFits(failedRecords.slice(0, half))
+      await commitWhatFits(failedRecords.slice(half))
     }
   }
 
@@ -112,7 +112,8 @@ async function resolvePass(
     progress.canTrim ||= failed.find(({ id }) => !wanted.has(id))?.offset !== ranges[0].logStartOffset
     if (resolution.action === 'retry' && entries.length > 0) await resolution.prepareRetrying()
 
-    for await (const letters of inChunks(readLetters(context, entries, signal))) await commitWhatFits(letters)
+    for await (const failedRecords of inChunks(readFailedRecords(context, entries, signal)))
+      await commitWhatFits(failedRecords)
   } finally {
     await producer.close({ timeoutMs: CLOSE_TIMEOUT_MS })
   }
@@ -128,12 +129,12 @@ async function resolvePass(
 function commit(
   context: QueueContext,
   producer: Producer,
-  letters: readonly Letter[],
+  failedRecords: readonly FailedRecord[],
   { action, signal }: Resolution
 ): Promise<void> {
   const { topic, failedTopic } = context.layout
-  const jobs = letters.map(({ key, value, headers }) => ({ key, value, headers }))
-  const marks = letters.map(({ id }) => createMark(id))
+  const jobs = failedRecords.map(({ key, value, headers }) => ({ key, value, headers }))
+  const marks = failedRecords.map(({ id }) => createResolutionRecord(id))
 
   const committing = producer.transaction(
     async (tx) => {
@@ -146,13 +147,13 @@ function commit(
   return unlessAborted(committing, signal)
 }
 
-async function* inChunks(letters: AsyncIterable<Letter>): AsyncGenerator<Letter[]> {
-  let chunk: Letter[] = []
+async function* inChunks(failedRecords: AsyncIterable<FailedRecord>): AsyncGenerator<FailedRecord[]> {
+  let chunk: FailedRecord[] = []
   let bytes = 0
 
-  for await (const letter of letters) {
-    chunk.push(letter)
-    bytes += letter.value?.length ?? 0
+  for await (const failedRecord of failedRecords) {
+    chunk.push(failedRecord)
+    bytes += failedRecord.value?.length ?? 0
     if (chunk.length < TRANSACTION_JOBS_MAX && bytes < TRANSACTION_BYTES_MAX) continue
 
     yield chunk

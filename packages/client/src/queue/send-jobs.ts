@@ -17,23 +17,23 @@ import type { QueuePool } from './pool.ts'
 interface Sending {
   readonly context: QueueContext
   readonly producer: JoinedProducer
-  readonly detours: QueuePool['detours']
+  readonly fallbackPartitions: QueuePool['fallbackPartitions']
   readonly isOwnProducer: boolean
   readonly signal: AbortSignal | undefined
 }
 
-const DETOUR_MS = 60_000
+const FALLBACK_MS = 60_000
 
 export async function sendJobs(sending: Sending, records: readonly JobRecord[]): Promise<RecordMetadata[]> {
-  const { context, detours } = sending
+  const { context, fallbackPartitions } = sending
   const { name, topic } = context.layout
-  const detour = detours.get(name)
+  const detour = fallbackPartitions.get(name)
   const partition = detour && context.cluster.world.clock.monotonicMs() < detour.untilMs ? detour.partition : undefined
   try {
     return await explainDenial(
       context,
       `Write on the topic ${topic}`,
-      sendWithDetours(sending, records, { partition, attempt: 1 })
+      sendWithFallback(sending, records, { partition, attempt: 1 })
     )
   } catch (cause) {
     if (!(cause instanceof KafkaError && isTooLarge(cause))) throw cause
@@ -44,7 +44,7 @@ export async function sendJobs(sending: Sending, records: readonly JobRecord[]):
   }
 }
 
-async function sendWithDetours(
+async function sendWithFallback(
   sending: Sending,
   records: readonly JobRecord[],
   { partition, attempt }: { readonly partition: number | undefined; readonly attempt: number }
@@ -67,7 +67,10 @@ async function sendWithDetours(
     // The search starts at the last partition, because added partitions are the emptiest.
     const [{ partitions }] = (await describeTopics(cluster, [layout.topic], { signal })).values()
     const next = ((partition ?? 0) + partitions.length - 1) % partitions.length
-    sending.detours.set(layout.name, { partition: next, untilMs: cluster.world.clock.monotonicMs() + DETOUR_MS })
+    sending.fallbackPartitions.set(layout.name, {
+      partition: next,
+      untilMs: cluster.world.clock.monotonicMs() + FALLBACK_MS
+    })
     if (!sending.isOwnProducer || attempt > partitions.length || deliveries.length < records.length) throw error
 
     const results = await Promise.allSettled(deliveries)
@@ -75,7 +78,7 @@ async function sendWithDetours(
       if (result.status === 'rejected' && !hasErrorCode(result.reason, ErrorCode.INVALID_RECORD)) throw result.reason
     }
     const rejected = records.filter((_, at) => results[at].status === 'rejected')
-    const resent = await sendWithDetours(sending, rejected, { partition: next, attempt: attempt + 1 })
+    const resent = await sendWithFallback(sending, rejected, { partition: next, attempt: attempt + 1 })
     let resentAt = 0
     return results.map((result) => (result.status === 'fulfilled' ? result.value : resent[resentAt++]))
   }

@@ -10,7 +10,7 @@ import {
   incrementalAlterConfigs
 } from '../admin/configs.ts'
 import { findDifferences, ownSettings } from '../admin/differences.ts'
-import { untilBrokersHaveSettings } from '../admin/propagation.ts'
+import { awaitConfigPropagation } from '../admin/propagation.ts'
 import { createTopics, describeTopics } from '../admin/topics.ts'
 import { illegalState, KafkaError } from '../errors.ts'
 import { readPermissions } from '../share/worker/companion-topic.ts'
@@ -160,12 +160,12 @@ export class Setup {
   /** Also checks the permissions that are not needed until the first job fails. */
   async prepareWorking(): Promise<void> {
     const { cluster, layout } = this.#context
-    const asideTopic = setAsideTopic(layout.topic)
+    const parkingTopic = setAsideTopic(layout.topic)
     const needs = [
       { topic: layout.topic, operation: 'READ', permission: 'Read' },
       { topic: layout.failedTopic, operation: 'WRITE', permission: 'Write' },
-      { topic: asideTopic, operation: 'READ', permission: 'Read' },
-      { topic: asideTopic, operation: 'WRITE', permission: 'Write' }
+      { topic: parkingTopic, operation: 'READ', permission: 'Read' },
+      { topic: parkingTopic, operation: 'WRITE', permission: 'Write' }
     ] as const
 
     // Permissions are read concurrently with the settings, and again if the topics did not exist yet.
@@ -277,7 +277,7 @@ export class Setup {
       .join(', ')
     const permission = `AlterConfigs on ${describe(resource)} to set ${changes}, or a call of setUp() by a user who has it`
     await explainDenial(this.#context, permission, altering)
-    await untilBrokersHaveSettings(cluster, resource, required)
+    await awaitConfigPropagation(cluster, resource, required)
 
     if (resource.type === 'TOPIC' && !wanted.isRequested) {
       warn(

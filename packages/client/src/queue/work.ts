@@ -9,7 +9,7 @@ import { jsonDetails } from '../serdes/json.ts'
 import type { ShareConsumer } from '../share/share-consumer.ts'
 import type { Topic } from '../topic.ts'
 import { hasErrorCode, permissionError, type QueueContext, warn } from './context.ts'
-import { createMark } from './failed-log.ts'
+import { createResolutionRecord } from './failed-log.ts'
 import { toRunOptions, toShareHandler, withTimeLimit } from './handler.ts'
 import { awaitSetup, runMaintenance } from './maintenance.ts'
 import { RetryStore } from './retry-store.ts'
@@ -73,7 +73,7 @@ export async function runWorker<V>(host: WorkerHost<V>, handler: JobHandler<V>, 
 
 async function markResolved<V>(host: WorkerHost<V>, id: string): Promise<void> {
   try {
-    await host.producer().send(host.context.layout.failedTopic, createMark(id))
+    await host.producer().send(host.context.layout.failedTopic, createResolutionRecord(id))
   } catch (error) {
     warn(
       host.context,

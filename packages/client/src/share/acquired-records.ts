@@ -1,7 +1,7 @@
 // The records of one partition in one response to ShareFetch. The data may contain more records than this consumer has
 // acquired, and an acquired offset may have no record (a gap, which is reported to the broker). Synchronous and lazy.
 import { ExtensionTag, readExtension, type ShareFetchResponse } from '@odradek/protocol'
-import type { Taken } from '../consumer/consumer-records.ts'
+import type { RecordRange } from '../consumer/consumer-records.ts'
 import { type Deserializers, FetchedRecords } from '../consumer/fetch/fetched-records.ts'
 import { PartitionState } from '../consumer/fetch/partition-state.ts'
 import type { ConsumerRecord } from '../consumer/record.ts'
@@ -51,7 +51,7 @@ export class AcquiredRecords {
     const ranges = this.#ranges
     const hooks = {
       onAck: (offset: number) => options.onAck(partition, offset),
-      deliveryCountOf: (offset: number) => findRange(ranges, offset)?.deliveryCount ?? 1
+      getDeliveryCount: (offset: number) => findRange(ranges, offset)?.deliveryCount ?? 1
     }
     const settings = { ...options, isReadCommitted: false }
     this.#fetched = new FetchedRecords(
@@ -79,10 +79,10 @@ export class AcquiredRecords {
    * Appends up to `max` records to `out`, and marks them as held. Corrupt data throws only while `out` is empty. The
    * corrupt batch is then rejected, and the later records are released.
    */
-  take<K, V>(max: number, deserializers: Deserializers<K, V>, out: ConsumerRecord<K, V>[]): Taken | undefined {
+  take<K, V>(max: number, deserializers: Deserializers<K, V>, out: ConsumerRecord<K, V>[]): RecordRange | undefined {
     const from = out.length
     while (out.length - from < max && !this.isDrained) {
-      if (this.#readAt === this.#read.length && !this.#readOn(deserializers, out.length > 0)) break
+      if (this.#readAt === this.#read.length && !this.#readMore(deserializers, out.length > 0)) break
       const record = this.#read[this.#readAt++]
       if (!this.#isAcquired(record.offset)) continue
       this.partition.hold(record)
@@ -105,7 +105,7 @@ export class AcquiredRecords {
   }
 
   /** Returns false at the end, or before damaged data when there are records to deliver first. */
-  #readOn<K, V>(deserializers: Deserializers<K, V>, hasRecords: boolean): boolean {
+  #readMore<K, V>(deserializers: Deserializers<K, V>, hasRecords: boolean): boolean {
     const read: ConsumerRecord<K, V>[] = []
     try {
       this.#fetched.take(STEP, deserializers, read)

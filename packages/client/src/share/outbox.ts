@@ -3,7 +3,7 @@ import type { KafkaError } from '../errors.ts'
 import { type AcknowledgementRun, isRenewal, mergeRuns } from './acknowledgements.ts'
 import type { SharePartition } from './share-partition.ts'
 
-export interface Parcel {
+export interface AcknowledgementBatch {
   readonly partition: SharePartition
   readonly runs: readonly AcknowledgementRun[]
   /** The monotonic time after which there are no more attempts, ms. */
@@ -15,9 +15,9 @@ export interface Parcel {
 }
 
 export class Outbox {
-  readonly #waiting = new Map<SharePartition, Parcel>()
+  readonly #waiting = new Map<SharePartition, AcknowledgementBatch>()
   /** Each partition's newest batch that has no response yet. */
-  readonly #newest = new Map<SharePartition, Parcel>()
+  readonly #newest = new Map<SharePartition, AcknowledgementBatch>()
 
   get isEmpty(): boolean {
     return this.#waiting.size === 0
@@ -30,29 +30,29 @@ export class Outbox {
   put(partition: SharePartition, runs: readonly AcknowledgementRun[], deadlineMs: number): void {
     const waiting = this.#waiting.get(partition)
     const { promise, resolve } = Promise.withResolvers<KafkaError | undefined>()
-    const parcel: Parcel = {
+    const batch: AcknowledgementBatch = {
       partition,
       runs: mergeRuns([...(waiting?.runs ?? []), ...runs]),
       deadlineMs,
       hasResponse: false,
       response: promise,
       resolve: (error) => {
-        if (this.#newest.get(partition) === parcel) this.#newest.delete(partition)
+        if (this.#newest.get(partition) === batch) this.#newest.delete(partition)
         waiting?.resolve(error)
         resolve(error)
       }
     }
-    this.#waiting.set(partition, parcel)
-    this.#newest.set(partition, parcel)
+    this.#waiting.set(partition, batch)
+    this.#newest.set(partition, batch)
   }
 
   /** Requeues a batch for a retry, merged with any newer acknowledgements. */
-  putBack(parcel: Parcel): void {
-    const later = this.#waiting.get(parcel.partition)
-    this.#waiting.set(parcel.partition, parcel)
+  requeue(batch: AcknowledgementBatch): void {
+    const later = this.#waiting.get(batch.partition)
+    this.#waiting.set(batch.partition, batch)
     if (later === undefined) return
-    this.put(parcel.partition, later.runs, later.deadlineMs)
-    void this.#newest.get(parcel.partition)?.response.then(later.resolve)
+    this.put(batch.partition, later.runs, later.deadlineMs)
+    void this.#newest.get(batch.partition)?.response.then(later.resolve)
   }
 
   /** undefined when no acknowledgement of the partition is in flight. */
@@ -60,13 +60,13 @@ export class Outbox {
     return this.#newest.get(partition)?.response
   }
 
-  takeAll(): Parcel[] {
-    const parcels = [...this.#waiting.values()]
+  takeAll(): AcknowledgementBatch[] {
+    const batches = [...this.#waiting.values()]
     this.#waiting.clear()
-    return parcels
+    return batches
   }
 
-  expired(now: number): Parcel[] {
+  expired(now: number): AcknowledgementBatch[] {
     const expired = [...this.#waiting.values()].filter(({ deadlineMs }) => deadlineMs <= now)
     for (const { partition } of expired) this.#waiting.delete(partition)
     return expired

@@ -2,7 +2,7 @@
 import { topicIdPartitionKey } from '@odradek/base'
 import { AcknowledgeType, ExtensionTag, extensionField } from '@odradek/protocol'
 import { type AcknowledgementRun, mergeRuns } from './acknowledgements.ts'
-import type { Parcel } from './outbox.ts'
+import type { AcknowledgementBatch } from './outbox.ts'
 import type { SharePartitionId } from './share-session.ts'
 
 export const UNSEEN_FIELDS = [extensionField(ExtensionTag.SHARE_UNSEEN)]
@@ -10,12 +10,12 @@ const STORED_FIELDS = [extensionField(ExtensionTag.SHARE_WORKER)]
 
 export function toRequestTopics(
   added: readonly { topicId: string; partition: number }[],
-  parcels: readonly Parcel[],
+  batches: readonly AcknowledgementBatch[],
   asksRefunds: boolean
 ) {
   const rows = new Map<string, { topicId: string; partition: number; runs: AcknowledgementRun[] }>()
   for (const each of added) rows.set(topicIdPartitionKey(each), { ...each, runs: [] })
-  for (const { partition, runs } of parcels) {
+  for (const { partition, runs } of batches) {
     const { topicId, partition: index } = partition.location
     const key = topicIdPartitionKey({ topicId, partition: index })
     rows.set(key, { topicId, partition: index, runs: mergeRuns([...(rows.get(key)?.runs ?? []), ...runs]) })

@@ -7,10 +7,10 @@
 // ShareWorker instead.
 import type { ShareConsumerSettings } from '@odradek/config'
 import type { PollMetrics } from '../consumer/consumer-metrics.ts'
-import { ConsumerRecords, type Taken } from '../consumer/consumer-records.ts'
+import { ConsumerRecords, type RecordRange } from '../consumer/consumer-records.ts'
 import { PartitionState } from '../consumer/fetch/partition-state.ts'
+import { preloadDeserializers, untilLoaded } from '../consumer/fetch/preload.ts'
 import { TopicDeserializers } from '../consumer/fetch/topic-deserializers.ts'
-import { untilLoaded, warmUp } from '../consumer/fetch/warm-up.ts'
 import { PollTimer } from '../consumer/group/poll-timer.ts'
 import { Subscriber, type SubscribeTo } from '../consumer/group/subscriber.ts'
 import { PollWait } from '../consumer/poll-wait.ts'
@@ -21,10 +21,10 @@ import type { PollOptions } from '../consumer/types.ts'
 import { closedError, illegalState, type KafkaError, timedOut, toKafkaError } from '../errors.ts'
 import type { DeadLetterSender } from '../failures/copies.ts'
 import { MeasuredClient } from '../metrics/measured-client.ts'
-import { Closing } from '../network/closing.ts'
+import { CloseCoordinator } from '../network/close-coordinator.ts'
 import type { Cluster } from '../network/cluster.ts'
-import { END_TIMEOUT_MS, Ending, workBudgetMs } from '../network/ending.ts'
 import { endsWithin, unlessAborted } from '../network/retry.ts'
+import { SHUTDOWN_TIMEOUT_MS, ShutdownDeadline, workBudgetMs } from '../network/shutdown-deadline.ts'
 import { invalidConfig } from '../options.ts'
 import type { Topic } from '../topic.ts'
 import { type CallOptions, partitionKey, type TopicPartition } from '../types.ts'
@@ -86,7 +86,7 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
   readonly #deadLetters: (() => DeadLetterSender) | undefined
   readonly #createReader: ShareConsumerInit['createReader']
   readonly #pollTimer: PollTimer
-  readonly #closing: Closing
+  readonly #closing: CloseCoordinator
   /** The record that the loop of `stream` is handling. */
   #loopRecord: (TopicPartition & { readonly offset: number }) | undefined
   #closed: Promise<void> | undefined
@@ -101,7 +101,7 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
     this.#groupId = groupId
     this.#deadLetters = deadLetters
     this.#createReader = createReader
-    this.#closing = new Closing(cluster, settings['max.poll.interval.ms'])
+    this.#closing = new CloseCoordinator(cluster, settings['max.poll.interval.ms'])
     this.#deserializers = new TopicDeserializers(settings)
     this.#isImplicit = settings['share.acknowledgement.mode'].toLowerCase() === 'implicit'
     this.#wait = new PollWait(cluster.world)
@@ -161,16 +161,18 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
   }
 
   /** Sends acknowledgements, releases all other records, and leaves the group. */
-  async unsubscribe({ timeoutMs = END_TIMEOUT_MS, signal }: CallOptions = {}): Promise<void> {
+  async unsubscribe({ timeoutMs = SHUTDOWN_TIMEOUT_MS, signal }: CallOptions = {}): Promise<void> {
     this.#ensureOpen()
-    const ending = new Ending(this.#cluster, 'Leaving the group', timeoutMs)
+    const shutdown = new ShutdownDeadline(this.#cluster, 'Leaving the group', timeoutMs)
     const work = this.#work
     const left =
-      work === undefined ? this.#unsubscribe(ending) : this.#settle(work, ending).then(() => this.#unsubscribe(ending))
-    await unlessAborted(left, signal).finally(() => ending.done(LEAVE_FAILED))
+      work === undefined
+        ? this.#unsubscribe(shutdown)
+        : this.#settle(work, shutdown).then(() => this.#unsubscribe(shutdown))
+    await unlessAborted(left, signal).finally(() => shutdown.done(LEAVE_FAILED))
   }
 
-  async #unsubscribe({ signal, leftMs: timeoutMs }: Ending): Promise<void> {
+  async #unsubscribe({ signal, leftMs: timeoutMs }: ShutdownDeadline): Promise<void> {
     const isSubscribed = this.#subscriber.isAutomatic
     this.#pollTimer.cancel()
     this.#subscriber.unsubscribe()
@@ -339,7 +341,7 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
     retries: RetryTopicsRun | undefined,
     ownsSubscription: boolean
   ): Promise<void> {
-    const { endTimeoutMs = END_TIMEOUT_MS } = options
+    const { endTimeoutMs = SHUTDOWN_TIMEOUT_MS } = options
     const closing = this.#closing
     const store = this.#createStore(options, retries)
     const runner = new HandlerRunner({ cluster: this.#cluster, closing, handler, options, store })
@@ -383,7 +385,7 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
       worker.stop()
       runner.leave()
       await worker.drain.drained
-      await this.#endWork(work, ownsSubscription, END_TIMEOUT_MS)
+      await this.#endWork(work, ownsSubscription, SHUTDOWN_TIMEOUT_MS)
     }
   }
 
@@ -438,7 +440,7 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
       groupId: this.#groupId,
       memberId: this.#membership.memberId,
       topics: () => this.subscription(),
-      deserializersOf: this.#deserializers.find,
+      getDeserializers: this.#deserializers.find,
       createSender,
       createReader,
       onAck: (id, offset) => this.#acknowledgeJob(this.#work?.worker.deliveries.find(id, offset), 'accept'),
@@ -471,47 +473,47 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
     }))
   }
 
-  #loadSchemas(records: readonly AnyRecord[], taken: Taken): Promise<unknown> | undefined {
-    const loading = warmUp(records, [taken], this.#deserializers.find)
-    this.#metrics.handedOut(records.length)
+  #loadSchemas(records: readonly AnyRecord[], taken: RecordRange): Promise<unknown> | undefined {
+    const loading = preloadDeserializers(records, [taken], this.#deserializers.find)
+    this.#metrics.recordDelivered(records.length)
     return loading && endsWithin(this.#cluster.world, loading, this.#cluster.requestTimeoutMs)
   }
 
   /** Cleans up a run or stream whose worker has stopped, and throws the error that stopped it, if any. */
   async #endWork(work: Work, ownsSubscription: boolean, timeoutMs: number): Promise<void> {
-    const ending = new Ending(this.#cluster, 'Ending the run', timeoutMs)
+    const shutdown = new ShutdownDeadline(this.#cluster, 'Ending the run', timeoutMs)
     try {
-      if (this.#closed === undefined) await this.#settle(work, ending)
+      if (this.#closed === undefined) await this.#settle(work, shutdown)
 
       if (this.#closed !== undefined) await this.#closed
-      else if (ownsSubscription) await this.#unsubscribe(ending)
+      else if (ownsSubscription) await this.#unsubscribe(shutdown)
       else {
         this.#releaseAll()
-        await this.#flush('Committing acknowledgements', { timeoutMs: ending.leftMs, signal: ending.signal })
+        await this.#flush('Committing acknowledgements', { timeoutMs: shutdown.leftMs, signal: shutdown.signal })
       }
     } catch (error) {
-      if (!ending.signal.aborted) work.worker.fail(error)
+      if (!shutdown.signal.aborted) work.worker.fail(error)
     }
 
-    ending.done(this.#closed === undefined ? LEAVE_FAILED : undefined)
+    shutdown.done(this.#closed === undefined ? LEAVE_FAILED : undefined)
     this.#wait.onWake(undefined)
     this.#work = undefined
     if (work.worker.drain.failure !== undefined) throw work.worker.drain.failure.error
   }
 
   /** Shuts down the worker without waiting for its handlers, and releases or copies its unfinished jobs. Idempotent. */
-  #settle(work: Work, ending: Ending): Promise<void> {
+  #settle(work: Work, shutdown: ShutdownDeadline): Promise<void> {
     const settle = async (): Promise<void> => {
       work.unlink()
-      await work.worker.exit(ending.signal)
+      await work.worker.exit(shutdown.signal)
 
       // The acknowledgement of a job waits for the response to its renewal.
       const isRenewing = [...this.#fetcher.partitions()].some((partition) => partition.isRenewing)
-      if (isRenewing) await unlessAborted(this.#fetcher.flush(this.#deadline(ending.leftMs)), ending.signal)
+      if (isRenewing) await unlessAborted(this.#fetcher.flush(this.#deadline(shutdown.leftMs)), shutdown.signal)
     }
 
     work.settled ??= settle().catch((error) => {
-      if (!ending.signal.aborted) this.#log('The worker did not end cleanly', error)
+      if (!shutdown.signal.aborted) this.#log('The worker did not end cleanly', error)
     })
     return work.settled
   }
@@ -544,10 +546,10 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
         this.#wait.throwPending()
         const taken = this.#collect(records)
         if (taken.length > 0) {
-          this.#metrics.handedOut(records.length)
-          this.#fetcher.wantNot()
+          this.#metrics.recordDelivered(records.length)
+          this.#fetcher.stopFetching()
           void this.#fetcher.flush(responseMs)
-          const loading = warmUp(records, taken, this.#deserializers.find)
+          const loading = preloadDeserializers(records, taken, this.#deserializers.find)
           const isClosed = (): boolean => this.#closed !== undefined || !this.#subscriber.isAutomatic
           const { requestTimeoutMs: waitMs } = this.#cluster
           if (loading !== undefined)
@@ -560,17 +562,17 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
             })
           return loading !== undefined && isClosed() ? new ConsumerRecords([], []) : new ConsumerRecords(records, taken)
         }
-        this.#fetcher.want(responseMs)
+        this.#fetcher.startFetching(responseMs)
         const leftMs = deadlineMs - this.#now()
         if (leftMs <= 0) return new ConsumerRecords(records, taken)
         await this.#wait.changed(leftMs, signal)
       }
     } finally {
-      this.#fetcher.wantNot()
+      this.#fetcher.stopFetching()
     }
   }
 
-  #collect(records: ConsumerRecord<K, V>[]): Taken[] {
+  #collect(records: ConsumerRecord<K, V>[]): RecordRange[] {
     const renewed = this.#fetcher.takeRenewed(records)
     if (renewed.length > 0) return renewed
     return this.#fetcher.collect(this.#deserializers.find, records)
@@ -672,33 +674,33 @@ export class ShareConsumer<K = Buffer, V = Buffer> extends MeasuredClient implem
   }
 
   async #close({ timeoutMs, signal }: CallOptions): Promise<void> {
-    const ending = this.#closing.begin('Closing the share consumer', timeoutMs)
+    const shutdown = this.#closing.begin('Closing the share consumer', timeoutMs)
     this.#acceptImplicitly()
     this.#pollTimer.cancel()
     this.#work?.worker.stop()
     try {
-      await unlessAborted(this.#end(ending), signal)
+      await unlessAborted(this.#end(shutdown), signal)
     } catch (error) {
-      if (signal?.aborted) ending.abort(error)
-      if (!ending.signal.aborted) this.#log('The consumer did not close cleanly', error)
+      if (signal?.aborted) shutdown.abort(error)
+      if (!shutdown.signal.aborted) this.#log('The consumer did not close cleanly', error)
     }
-    ending.done(LEAVE_FAILED)
+    shutdown.done(LEAVE_FAILED)
     this.#subscriber.close()
-    this.#cluster.close({ isOverdue: ending.signal.aborted })
+    this.#cluster.close({ isOverdue: shutdown.signal.aborted })
   }
 
-  async #end(ending: Ending): Promise<void> {
+  async #end(shutdown: ShutdownDeadline): Promise<void> {
     const work = this.#work
     if (work !== undefined) {
-      const workMs = work.isStream ? this.#closing.loopMs(ending.workMs) : ending.workMs
+      const workMs = work.isStream ? this.#closing.loopMs(shutdown.workMs) : shutdown.workMs
       work.worker.drain.setDeadline(workMs)
       await endsWithin(this.#cluster.world, work.worker.drain.drained, workMs)
-      await this.#settle(work, ending)
+      await this.#settle(work, shutdown)
     }
 
     // Leaving also stops the heartbeats, so it must happen even if no broker responds.
-    await unlessAborted(this.#fetcher.close(ending.leftMs), ending.signal).finally(() =>
-      this.#membership.leave({ signal: ending.signal })
+    await unlessAborted(this.#fetcher.close(shutdown.leftMs), shutdown.signal).finally(() =>
+      this.#membership.leave({ signal: shutdown.signal })
     )
   }
 

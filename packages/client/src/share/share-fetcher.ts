@@ -21,7 +21,7 @@ import {
   shareWorkerField
 } from '@odradek/protocol'
 import type { ClientConnection } from '@odradek/transport'
-import type { Taken } from '../consumer/consumer-records.ts'
+import type { RecordRange } from '../consumer/consumer-records.ts'
 import { BackoffTimers } from '../consumer/fetch/backoff-timers.ts'
 import type { Deserializers } from '../consumer/fetch/fetched-records.ts'
 import { PartitionState } from '../consumer/fetch/partition-state.ts'
@@ -45,7 +45,7 @@ import {
   WAIT_MS_MAX
 } from './fetch-plan.ts'
 import { LockRequests } from './lock-requests.ts'
-import { Outbox, type Parcel } from './outbox.ts'
+import { type AcknowledgementBatch, Outbox } from './outbox.ts'
 import { toForgottenTopics, toRequestTopics, UNSEEN_FIELDS } from './request-topics.ts'
 import { type PartitionLocation, SharePartition } from './share-partition.ts'
 import { ShareSession } from './share-session.ts'
@@ -124,7 +124,7 @@ export class ShareFetcher {
   readonly #partitions = new Map<string, SharePartition>()
   #assigned: readonly TopicIdPartitions[] = []
   #arrived: AcquiredRecords[] = []
-  #isWanted = false
+  #isFetchRequested = false
   /** The leader of the last fetch, if fetches go to one leader at a time. */
   #turn = -1
   #isClosed = false
@@ -175,14 +175,14 @@ export class ShareFetcher {
    * Records that were acquired together are delivered together, even beyond `maxRecords`, unless share.acquire.mode is
    * record_limit.
    */
-  collect<K, V>(deserializersOf: (topic: string) => Deserializers<K, V>, out: ConsumerRecord<K, V>[]): Taken[] {
+  collect<K, V>(getDeserializers: (topic: string) => Deserializers<K, V>, out: ConsumerRecord<K, V>[]): RecordRange[] {
     const { maxRecords, isRecordLimit } = this.#options
-    const taken: Taken[] = []
+    const taken: RecordRange[] = []
     try {
       for (const acquired of this.#arrived) {
         if (out.length >= maxRecords) break
         const max = isRecordLimit ? maxRecords - out.length : Infinity
-        const some = acquired.take(max, deserializersOf(acquired.partition.location.topic), out)
+        const some = acquired.take(max, getDeserializers(acquired.partition.location.topic), out)
         if (some !== undefined) taken.push(some)
       }
     } finally {
@@ -192,12 +192,12 @@ export class ShareFetcher {
   }
 
   /** Takes the next fetched records of one partition, for a worker. */
-  takeArrived<K, V>(deserializersOf: (topic: string) => Deserializers<K, V>) {
+  takeArrived<K, V>(getDeserializers: (topic: string) => Deserializers<K, V>) {
     while (this.#arrived.length > 0) {
       const [acquired] = this.#arrived
       const { partition } = acquired
       const records: ConsumerRecord<K, V>[] = []
-      const taken = acquired.take(Number.POSITIVE_INFINITY, deserializersOf(partition.location.topic), records)
+      const taken = acquired.take(Number.POSITIVE_INFINITY, getDeserializers(partition.location.topic), records)
       if (taken !== undefined) return { acquired, records, taken }
       this.#arrived.shift()
     }
@@ -324,8 +324,8 @@ export class ShareFetcher {
     return this.#assigned.some((each) => each.topicId === topicId && each.partitions.includes(partition))
   }
 
-  takeRenewed<K, V>(out: ConsumerRecord<K, V>[]): Taken[] {
-    const taken: Taken[] = []
+  takeRenewed<K, V>(out: ConsumerRecord<K, V>[]): RecordRange[] {
+    const taken: RecordRange[] = []
     for (const partition of this.#partitions.values()) {
       const renewed = partition.takeRenewed()
       if (renewed.length === 0) continue
@@ -347,20 +347,20 @@ export class ShareFetcher {
   }
 
   /** Called when a poll waits for records. Starts fetching, and sends the acknowledgements with the fetch. */
-  want(deadlineMs: number): void {
-    this.#pack(deadlineMs)
-    this.#isWanted = true
+  startFetching(deadlineMs: number): void {
+    this.#fillOutboxes(deadlineMs)
+    this.#isFetchRequested = true
     this.pump()
   }
 
   /** Called when no poll is waiting. Responses in flight are still used, but nothing new is fetched. */
-  wantNot(): void {
-    this.#isWanted = false
+  stopFetching(): void {
+    this.#isFetchRequested = false
   }
 
   /** Sends all acknowledgements so far. Resolves to the errors by partition when the brokers have responded. */
   flush(deadlineMs: number): Promise<Map<string, KafkaError | undefined>> {
-    this.#pack(deadlineMs)
+    this.#fillOutboxes(deadlineMs)
     const responses: Promise<readonly [string, KafkaError | undefined]>[] = []
     for (const [key, partition] of this.#partitions) {
       const response = this.#leader(partition.location.nodeId).outbox.pendingResponse(partition)
@@ -386,10 +386,10 @@ export class ShareFetcher {
       if (expired.length > 0) this.#fail(expired, new KafkaError(ErrorCode.REQUEST_TIMED_OUT))
       if (leader.isBusy || leader.retryAtMs > now || leader.outbox.isEmpty) continue
       // A renewal must not be sent with a fetch that may wait for records.
-      if (!this.#wants || leader.outbox.hasRenewals)
+      if (!this.#shouldFetch || leader.outbox.hasRenewals)
         this.#send(leader, (connection) => this.#acknowledge(leader, connection))
     }
-    if (!this.#wants) return
+    if (!this.#shouldFetch) return
     const byLeader = this.#wanted(this.#assigned)
     const { isRecordLimit } = this.#options
     const ids = isRecordLimit ? this.#nextInTurn([...byLeader.keys()], now) : [...byLeader.keys()]
@@ -416,7 +416,7 @@ export class ShareFetcher {
     this.#interruptLongPolls()
     this.#arrived = []
     const deadlineMs = this.#now() + timeoutMs
-    this.#pack(deadlineMs)
+    this.#fillOutboxes(deadlineMs)
     const ends = [...this.#leaders.values()].map((leader) => this.#end(leader, timeoutMs))
     await Promise.allSettled(ends)
     this.#closing.abort()
@@ -425,7 +425,7 @@ export class ShareFetcher {
       this.#fail(leader.outbox.takeAll(), new KafkaError(ErrorCode.NETWORK_EXCEPTION))
   }
 
-  #pack(deadlineMs: number): void {
+  #fillOutboxes(deadlineMs: number): void {
     for (const partition of this.#partitions.values()) {
       const runs = partition.takePending()
       if (runs.length > 0) this.#leader(partition.location.nodeId).outbox.put(partition, runs, deadlineMs)
@@ -436,8 +436,8 @@ export class ShareFetcher {
     return this.workerSinceMs !== undefined
   }
 
-  get #wants(): boolean {
-    return this.#isWanted && this.#arrived.length === 0
+  get #shouldFetch(): boolean {
+    return this.#isFetchRequested && this.#arrived.length === 0
   }
 
   #leader(id: number): Leader {
@@ -516,10 +516,10 @@ export class ShareFetcher {
     const { groupId, memberId, minBytes, maxBytes, isRecordLimit } = this.#options
     const { session } = leader
     if (!session.isOpen) this.#fail(leader.outbox.takeAll(), lostSession())
-    const parcels = leader.outbox.takeAll()
+    const batches = leader.outbox.takeAll()
     const { added, forgotten } = session.next(wanted)
     leader.fetched = wanted
-    const topics = toRequestTopics(added, parcels, this.#servesWorker)
+    const topics = toRequestTopics(added, batches, this.#servesWorker)
     const locks = this.locks.select(leader.id)
     if (leader.hasLockRequests && session.isOpen && locks.requests.length === 0) leader.interruptibleMs = maxWaitMs
     const lockField = extensionField(ExtensionTag.SHARE_LOCKS, encodeLockRequests(locks.requests))
@@ -546,32 +546,37 @@ export class ShareFetcher {
         signal: this.#closing.signal
       })
     } catch (error) {
-      this.#fail(parcels, toKafkaError(error))
+      this.#fail(batches, toKafkaError(error))
       throw error
     }
     leader.interruptibleMs = 0
-    if (!this.#isGood(leader, response, parcels)) return
+    if (!this.#checkResponse(leader, response, batches)) return
     if (maxRecords > 0) leader.hasBacklog = false
 
     leader.hasLockRequests = hasExtension(response, ExtensionTag.SHARE_LOCKS)
     const areLocksServed = this.locks.onResponse(locks, response)
-    if (!this.#onFetched(leader, response, wanted, parcels) || !areLocksServed) this.#backOff(leader)
+    if (!this.#onFetched(leader, response, wanted, batches) || !areLocksServed) this.#backOff(leader)
     else if (this.#servesWorker) await this.#linger(response, maxRecords)
   }
 
   /** False if a partition has an error. */
-  #onFetched(leader: Leader, response: ShareFetchResponse, wanted: readonly Wanted[], parcels: Parcel[]): boolean {
+  #onFetched(
+    leader: Leader,
+    response: ShareFetchResponse,
+    wanted: readonly Wanted[],
+    batches: AcknowledgementBatch[]
+  ): boolean {
     const { cluster } = this.#options
     const names = new Map(wanted.map(({ topicId, topic }) => [topicId, topic]))
     const hints: LeaderHint[] = []
     let hasErrors = false
     for (const { topicId, partitions } of response.responses) {
       for (const data of partitions) {
-        const parcel = parcels.find(
+        const batch = batches.find(
           ({ partition: { location } }) => location.topicId === topicId && location.partition === data.partitionIndex
         )
-        if (parcel !== undefined)
-          this.#onResponse(leader, parcel, data.acknowledgeErrorCode, data.acknowledgeErrorMessage)
+        if (batch !== undefined)
+          this.#onResponse(leader, batch, data.acknowledgeErrorCode, data.acknowledgeErrorMessage)
         const topic = names.get(topicId) ?? cluster.topicName(topicId)
         if (topic === undefined) continue
         if (data.errorCode !== ErrorCode.NONE) hasErrors = true
@@ -579,7 +584,7 @@ export class ShareFetcher {
         hints.push({ topic, partition: data.partitionIndex, ...data.currentLeader })
       }
     }
-    this.#failWithoutResponse(parcels)
+    this.#failWithoutResponse(batches)
     this.#learn(hints, response.nodeEndpoints)
     return !hasErrors
   }
@@ -601,23 +606,23 @@ export class ShareFetcher {
       this.#fail(leader.outbox.takeAll(), lostSession())
       return
     }
-    const parcels = leader.outbox.takeAll()
-    const response = await this.#sendAcknowledgements(connection, parcels, {
+    const batches = leader.outbox.takeAll()
+    const response = await this.#sendAcknowledgements(connection, batches, {
       groupId,
       memberId,
       shareSessionEpoch: leader.session.epoch
     })
-    if (!this.#isGood(leader, response, parcels)) return
-    this.#onAcknowledged(leader, response, parcels)
+    if (!this.#checkResponse(leader, response, batches)) return
+    this.#onAcknowledged(leader, response, batches)
   }
 
   async #sendAcknowledgements(
     connection: ClientConnection,
-    parcels: readonly Parcel[],
+    batches: readonly AcknowledgementBatch[],
     head: { groupId: string; memberId: string; shareSessionEpoch: number },
     timeoutMs?: number
   ): Promise<ShareAcknowledgeResponse> {
-    const isRenewAck = parcels.some(({ runs }) => runs.some(isRenewal))
+    const isRenewAck = batches.some(({ runs }) => runs.some(isRenewal))
     try {
       const version = connection.versionFor(ShareAcknowledgeRequest, isRenewAck ? { min: 2 } : undefined)
       // A worker settles all its jobs before it closes, so any remaining locks come from a fetch that returned
@@ -626,7 +631,7 @@ export class ShareFetcher {
       const body = {
         ...head,
         isRenewAck,
-        topics: toRequestTopics([], parcels, this.#servesWorker),
+        topics: toRequestTopics([], batches, this.#servesWorker),
         unknownTaggedFields: refundsRest ? UNSEEN_FIELDS : undefined
       }
       return await connection.send(ShareAcknowledgeRequest, ShareAcknowledgeResponse, body, {
@@ -635,32 +640,32 @@ export class ShareFetcher {
         timeoutMs
       })
     } catch (error) {
-      this.#fail(parcels, toKafkaError(error))
+      this.#fail(batches, toKafkaError(error))
       throw error
     }
   }
 
-  #onAcknowledged(leader: Leader, response: ShareAcknowledgeResponse, parcels: Parcel[]): void {
+  #onAcknowledged(leader: Leader, response: ShareAcknowledgeResponse, batches: AcknowledgementBatch[]): void {
     const hints: LeaderHint[] = []
     for (const { topicId, partitions } of response.responses) {
       for (const { partitionIndex, errorCode, errorMessage, currentLeader } of partitions) {
-        const parcel = parcels.find(
+        const batch = batches.find(
           ({ partition: { location } }) => location.topicId === topicId && location.partition === partitionIndex
         )
-        if (parcel === undefined) continue
-        this.#onResponse(leader, parcel, errorCode, errorMessage)
-        hints.push({ topic: parcel.partition.location.topic, partition: partitionIndex, ...currentLeader })
+        if (batch === undefined) continue
+        this.#onResponse(leader, batch, errorCode, errorMessage)
+        hints.push({ topic: batch.partition.location.topic, partition: partitionIndex, ...currentLeader })
       }
     }
-    this.#failWithoutResponse(parcels)
+    this.#failWithoutResponse(batches)
     this.#learn(hints, response.nodeEndpoints)
   }
 
   /** Returns false if the broker rejected the entire request. */
-  #isGood(
+  #checkResponse(
     leader: Leader,
     response: ShareFetchResponse | ShareAcknowledgeResponse,
-    parcels: readonly Parcel[]
+    batches: readonly AcknowledgementBatch[]
   ): boolean {
     if (response.acquisitionLockTimeoutMs > 0) this.acquisitionLockTimeoutMs = response.acquisitionLockTimeoutMs
     if (leader.session.onResponse(response.errorCode)) {
@@ -669,7 +674,7 @@ export class ShareFetcher {
     }
     const error = new KafkaError(response.errorCode, { message: response.errorMessage })
     if (this.#servesWorker && response.errorCode === ErrorCode.SHARE_SESSION_NOT_FOUND) this.#dropLocks(leader)
-    this.#fail(parcels, error)
+    this.#fail(batches, error)
     this.#backOff(leader)
     if (response.errorCode === ErrorCode.UNKNOWN_TOPIC_ID) {
       for (const topic of this.#topics()) this.#options.refresh(topic)
@@ -706,42 +711,42 @@ export class ShareFetcher {
     return partition
   }
 
-  #onResponse(leader: Leader, parcel: Parcel, errorCode: number, message: string | null): void {
+  #onResponse(leader: Leader, batch: AcknowledgementBatch, errorCode: number, message: string | null): void {
     if (errorCode === ErrorCode.NONE) {
-      this.#settle(parcel, undefined)
+      this.#settle(batch, undefined)
       return
     }
     const error = new KafkaError(errorCode, { message })
-    if (noSuchLeader.has(errorCode)) this.#options.refresh(parcel.partition.location.topic)
-    else if (error.retriable && this.#now() < parcel.deadlineMs && !this.#isClosed) {
-      parcel.hasResponse = true
-      leader.outbox.putBack(parcel)
+    if (noSuchLeader.has(errorCode)) this.#options.refresh(batch.partition.location.topic)
+    else if (error.retriable && this.#now() < batch.deadlineMs && !this.#isClosed) {
+      batch.hasResponse = true
+      leader.outbox.requeue(batch)
       this.#backOff(leader)
       return
     }
-    this.#settle(parcel, error)
+    this.#settle(batch, error)
   }
 
   /** Handles partitions that are missing in the response. */
-  #failWithoutResponse(parcels: readonly Parcel[]): void {
-    const left = parcels.filter(({ hasResponse }) => !hasResponse)
+  #failWithoutResponse(batches: readonly AcknowledgementBatch[]): void {
+    const left = batches.filter(({ hasResponse }) => !hasResponse)
     if (left.length > 0) {
       const message = 'The broker did not respond to an acknowledgement'
       const details = { code: 'PROTOCOL_VIOLATION', message, retriable: false } as const
       this.#fail(left, new KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, details))
     }
-    for (const parcel of parcels) parcel.hasResponse = false
+    for (const batch of batches) batch.hasResponse = false
   }
 
-  #fail(parcels: readonly Parcel[], error: KafkaError): void {
-    for (const parcel of parcels) this.#settle(parcel, error)
+  #fail(batches: readonly AcknowledgementBatch[], error: KafkaError): void {
+    for (const batch of batches) this.#settle(batch, error)
   }
 
-  #settle(parcel: Parcel, error: KafkaError | undefined): void {
-    parcel.hasResponse = true
-    const { partition, runs } = parcel
+  #settle(batch: AcknowledgementBatch, error: KafkaError | undefined): void {
+    batch.hasResponse = true
+    const { partition, runs } = batch
     const offsets = partition.onResponse(runs, error === undefined)
-    parcel.resolve(error)
+    batch.resolve(error)
     if (offsets.length > 0) this.#options.onAcknowledged(partition, offsets, error)
     this.#options.wake()
   }
@@ -781,11 +786,11 @@ export class ShareFetcher {
     const { cluster, groupId, memberId } = this.#options
     const connection = cluster.peek(leader.id, this.#purpose)
     if (!leader.session.isOpen || connection === undefined) return
-    const parcels = leader.outbox.takeAll()
+    const batches = leader.outbox.takeAll()
     const head = { groupId, memberId, shareSessionEpoch: leader.session.finalEpoch }
-    const response = await this.#sendAcknowledgements(connection, parcels, head, timeoutMs)
-    if (response.errorCode === ErrorCode.NONE) this.#onAcknowledged(leader, response, parcels)
-    else this.#fail(parcels, new KafkaError(response.errorCode, { message: response.errorMessage }))
+    const response = await this.#sendAcknowledgements(connection, batches, head, timeoutMs)
+    if (response.errorCode === ErrorCode.NONE) this.#onAcknowledged(leader, response, batches)
+    else this.#fail(batches, new KafkaError(response.errorCode, { message: response.errorMessage }))
   }
 
   #topics(): string[] {

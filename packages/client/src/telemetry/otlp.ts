@@ -8,7 +8,7 @@ export interface OtlpOptions {
   readonly startMs: number
   readonly nowMs: number
   /** Returns a counter's increase since the last push. If omitted, counters are cumulative. */
-  readonly deltaOf?: (metric: ClientMetric) => number
+  readonly computeDelta?: (metric: ClientMetric) => number
 }
 
 const DELTA = 1
@@ -30,8 +30,8 @@ export function encodeMetrics(metrics: Iterable<ClientMetric>, options: OtlpOpti
   return field(1, Buffer.concat([resource, scopeMetrics]))
 }
 
-function encodeMetric(metric: ClientMetric, { startMs, nowMs, deltaOf }: OtlpOptions): Buffer {
-  const value = metric.isCounter && deltaOf !== undefined ? deltaOf(metric) : metric.value
+function encodeMetric(metric: ClientMetric, { startMs, nowMs, computeDelta }: OtlpOptions): Buffer {
+  const value = metric.isCounter && computeDelta !== undefined ? computeDelta(metric) : metric.value
   const labels = Object.fromEntries(
     Object.entries(metric.tags).flatMap(([key, text]) =>
       key === 'client-id' ? [] : [[key.replaceAll('-', '_'), text]]
@@ -45,7 +45,7 @@ function encodeMetric(metric: ClientMetric, { startMs, nowMs, deltaOf }: OtlpOpt
   ])
   const name = field(1, Buffer.from(telemetryName(metric), 'utf8'))
   if (!metric.isCounter) return Buffer.concat([name, field(5, field(1, point))])
-  const sum = Buffer.concat([field(1, point), varint(2, deltaOf === undefined ? CUMULATIVE : DELTA), varint(3, 1)])
+  const sum = Buffer.concat([field(1, point), varint(2, computeDelta === undefined ? CUMULATIVE : DELTA), varint(3, 1)])
   return Buffer.concat([name, field(7, sum)])
 }
 

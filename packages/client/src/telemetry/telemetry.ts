@@ -84,10 +84,10 @@ class Telemetry {
   }
 
   #onOpen(connection: ClientConnection): void {
-    if (!this.#isStarted && offers(connection)) this.#later(0)
+    if (!this.#isStarted && offers(connection)) this.#scheduleNext(0)
   }
 
-  #later(delayMs: number): void {
+  #scheduleNext(delayMs: number): void {
     if (this.#isStopped) return
     this.#isStarted = true
     this.#timer?.cancel()
@@ -96,7 +96,7 @@ class Telemetry {
       step.catch((error) => {
         this.#cluster.world.logger.log('DEBUG', 'odradek.client.Telemetry', 'Client metrics were not sent', error)
         this.#subscription = undefined
-        this.#later(INTERVAL_MS)
+        this.#scheduleNext(INTERVAL_MS)
       })
     })
   }
@@ -121,7 +121,7 @@ class Telemetry {
     if (fatalErrors.has(response.errorCode)) this.#isStopped = true
     const intervalMs = bounded(response.pushIntervalMs)
     if (response.errorCode !== ErrorCode.NONE) {
-      this.#later(intervalMs)
+      this.#scheduleNext(intervalMs)
       return
     }
     this.#cluster.clientInstanceId ??= response.clientInstanceId
@@ -135,18 +135,18 @@ class Telemetry {
     }
     if (subscription.prefixes.length === 0) {
       // The broker requests no metrics now; the client asks again later.
-      this.#later(intervalMs)
+      this.#scheduleNext(intervalMs)
       return
     }
     this.#subscription = subscription
     // Jitter prevents clients that connected to a new broker at the same time from pushing at the same time.
-    this.#later(intervalMs * (0.5 + this.#cluster.world.random.below(1001) / 1000))
+    this.#scheduleNext(intervalMs * (0.5 + this.#cluster.world.random.below(1001) / 1000))
   }
 
   async #push(subscription: Subscription): Promise<void> {
     const body = this.#body(subscription, false)
     if (body === undefined) {
-      this.#later(subscription.intervalMs)
+      this.#scheduleNext(subscription.intervalMs)
       return
     }
     const { errorCode } = await this.#cluster.attempt(
@@ -157,7 +157,7 @@ class Telemetry {
     )
     if (fatalErrors.has(errorCode)) this.#isStopped = true
     if (subscribeAgain.has(errorCode)) this.#subscription = undefined
-    this.#later(subscribeAgain.has(errorCode) ? 0 : subscription.intervalMs)
+    this.#scheduleNext(subscribeAgain.has(errorCode) ? 0 : subscription.intervalMs)
   }
 
   /** Sends the last metrics without waiting for the response. */
@@ -190,7 +190,7 @@ class Telemetry {
       resource: this.#resource,
       startMs: this.#startMs,
       nowMs: this.#cluster.world.clock.now(),
-      deltaOf: isDelta ? (metric) => this.#delta(metric, pushed) : undefined
+      computeDelta: isDelta ? (metric) => this.#delta(metric, pushed) : undefined
     })
     this.#pushed = pushed
     const compressionType = compressionTypes.find((type) => COMPRESSION_TYPES[type] !== undefined) ?? 0

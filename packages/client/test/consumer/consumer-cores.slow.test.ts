@@ -377,7 +377,7 @@ test('automatic commits stop at the first unfinished record, and follow a manual
   const manual = [{ ...topicPartition, offset: 3 }]
   assignment.finishBefore(manual, false)
   assert.deepEqual(assignment.finished(undefined, false), manual)
-  assignment.noteCommitted(manual)
+  assignment.recordCommitted(manual)
   assert.deepEqual(assignment.finished(undefined, false), [], 'a committed offset is not due again')
   assert.deepEqual(assignment.finished(undefined, true), manual)
 

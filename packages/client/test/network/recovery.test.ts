@@ -5,8 +5,8 @@ import { type TestContext, test } from 'node:test'
 import { OdradekError } from '@odradek/base'
 import { HeartbeatRequest, HeartbeatResponse } from '@odradek/protocol'
 import type { ClusterOptions, Target } from '../../src/network/cluster.ts'
-import { Ending } from '../../src/network/ending.ts'
 import { retrying } from '../../src/network/retry.ts'
+import { ShutdownDeadline } from '../../src/network/shutdown-deadline.ts'
 import { startTelemetry } from '../../src/telemetry/telemetry.ts'
 import {
   A0,
@@ -240,18 +240,18 @@ test('retries do not begin after an abort, report its reason or a bug unchanged,
     )
 })
 
-test('an ending gives up after a second in which no broker has responded, unless it is done', async (t) => {
+test('a shutdown deadline gives up after a second in which no broker has responded, unless it is done', async (t) => {
   const { brokers, cluster, refresh } = await start(t)
   brokers.handlers.Metadata = () => LOST
-  const endings = [0, 1].map(() => new Ending(cluster, 'A test', 1100))
+  const shutdowns = [0, 1].map(() => new ShutdownDeadline(cluster, 'A test', 1100))
   watch(refresh())
   await brokers.advance(999)
-  endings[0].done('undone')
+  shutdowns[0].done('undone')
   await brokers.advance(101)
-  endings.push(new Ending(cluster, 'A test', 1100))
+  shutdowns.push(new ShutdownDeadline(cluster, 'A test', 1100))
   await brokers.advance(1000)
   assert.deepEqual(
-    [brokers.lines, ...endings.map(({ signal }) => signal.reason?.code)],
+    [brokers.lines, ...shutdowns.map(({ signal }) => signal.reason?.code)],
     [[], undefined, 'BROKER_NOT_AVAILABLE', 'BROKER_NOT_AVAILABLE']
   )
 })

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import { createPrng } from '@odradek/base'
 import { openGoldens } from '@odradek/testkit'
-import { partitionOfKey, StickyPartitioner } from '../../src/producer/partitioner.ts'
+import { partitionForKey, StickyPartitioner } from '../../src/producer/partitioner.ts'
 import { roundRobin } from '../../src/producer/settings.ts'
 
 interface HashLine {
@@ -21,8 +21,8 @@ test('keys go to the same partitions as in Java, as bytes and as text, for 1 to 
     const isText = Buffer.from(text).equals(key)
     if (isText) texts++
     for (const [i, expected] of line.partitionFor1to64.entries()) {
-      assert.equal(partitionOfKey(key, i + 1), expected, line.keyHex)
-      if (isText) assert.equal(partitionOfKey(text, i + 1), expected, text)
+      assert.equal(partitionForKey(key, i + 1), expected, line.keyHex)
+      if (isText) assert.equal(partitionForKey(text, i + 1), expected, text)
     }
   }
   assert.ok(texts > 10)
@@ -33,7 +33,7 @@ test('text goes to the partition of its UTF-8 bytes, ASCII or not, at every leng
   for (let i = 0; i < 2_000; i++) {
     const alphabet = prng.pick(['abcXYZ019-\u0000\u007f', 'abcé', 'a\u0080ÿ', 'ключ', '鍵🔑a'])
     const text = Array.from({ length: prng.below(20) }, () => prng.pick([...alphabet])).join('')
-    assert.equal(partitionOfKey(text, 1_000_003), partitionOfKey(Buffer.from(text), 1_000_003), JSON.stringify(text))
+    assert.equal(partitionForKey(text, 1_000_003), partitionForKey(Buffer.from(text), 1_000_003), JSON.stringify(text))
   }
 })
 

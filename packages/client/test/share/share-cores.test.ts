@@ -220,7 +220,7 @@ describe('the acknowledgement queue', () => {
     // Retried, together with later acknowledgements.
     outbox.put(partition, [acknowledgementRun(2, 2, 'release')], 1000)
     const later = outbox.pendingResponse(partition)
-    outbox.putBack(parcel)
+    outbox.requeue(parcel)
     const [again] = outbox.takeAll()
     assert.equal(again.runs.length, 2)
     const error = new KafkaError(ErrorCode.INVALID_RECORD_STATE)

@@ -42,7 +42,7 @@ export interface Deserializers<K, V> {
 }
 
 /** Replaces the tracking in `unfinished` with callbacks. */
-export type RecordHooks = Required<Pick<RecordSource<unknown, unknown>, 'onAck' | 'deliveryCountOf'>>
+export type RecordHooks = Required<Pick<RecordSource<unknown, unknown>, 'onAck' | 'getDeliveryCount'>>
 
 const RECORDS_AT = 61
 
@@ -72,7 +72,7 @@ export class FetchedRecords {
   #legacy: ConsumerRecord<unknown, unknown>[] | undefined
   #read = 0
   /** A partially read batch cannot be resumed after an error, so every later `take` throws this error again. */
-  #damage: unknown
+  #decodeError: unknown
 
   constructor(
     state: PartitionState,
@@ -98,7 +98,7 @@ export class FetchedRecords {
   }
 
   get isDamaged(): boolean {
-    return this.#damage !== undefined
+    return this.#decodeError !== undefined
   }
 
   get isDrained(): boolean {
@@ -110,7 +110,7 @@ export class FetchedRecords {
    * call has appended no records.
    */
   take<K, V>(max: number, deserializers: Deserializers<K, V>, out: ConsumerRecord<K, V>[]): number {
-    if (this.#damage !== undefined) throw this.#damage
+    if (this.#decodeError !== undefined) throw this.#decodeError
     const start = out.length
     try {
       while (out.length - start < max) {
@@ -118,8 +118,8 @@ export class FetchedRecords {
         this.#takeFromBatch(max - (out.length - start), out as ConsumerRecord<unknown, unknown>[])
       }
     } catch (error) {
-      this.#damage = this.#failure(error)
-      if (out.length === start) throw this.#damage
+      this.#decodeError = this.#failure(error)
+      if (out.length === start) throw this.#decodeError
     }
     return out.length - start
   }

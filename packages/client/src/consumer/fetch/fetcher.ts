@@ -82,7 +82,7 @@ interface NodeFetch {
 }
 
 /** The records of one partition in one `collect`. */
-interface Taken {
+interface RecordRange {
   readonly state: PartitionState
   readonly from: number
   readonly to: number
@@ -163,17 +163,17 @@ export class Fetcher {
   }
 
   /**
-   * Appends up to `max` records to `out`, and up to `maxOf` of a partition. A partition's error is thrown only while
+   * Appends up to `max` records to `out`, and up to `partitionLimit` of a partition. A partition's error is thrown only while
    * `out` is empty.
    */
   collect<K, V>(
     max: number,
-    deserializersOf: (topic: string) => Deserializers<K, V>,
+    getDeserializers: (topic: string) => Deserializers<K, V>,
     out: ConsumerRecord<K, V>[],
-    maxOf?: (state: PartitionState) => number
-  ): Taken[] {
-    const taken: Taken[] = []
-    const left = maxOf && new Map<PartitionState, number>()
+    partitionLimit?: (state: PartitionState) => number
+  ): RecordRange[] {
+    const taken: RecordRange[] = []
+    const left = partitionLimit && new Map<PartitionState, number>()
     let hasDrained = false
     for (const fetched of this.#arrived) {
       if (out.length >= max) break
@@ -185,13 +185,13 @@ export class Fetcher {
 
       // Later data of a partition waits for earlier data.
       if (!state.canDeliver) continue
-      const room = left?.get(state) ?? maxOf?.(state) ?? max
+      const room = left?.get(state) ?? partitionLimit?.(state) ?? max
       left?.set(state, room)
       if (room <= 0) continue
 
       const from = out.length
       try {
-        fetched.take(Math.min(room, max - from), deserializersOf(state.topic), out)
+        fetched.take(Math.min(room, max - from), getDeserializers(state.topic), out)
       } catch (error) {
         if (from > 0) break
         throw error
@@ -207,7 +207,7 @@ export class Fetcher {
     }
 
     if (hasDrained) this.sweep()
-    if (out.length > 0) this.#options.metrics.handedOut(out.length)
+    if (out.length > 0) this.#options.metrics.recordDelivered(out.length)
     return taken
   }
 

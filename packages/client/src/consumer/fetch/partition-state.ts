@@ -7,7 +7,7 @@
 // known to contain the records that were already read (KIP-320).
 import type { Uuid } from '@odradek/base'
 import { partitionKey } from '../../types.ts'
-import { Chain } from '../run/chain.ts'
+import { LinkedQueue } from '../run/linked-queue.ts'
 import type { Isolation } from './log-offsets.ts'
 
 export interface Position {
@@ -81,7 +81,7 @@ export class PartitionState {
   /** Notifies the stream that reads this partition of each `record.ack()`. */
   onAck: ((offset: number) => void) | undefined
   /** The time since which a forced offset reset has been pending. */
-  #jumpDueMs: number | undefined
+  #resetPendingSinceMs: number | undefined
 
   constructor(topic: string, partition: number) {
     this.topic = topic
@@ -126,7 +126,7 @@ export class PartitionState {
     this.bufferedBytes = 0
     this.skippedFrom = undefined
     this.fetchVersion++
-    this.#jumpDueMs = undefined
+    this.#resetPendingSinceMs = undefined
   }
 
   /**
@@ -135,8 +135,8 @@ export class PartitionState {
    */
   waitsForWork(now: number): boolean {
     if (this.unfinished.first === undefined) return false
-    this.#jumpDueMs ??= now
-    return now - this.#jumpDueMs < WORK_WAIT_MS
+    this.#resetPendingSinceMs ??= now
+    return now - this.#resetPendingSinceMs < WORK_WAIT_MS
   }
 
   get hasPosition(): boolean {
@@ -177,7 +177,7 @@ interface OffsetRange {
 
 /** Offsets that are delivered in order and finished in any order. */
 export class UnfinishedOffsets {
-  #ranges = new Chain<OffsetRange>()
+  #ranges = new LinkedQueue<OffsetRange>()
   readonly #done = new Set<number>()
 
   get first(): number | undefined {
@@ -224,7 +224,7 @@ export class UnfinishedOffsets {
   }
 
   clear(): void {
-    this.#ranges = new Chain()
+    this.#ranges = new LinkedQueue()
     this.#done.clear()
   }
 }

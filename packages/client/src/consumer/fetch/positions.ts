@@ -56,7 +56,7 @@ export class Positions {
    * Waits briefly for pending offset resets while other partitions already have a position. Returns undefined if there
    * are none. A commit that omits those partitions would let the next consumer start at their end.
    */
-  lateResets(timeoutMs = Infinity): Promise<unknown> | undefined {
+  awaitPendingResets(timeoutMs = Infinity): Promise<unknown> | undefined {
     const { states, cluster } = this.#options
     const isLate = [...states()].some(({ hasPosition }) => hasPosition) && this.#resets.size > 0
     return isLate

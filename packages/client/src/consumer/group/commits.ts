@@ -65,7 +65,7 @@ export class Commits {
     // An error in the callback becomes an unhandled rejection and affects nothing else.
     void this.store.commit(offsets, { tries: 1 }).then(
       () => {
-        this.#options.assignment.noteCommitted(offsets)
+        this.#options.assignment.recordCommitted(offsets)
         report(undefined)
       },
       (error) => report(error instanceof Error ? error : new Error(String(error)))
@@ -91,7 +91,7 @@ export class Commits {
     const offsets = this.isAutomatic ? assignment.finished(only, this.store.isInDoubt) : []
     if (offsets.length === 0) return await store?.settled()
     await this.store.commit(offsets, options)
-    assignment.noteCommitted(offsets)
+    assignment.recordCommitted(offsets)
   }
 
   #startInterval(): void {

@@ -4,8 +4,8 @@
 import { publish } from '../../diagnostics.ts'
 import type { KafkaError } from '../../errors.ts'
 import type { Cluster } from '../../network/cluster.ts'
-import type { Ending } from '../../network/ending.ts'
 import { endsWithin, unlessAborted } from '../../network/retry.ts'
+import type { ShutdownDeadline } from '../../network/shutdown-deadline.ts'
 import type { TopicPartition } from '../../types.ts'
 import type { Assignment } from '../assignment.ts'
 import type { PartitionState } from '../fetch/partition-state.ts'
@@ -41,33 +41,33 @@ export class Handover {
     this.#options = options
   }
 
-  /** `ending` is set when the consumer leaves its group. */
-  async revoke(partitions: readonly TopicPartition[], ending?: Ending): Promise<void> {
+  /** `shutdown` is set when the consumer leaves its group. */
+  async revoke(partitions: readonly TopicPartition[], shutdown?: ShutdownDeadline): Promise<void> {
     // A poll that the shutdown has interrupted may still be revoking partitions, and must finish first.
-    if (ending !== undefined) await unlessAborted(this.#revoking, ending.signal).catch(() => {})
-    const revoked = this.#revoke(partitions, ending)
+    if (shutdown !== undefined) await unlessAborted(this.#revoking, shutdown.signal).catch(() => {})
+    const revoked = this.#revoke(partitions, shutdown)
     this.#revoking = revoked.catch(() => {})
     await revoked
   }
 
-  async #revoke(partitions: readonly TopicPartition[], ending: Ending | undefined): Promise<void> {
+  async #revoke(partitions: readonly TopicPartition[], shutdown: ShutdownDeadline | undefined): Promise<void> {
     const { assignment, cluster, maxPollIntervalMs, commitFinished, log, onError, onRemoved } = this.#options
     const states = assignment.pick(partitions)
     if (states.length === 0) return
     this.#report('consumer:revoke', partitions)
-    await this.finish(states, ending?.workMs ?? maxPollIntervalMs)
-    const timeoutMs = ending?.leftMs ?? Math.min(cluster.apiTimeoutMs, maxPollIntervalMs)
-    const committed = commitFinished({ timeoutMs, signal: ending?.signal, isAutomatic: true }, partitions)
-    await unlessAborted(committed, ending?.signal).catch((error) => {
-      if (!ending?.signal.aborted) log('The last commit of revoked partitions failed', error)
+    await this.finish(states, shutdown?.workMs ?? maxPollIntervalMs)
+    const timeoutMs = shutdown?.leftMs ?? Math.min(cluster.apiTimeoutMs, maxPollIntervalMs)
+    const committed = commitFinished({ timeoutMs, signal: shutdown?.signal, isAutomatic: true }, partitions)
+    await unlessAborted(committed, shutdown?.signal).catch((error) => {
+      if (!shutdown?.signal.aborted) log('The last commit of revoked partitions failed', error)
     })
     try {
       const reported = Promise.resolve(this.listener.onRevoked?.(partitions))
-      const toldMs = ending?.leftMs ?? maxPollIntervalMs
-      if (!(await endsWithin(cluster.world, reported, toldMs)))
-        log(`onRevoked did not finish within ${Math.round(toldMs)} ms`)
+      const listenerTimeoutMs = shutdown?.leftMs ?? maxPollIntervalMs
+      if (!(await endsWithin(cluster.world, reported, listenerTimeoutMs)))
+        log(`onRevoked did not finish within ${Math.round(listenerTimeoutMs)} ms`)
     } catch (error) {
-      if (ending === undefined) onError(toListenerError(error))
+      if (shutdown === undefined) onError(toListenerError(error))
       else log('A rebalance listener threw while the consumer left its group', error)
     }
     assignment.remove(partitions)

@@ -48,7 +48,7 @@ const unknownTopic: ReadonlySet<number> = new Set([
 ])
 
 /** How long a request may still arrive after its connection has closed, as a multiple of request.timeout.ms. */
-const DOUBT_TIMES = 2
+const IN_DOUBT_TIMEOUT_FACTOR = 2
 
 const fenced: ReadonlySet<number> = new Set([
   ErrorCode.UNKNOWN_MEMBER_ID,
@@ -176,8 +176,8 @@ export class OffsetStore {
         )
         if (unknown.length > 0) await cluster.metadata(distinctTopics(offsets), { refresh: true, signal })
         const goneTopics = new Set(offsets.filter((each) => isGone(cluster, each)).map(({ topic }) => topic))
-        const isNoMatter = (topic: string): boolean => options.isAutomatic === true && goneTopics.has(topic)
-        const error = commitError(response, this.#options.isConsumerProtocol(), isNoMatter)
+        const isIgnoredTopic = (topic: string): boolean => options.isAutomatic === true && goneTopics.has(topic)
+        const error = commitError(response, this.#options.isConsumerProtocol(), isIgnoredTopic)
         if (error === undefined) {
           publish('consumer:commit', () => ({ clientId: cluster.metrics.clientId, groupId, offsets }))
           return
@@ -237,7 +237,7 @@ export class OffsetStore {
       }))
       return { ...response, topics: named.map((each) => (cluster.topicId(each.name) ? each : asUnknownName(each))) }
     } catch (cause) {
-      this.#inDoubtUntilMs = cluster.world.clock.monotonicMs() + DOUBT_TIMES * cluster.requestTimeoutMs
+      this.#inDoubtUntilMs = cluster.world.clock.monotonicMs() + IN_DOUBT_TIMEOUT_FACTOR * cluster.requestTimeoutMs
       throw cause
     }
   }
@@ -307,14 +307,14 @@ function withNewerEpoch(error: unknown): unknown {
 function commitError(
   response: OffsetCommitResponse,
   isConsumerProtocol: boolean,
-  isNoMatter: (topic: string) => boolean
+  isIgnoredTopic: (topic: string) => boolean
 ): KafkaError | undefined {
   let worst: KafkaError | undefined
   for (const { name, topicId, partitions } of response.topics) {
     for (const { partitionIndex, errorCode } of partitions) {
       if (errorCode === ErrorCode.NONE) continue
       const topic = name || topicId
-      if (unknownTopic.has(errorCode) && isNoMatter(topic)) continue
+      if (unknownTopic.has(errorCode) && isIgnoredTopic(topic)) continue
       const isFenced = fenced.has(errorCode)
       // A KIP-848 member retries a stale epoch with its newer epoch. A classic member retries a commit that was
       // rejected during a rebalance.

@@ -2,20 +2,20 @@
 import { ErrorCode } from '@odradek/protocol'
 import type { World } from '@odradek/world'
 import { KafkaError, toKafkaError } from '../../errors.ts'
-import type { Closing } from '../../network/closing.ts'
-import type { Ending } from '../../network/ending.ts'
-import type { Taken } from '../consumer-records.ts'
+import type { CloseCoordinator } from '../../network/close-coordinator.ts'
+import type { ShutdownDeadline } from '../../network/shutdown-deadline.ts'
+import type { RecordRange } from '../consumer-records.ts'
 import type { PartitionState } from '../fetch/partition-state.ts'
 import type { ConsumerRecord } from '../record.ts'
 
-export const timeUp = Symbol('the time of this poll is over')
+export const POLL_TIMED_OUT = Symbol('the time of this poll is over')
 
 export interface TakeOptions {
   readonly timeoutMs: number
   readonly signal?: AbortSignal
   readonly max: number
   /** Returns the maximum number of records to take from a partition. Called once per partition that has records. */
-  readonly maxOf?: (state: PartitionState) => number
+  readonly partitionLimit?: (state: PartitionState) => number
   /** Called after each event; true ends the wait. */
   readonly until?: () => boolean
 }
@@ -24,17 +24,17 @@ export interface ConsumerEngine<K, V> {
   readonly world: World
   readonly maxPollRecords: number
   readonly groupId: string
-  take(options: TakeOptions): Promise<{ records: ConsumerRecord<K, V>[]; taken: Taken[] }>
+  take(options: TakeOptions): Promise<{ records: ConsumerRecord<K, V>[]; taken: RecordRange[] }>
   /** Called before partitions are revoked. */
   setDrain(drain: Drain | undefined): void
   readonly wake: () => void
-  readonly closing: Closing
+  readonly closing: CloseCoordinator
   /** True after close() was called: no more records are delivered. */
   isClosing(): boolean
-  ending(what: string, timeoutMs: number): Ending
-  commitFinished(ending: Ending): Promise<void>
+  beginShutdown(what: string, timeoutMs: number): ShutdownDeadline
+  commitFinished(shutdown: ShutdownDeadline): Promise<void>
   /** If the consumer is closing, this resolves when it has closed. */
-  unsubscribe(ending: Ending): Promise<void>
+  unsubscribe(shutdown: ShutdownDeadline): Promise<void>
 }
 
 /**

@@ -31,7 +31,7 @@ export class HandlerBacklog {
    * empty, because fast handlers would otherwise cause a poll every few records. `isUrgent` refills it anyway, because
    * another record may give an idle handler work.
    */
-  rooms(isUrgent: boolean): (state: PartitionState) => number {
+  capacities(isUrgent: boolean): (state: PartitionState) => number {
     const added = new Set<PartitionState>()
     return (state) => {
       if (state.waitingCount === 0) added.add(state)

@@ -74,7 +74,7 @@ export interface RunOptions {
 }
 
 /** Throws INVALID_CONFIG, before anything is subscribed. */
-export function valid(options: RunOptions): RunOptions {
+export function validateRunOptions(options: RunOptions): RunOptions {
   const { concurrency, retry } = options as { concurrency?: unknown; retry?: unknown }
   const { retries, delayMs, delaysMs } = Object(retry) as Partial<RetryPolicy & RetryTopics>
   if (

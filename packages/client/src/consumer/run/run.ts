@@ -7,15 +7,15 @@ import { exactBackoffMs, warnOfNames, warnProcess } from '@odradek/world'
 import { closedError, timedOut } from '../../errors.ts'
 import type { DeadLetterSender } from '../../failures/copies.ts'
 import { Failures } from '../../failures/failures.ts'
-import { END_TIMEOUT_MS } from '../../network/ending.ts'
+import { EventLoopTurn } from '../../network/event-loop-turn.ts'
 import { sleep, unlessAborted } from '../../network/retry.ts'
-import { Turn } from '../../network/turn.ts'
+import { SHUTDOWN_TIMEOUT_MS } from '../../network/shutdown-deadline.ts'
 import type { PartitionState } from '../fetch/partition-state.ts'
-import { loadAgain } from '../fetch/warm-up.ts'
+import { reloadDeserializers } from '../fetch/preload.ts'
 import { type ConsumerRecord, copyRecord } from '../record.ts'
-import { Chain } from './chain.ts'
 import type { ConsumerEngine } from './engine.ts'
 import { HandlerBacklog } from './handler-backlog.ts'
+import { LinkedQueue } from './linked-queue.ts'
 import type { RetryTopicsRun } from './retry-topics.ts'
 import type { RetryPolicy, RunOptions } from './run-options.ts'
 
@@ -57,7 +57,7 @@ interface Work<K, V> {
 interface Lane<K, V> {
   readonly name: string
   /** Waiting work, in order; the first item may run. */
-  readonly works: Chain<Work<K, V>>
+  readonly works: LinkedQueue<Work<K, V>>
   next: Lane<K, V> | undefined
 }
 
@@ -89,7 +89,7 @@ class Runner<K, V> {
   readonly #retries: RetryTopicsRun | undefined
   readonly #stop = new AbortController()
   readonly #lanes = new Map<string, Lane<K, V>>()
-  readonly #ready = new Chain<Lane<K, V>>()
+  readonly #ready = new LinkedQueue<Lane<K, V>>()
   /** Lanes of paused partitions. */
   readonly #held = new Set<Lane<K, V>>()
   readonly #running = new Set<Worker<K, V>>()
@@ -99,10 +99,10 @@ class Runner<K, V> {
    */
   readonly #aborts = new Map<PartitionState, AbortController>()
   readonly #backlog: HandlerBacklog
-  readonly #turn: Turn
+  readonly #turn: EventLoopTurn
   #failure: { readonly error: unknown } | undefined
   #idle: (() => void)[] = []
-  #endRest: (() => void) | undefined
+  #signalDemand: (() => void) | undefined
 
   constructor(
     engine: ConsumerEngine<K, V>,
@@ -118,7 +118,7 @@ class Runner<K, V> {
     this.#max = max
     this.#usesRecordsAgain = options.retry !== undefined || options.deadLetter !== undefined
     this.#backlog = new HandlerBacklog(Math.max(max, engine.maxPollRecords))
-    this.#turn = new Turn(engine.world, () => this.#endRest?.())
+    this.#turn = new EventLoopTurn(engine.world, () => this.#signalDemand?.())
     this.#failures = new Failures({
       ...options,
       world: engine.world,
@@ -131,7 +131,7 @@ class Runner<K, V> {
   }
 
   async run(): Promise<void> {
-    const { signal, endTimeoutMs = END_TIMEOUT_MS } = this.#options
+    const { signal, endTimeoutMs = SHUTDOWN_TIMEOUT_MS } = this.#options
     this.#engine.closing.runTimeoutMs = this.#options.endTimeoutMs
 
     const onAbort = (): void => this.#stop.abort(signal?.reason)
@@ -150,15 +150,15 @@ class Runner<K, V> {
     signal?.removeEventListener('abort', onAbort)
 
     // Let the running handlers finish, commit their records, and leave the group.
-    const ending = this.#engine.ending('Ending the run', endTimeoutMs)
+    const shutdown = this.#engine.beginShutdown('Ending the run', endTimeoutMs)
     try {
-      await this.#end(ending.workMs)
+      await this.#end(shutdown.workMs)
       this.#retries?.close()
-      await this.#engine.commitFinished(ending).catch((error) => this.#fail(error))
-      await this.#engine.unsubscribe(ending).catch((error) => this.#fail(error))
-      await this.#failures.close(ending.leftMs)
+      await this.#engine.commitFinished(shutdown).catch((error) => this.#fail(error))
+      await this.#engine.unsubscribe(shutdown).catch((error) => this.#fail(error))
+      await this.#failures.close(shutdown.leftMs)
     } finally {
-      ending.done(this.#engine.isClosing() ? undefined : 'The last offsets may not be committed')
+      shutdown.done(this.#engine.isClosing() ? undefined : 'The last offsets may not be committed')
       this.#engine.setDrain(undefined)
       this.#engine.closing.runTimeoutMs = undefined
     }
@@ -169,7 +169,7 @@ class Runner<K, V> {
   #onStop(): void {
     for (const controller of this.#aborts.values()) controller.abort(this.#stop.signal.reason)
     this.#aborts.clear()
-    this.#keepGaps(() => true)
+    this.#dropQueuedExceptGaps(() => true)
   }
 
   async #end(workMs: number): Promise<void> {
@@ -191,12 +191,12 @@ class Runner<K, V> {
         timeoutMs: POLL_MS,
         signal: this.#stop.signal,
         max: Number.POSITIVE_INFINITY,
-        maxOf: this.#backlog.rooms(hadIdleHandler && this.#options.concurrency?.by === 'key'),
+        partitionLimit: this.#backlog.capacities(hadIdleHandler && this.#options.concurrency?.by === 'key'),
         until: () => (!hadIdleHandler && this.#hasIdleHandler) || [...this.#held].some((lane) => !this.#isHeld(lane))
       })
       for (const { state, from, to } of taken) this.#enqueue(state, records.slice(from, to))
       this.#abortLost()
-      const rest = taken.length > 0 && this.#rest()
+      const rest = taken.length > 0 && this.#waitForDemand()
       this.#dispatch()
       if (rest) await rest
     } catch (error) {
@@ -208,15 +208,15 @@ class Runner<K, V> {
    * Resolves when the handlers need more records, or at the end of this event loop iteration. Fast handlers finish
    * before then, which avoids the timer and listeners of a waiting poll.
    */
-  #rest(): Promise<void> {
+  #waitForDemand(): Promise<void> {
     return new Promise((resolve) => {
-      this.#endRest = resolve
+      this.#signalDemand = resolve
       this.#turn.mark()
     })
   }
 
   #wake(): void {
-    this.#endRest?.()
+    this.#signalDemand?.()
     this.#engine.wake()
   }
 
@@ -236,7 +236,7 @@ class Runner<K, V> {
     const name = key === null ? state.key : `${state.key}/${key.toString('latin1')}`
     let lane = this.#lanes.get(name)
     if (lane === undefined) {
-      lane = { name, works: new Chain(), next: undefined }
+      lane = { name, works: new LinkedQueue(), next: undefined }
       this.#lanes.set(name, lane)
       this.#ready.push(lane)
     }
@@ -374,7 +374,7 @@ class Runner<K, V> {
       if (step.kind === 'endRun') break
 
       await sleep(this.#engine.world, step.delayMs, signal)
-      await unlessAborted(loadAgain(this.#engine.world, original), signal)
+      await unlessAborted(reloadDeserializers(this.#engine.world, original), signal)
       try {
         await this.#call(restore(), signal, attempt + 1)
         return
@@ -386,15 +386,15 @@ class Runner<K, V> {
   }
 
   /** Waits for the handlers of revoked partitions, or of all partitions at the end. */
-  async #drain(goes: (state: PartitionState) => boolean, limitMs: number): Promise<void> {
-    this.#keepGaps(goes)
+  async #drain(isRemoved: (state: PartitionState) => boolean, limitMs: number): Promise<void> {
+    this.#dropQueuedExceptGaps(isRemoved)
     this.#dispatch()
     const timer = this.#engine.world.timers.schedule(limitMs, () => {
-      this.#forgetQueued(({ state }) => goes(state))
+      this.#forgetQueued(({ state }) => isRemoved(state))
       this.#checkIdle()
     })
-    const isQueued = (): boolean => this.#queued().some(({ state }) => goes(state))
-    await this.#whenIdle(() => ![...this.#running].some(({ work }) => goes(work.state)) && !isQueued())
+    const isQueued = (): boolean => this.#queued().some(({ state }) => isRemoved(state))
+    await this.#whenIdle(() => ![...this.#running].some(({ work }) => isRemoved(work.state)) && !isQueued())
     timer.cancel()
   }
 
@@ -402,14 +402,14 @@ class Runner<K, V> {
    * Drops queued records, which other members will read. A record is kept if a later record of its partition is
    * finished or in progress, because that later record would otherwise be redelivered.
    */
-  #keepGaps(goes: (state: PartitionState) => boolean): void {
+  #dropQueuedExceptGaps(isRemoved: (state: PartitionState) => boolean): void {
     const last = new Map<PartitionState, number>()
     for (const { state } of this.#queued()) {
       if (!last.has(state)) last.set(state, state.unfinished.lastDone)
     }
     for (const { work } of this.#running) last.set(work.state, Math.max(work.record.offset, last.get(work.state) ?? -1))
     this.#forgetQueued(({ state, record }) => {
-      return goes(state) && (record.offset > (last.get(state) ?? -1) || state.isPaused || state.isHeld)
+      return isRemoved(state) && (record.offset > (last.get(state) ?? -1) || state.isPaused || state.isHeld)
     })
   }
 
@@ -417,9 +417,9 @@ class Runner<K, V> {
     return [...this.#lanes.values()].flatMap(({ works }) => works.toArray())
   }
 
-  #forgetQueued(goes: (work: Work<K, V>) => boolean): void {
+  #forgetQueued(isRemoved: (work: Work<K, V>) => boolean): void {
     for (const lane of this.#lanes.values()) {
-      for (const { state } of lane.works.remove(goes)) this.#backlog.add(state, -1)
+      for (const { state } of lane.works.remove(isRemoved)) this.#backlog.add(state, -1)
       if (lane.works.first === undefined && ![...this.#running].some(({ work }) => work.lane === lane)) {
         this.#lanes.delete(lane.name)
         this.#held.delete(lane)

@@ -5,8 +5,8 @@
 import { Readable } from 'node:stream'
 import { ReadableStream } from 'node:stream/web'
 import { warnAsConsumer } from '../../logging.ts'
-import { END_TIMEOUT_MS, type Ending } from '../../network/ending.ts'
 import { endsWithin } from '../../network/retry.ts'
+import { SHUTDOWN_TIMEOUT_MS, type ShutdownDeadline } from '../../network/shutdown-deadline.ts'
 import { invalidConfig } from '../../options.ts'
 import type { PartitionState } from '../fetch/partition-state.ts'
 import type { ConsumerRecord } from '../record.ts'
@@ -206,21 +206,21 @@ export class RecordStream<K = Buffer, V = Buffer>
   async #finish(): Promise<void> {
     this.#current = undefined
     this.#onReaderReturned?.()
-    const ending = this.#engine.ending('Ending the stream', END_TIMEOUT_MS)
+    const shutdown = this.#engine.beginShutdown('Ending the stream', SHUTDOWN_TIMEOUT_MS)
     try {
-      await this.#leave(ending)
+      await this.#leave(shutdown)
     } finally {
-      ending.done(this.#engine.isClosing() ? undefined : 'The last offsets may not be committed')
+      shutdown.done(this.#engine.isClosing() ? undefined : 'The last offsets may not be committed')
       this.#engine.setDrain(undefined)
     }
   }
 
-  async #leave(ending: Ending): Promise<void> {
+  async #leave(shutdown: ShutdownDeadline): Promise<void> {
     if (this.#ownsSubscription || this.#engine.isClosing()) {
-      await this.#engine.unsubscribe(ending)
+      await this.#engine.unsubscribe(shutdown)
       return
     }
-    await this.#engine.commitFinished(ending).finally(() => this.#rewind())
+    await this.#engine.commitFinished(shutdown).finally(() => this.#rewind())
   }
 
   /** Rewinds each partition to its first unfinished record. */

@@ -29,7 +29,7 @@ export interface ConsumeTransactionOptions extends PollOptions {
 const BACKOFF = { initialMs: 100, maxMs: 1000 }
 
 /** The transient errors: the group has rebalanced, or a broker requires an abort. */
-const passing: ReadonlySet<string> = new Set([
+const transientCodes: ReadonlySet<string> = new Set([
   'ILLEGAL_GENERATION',
   'UNKNOWN_MEMBER_ID',
   'STALE_MEMBER_EPOCH',
@@ -40,7 +40,7 @@ const passing: ReadonlySet<string> = new Set([
 ])
 
 const isPassing = (error: unknown): boolean =>
-  error instanceof KafkaError && (error.retriable || passing.has(error.code))
+  error instanceof KafkaError && (error.retriable || transientCodes.has(error.code))
 
 export class TransactionalWork<K, V> {
   readonly #consumer: Consumer<K, V>
@@ -124,8 +124,8 @@ export class TransactionalWork<K, V> {
         )
         return records.count
       } catch (error) {
-        if (isCommitting) await this.#skipCommitted(records, signal).catch(() => this.#putBack(records))
-        else this.#putBack(records)
+        if (isCommitting) await this.#skipCommitted(records, signal).catch(() => this.#rewind(records))
+        else this.#rewind(records)
         if (isPassing(error) && failures < retries) {
           await sleep(this.#world, backoffMs(BACKOFF, failures, this.#world), signal)
           continue
@@ -150,11 +150,11 @@ export class TransactionalWork<K, V> {
   async #skipCommitted(records: ConsumerRecords<K, V>, signal: AbortSignal | undefined): Promise<void> {
     this.#inDoubt = records
     const assigned = this.#consumer.assignment().filter((topicPartition) => records.records(topicPartition).length > 0)
-    if (assigned.length > 0) this.#putBack(records, await this.#consumer.committed(assigned, { signal }))
+    if (assigned.length > 0) this.#rewind(records, await this.#consumer.committed(assigned, { signal }))
     this.#inDoubt = undefined
   }
 
-  #putBack(records: ConsumerRecords<K, V>, committed?: ReadonlyMap<string, { offset: number } | undefined>): void {
+  #rewind(records: ConsumerRecords<K, V>, committed?: ReadonlyMap<string, { offset: number } | undefined>): void {
     const assigned = new Set(this.#consumer.assignment().map(({ topic, partition }) => partitionKey(topic, partition)))
     for (const topicPartition of records.partitions) {
       const key = partitionKey(topicPartition.topic, topicPartition.partition)

@@ -3,7 +3,7 @@
 //   stop: no more fetches → grace period ends: signals abort → drained, or the deadline → exit: jobs are returned
 import { setMaxListeners } from 'node:events'
 import type { TimerHandle, World } from '@odradek/world'
-import { workBudgetMs } from '../../network/ending.ts'
+import { workBudgetMs } from '../../network/shutdown-deadline.ts'
 
 /** A handler may be waiting for its signal, so the grace period ends even if the shutdown has no deadline. */
 const GRACE_WITHOUT_DEADLINE_MS = 300_000

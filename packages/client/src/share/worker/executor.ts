@@ -2,7 +2,7 @@
 // and executes the resulting effects. No other code changes the state of a job.
 import { ErrorCode } from '@odradek/protocol'
 import { exactBackoffMs, type World } from '@odradek/world'
-import { loadAgain } from '../../consumer/fetch/warm-up.ts'
+import { reloadDeserializers } from '../../consumer/fetch/preload.ts'
 import { KafkaError } from '../../errors.ts'
 import { describeRecord, PermanentError } from '../../failures/failures.ts'
 import { unlessAborted } from '../../network/retry.ts'
@@ -203,7 +203,8 @@ export class JobExecutor {
     const cancellation = new Cancellation()
     delivery.cancellation = cancellation
     try {
-      const loading = delivery.loading && delivery.runs > 0 ? loadAgain(world, delivery.record) : delivery.loading
+      const loading =
+        delivery.loading && delivery.runs > 0 ? reloadDeserializers(world, delivery.record) : delivery.loading
       const isAborted = loading !== undefined && !(await settlesBefore(loading, cancellation.signal))
       const outcome = isAborted
         ? { error: cancellation.signal.reason }

@@ -1,7 +1,7 @@
 // The runner of `run`: calls the program's handler for a job, and turns its result or its error into an outcome.
-import { valid } from '../../consumer/run/run-options.ts'
+import { validateRunOptions } from '../../consumer/run/run-options.ts'
 import { describeRecord, PermanentError } from '../../failures/failures.ts'
-import type { Closing } from '../../network/closing.ts'
+import type { CloseCoordinator } from '../../network/close-coordinator.ts'
 import type { Cluster } from '../../network/cluster.ts'
 import { invalidConfig } from '../../options.ts'
 import type { ShareHandler, ShareHandlerContext, ShareVerdict } from '../options.ts'
@@ -14,7 +14,7 @@ import type { JobRunner, Outcome } from './runner.ts'
 
 interface HandlerRunnerInit {
   readonly cluster: Cluster
-  readonly closing: Closing
+  readonly closing: CloseCoordinator
   readonly handler: ShareHandler<unknown, unknown>
   readonly options: WorkerRunOptions
   readonly store: JobStore
@@ -110,7 +110,7 @@ function toVerdict(returned: unknown): ShareVerdict | undefined {
 
 /** Throws INVALID_CONFIG. */
 export function checkRunOptions({ concurrency = 1, retry, deadLetter }: WorkerRunOptions): void {
-  valid({ retry, deadLetter })
+  validateRunOptions({ retry, deadLetter })
   if (Number.isInteger(concurrency) && concurrency >= 1) return
 
   const given = typeof concurrency === 'object' ? 'an object' : concurrency

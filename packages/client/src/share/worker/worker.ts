@@ -4,7 +4,7 @@
 import type { TimerHandle } from '@odradek/world'
 import { closedError, illegalState } from '../../errors.ts'
 import { describeRecord } from '../../failures/failures.ts'
-import type { Closing } from '../../network/closing.ts'
+import type { CloseCoordinator } from '../../network/close-coordinator.ts'
 import type { Cluster } from '../../network/cluster.ts'
 import { endsWithin } from '../../network/retry.ts'
 import type { ShareVerdict } from '../options.ts'
@@ -26,7 +26,7 @@ import { isCheapToRequeue, Scheduler } from './scheduler.ts'
 
 interface WorkerOptions {
   readonly cluster: Cluster
-  readonly closing: Closing
+  readonly closing: CloseCoordinator
   readonly groupId: string
   readonly fetcher: ShareFetcher
   readonly runner: JobRunner

@@ -56,8 +56,8 @@ class EqualAssignment {
     let left = racks.sorted(
       partitions.filter(({ topic, partition }) => !this.#assigned.has(partitionKey(topic, partition)))
     )
-    if (racks.matter) left = this.#dealNear(left)
-    this.#deal(left)
+    if (racks.matter) left = this.#assignInRack(left)
+    this.#distribute(left)
     return { assignment: this.#assignment, transferring: this.#transferring }
   }
 
@@ -100,7 +100,7 @@ class EqualAssignment {
   }
 
   /** Assigns partitions to members in the same rack, and returns the partitions that remain. */
-  #dealNear(partitions: readonly TopicPartition[]): TopicPartition[] {
+  #assignInRack(partitions: readonly TopicPartition[]): TopicPartition[] {
     const { racks } = this.#input
     const left: TopicPartition[] = []
     let turn = 0
@@ -131,7 +131,7 @@ class EqualAssignment {
     return left
   }
 
-  #deal(partitions: readonly TopicPartition[]): void {
+  #distribute(partitions: readonly TopicPartition[]): void {
     let turn = 0
     for (const each of partitions) {
       if (this.#underMin.length > 0 && turn >= this.#underMin.length) turn = 0

@@ -24,7 +24,7 @@ export function createStickyAssignor(): ConsumerAssignor {
   return {
     name: 'sticky',
     userData: () => (last === undefined ? null : encodeClaim(last.partitions, last.generation)),
-    assign: (input) => toAssignments(assignSticky(input, claimOfUserData).assignment),
+    assign: (input) => toAssignments(assignSticky(input, readUserDataClaim).assignment),
     onAssignment({ partitions }, generation) {
       last = { partitions, generation }
     }
@@ -42,7 +42,7 @@ export function createCooperativeStickyAssignor(): ConsumerAssignor {
       return bytes
     },
     assign(input) {
-      const { assignment, transferring } = assignSticky(input, claimOfSubscription)
+      const { assignment, transferring } = assignSticky(input, readSubscriptionClaim)
       for (const [key, memberId] of new Map([...(transferring ?? []), ...findOwnershipChanges(input, assignment)])) {
         const mine = assignment.get(memberId) ?? []
         assignment.set(
@@ -158,7 +158,7 @@ function toAssignments(assignment: ReadonlyMap<string, readonly TopicPartition[]
   return new Map([...assignment].map(([memberId, partitions]) => [memberId, { partitions }]))
 }
 
-function claimOfSubscription({ ownedPartitions, generationId, userData }: MemberSubscription): Claim {
+function readSubscriptionClaim({ ownedPartitions, generationId, userData }: MemberSubscription): Claim {
   if (generationId >= 0) return { partitions: ownedPartitions, generation: generationId }
   return {
     partitions: ownedPartitions,
@@ -167,7 +167,7 @@ function claimOfSubscription({ ownedPartitions, generationId, userData }: Member
 }
 
 /** A member whose user data is invalid claims no partitions. */
-function claimOfUserData({ userData }: MemberSubscription): Claim {
+function readUserDataClaim({ userData }: MemberSubscription): Claim {
   if (userData === null || userData.length === 0) return { partitions: [], generation: undefined }
   try {
     return decodeClaim(userData)

@@ -19,7 +19,7 @@ import { type ParkedJob, type ParkedState, ParkingLog, type ParkingLogOptions } 
 export interface ParkingLotOptions extends Omit<ParkingLogOptions, 'jobsTopic'> {
   readonly memberId: string
   readonly topics: () => Iterable<string>
-  readonly deserializersOf: (topic: string) => Deserializers<unknown, unknown>
+  readonly getDeserializers: (topic: string) => Deserializers<unknown, unknown>
   readonly createSender: () => DeadLetterSender
   readonly onAck: (partitionId: string, offset: number) => void
   readonly wake: () => void
@@ -292,15 +292,15 @@ export class ParkingLot {
   }
 
   #deliver(topic: string, job: ParkedJob): void {
-    const { deserializersOf, onAck } = this.#options
+    const { getDeserializers, onAck } = this.#options
     const { state } = job
     const lock = this.#lock(topic, job)
 
     const hooks = {
       onAck: (offset: number) => onAck(lock.partitionId, offset),
-      deliveryCountOf: () => state.deliveryCount
+      getDeliveryCount: () => state.deliveryCount
     }
-    const { key, value } = deserializersOf(topic)
+    const { key, value } = getDeserializers(topic)
     const source = { ...state, ...hooks, key, value, topic, topicId: undefined }
     const record = legacyRecord(source, { ...job, ...state })
     this.#claimed.push({ lock, record })

@@ -1,7 +1,7 @@
 import type { World } from '@odradek/world'
 
 /** Tracks whether an event has occurred in the current event loop iteration. */
-export class Turn {
+export class EventLoopTurn {
   readonly #world: World
   readonly #onEnd: (() => void) | undefined
   #isNow = false

@@ -1,5 +1,5 @@
 /** An intrusive linked queue, which allocates nothing. An item can be in only one queue, and only once. */
-export class Chain<T extends { next: T | undefined }> {
+export class LinkedQueue<T extends { next: T | undefined }> {
   first: T | undefined
   last: T | undefined
 
@@ -25,11 +25,11 @@ export class Chain<T extends { next: T | undefined }> {
   }
 
   /** Returns the removed items. */
-  remove(goes: (item: T) => boolean): T[] {
+  remove(isRemoved: (item: T) => boolean): T[] {
     const removed: T[] = []
     for (const item of this.toArray()) {
       this.shift()
-      if (goes(item)) removed.push(item)
+      if (isRemoved(item)) removed.push(item)
       else this.push(item)
     }
     return removed

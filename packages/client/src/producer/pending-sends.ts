@@ -11,7 +11,7 @@ import type { TimerHandle, World } from '@odradek/world'
 import { KafkaError, timedOut } from '../errors.ts'
 import { unlessAborted } from '../network/retry.ts'
 import { PendingDelivery } from './delivery.ts'
-import { type PreparedRecord, withOwnBytes } from './prepared-record.ts'
+import { type PreparedRecord, withCopiedBytes } from './prepared-record.ts'
 import type { RecordMetadata } from './types.ts'
 
 export interface WaitingSend {
@@ -31,7 +31,7 @@ interface WaitingTopic {
   lowestPartition: number
 }
 
-export class WaitingRoom {
+export class PendingSends {
   readonly #world: World
   readonly #maxBlockMs: number
   readonly #memoryBytes: number
@@ -65,13 +65,13 @@ export class WaitingRoom {
   }
 
   /** True when records wait for memory. */
-  get isShort(): boolean {
+  get isWaitingForMemory(): boolean {
     return this.#head < this.#queue.length
   }
 
   /** True if records are waiting for memory, or if the records that wait for metadata use as much as buffer.memory. */
   get isFull(): boolean {
-    return this.isShort || this.#bytes >= this.#memoryBytes
+    return this.isWaitingForMemory || this.#bytes >= this.#memoryBytes
   }
 
   isWaitingFor(topic: string): boolean {
@@ -217,7 +217,7 @@ export class WaitingRoom {
     const deadlineMs = this.#world.clock.monotonicMs() + this.#maxBlockMs
     const delivery = new PendingDelivery()
     const waiting: WaitingSend = {
-      record: withOwnBytes(record),
+      record: withCopiedBytes(record),
       deadlineMs,
       delivery,
       id: ++this.#entered,
@@ -253,7 +253,7 @@ export class WaitingRoom {
 
   /** Records that wait for memory reach their deadlines in order. */
   #arm(): void {
-    if (this.#timer !== undefined || !this.isShort) return
+    if (this.#timer !== undefined || !this.isWaitingForMemory) return
     const now = this.#world.clock.monotonicMs()
     const delayMs = Math.max(0, this.#queue[this.#head].deadlineMs - now)
     this.#timer = this.#world.timers.schedule(delayMs, () => {

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { createPrng } from '@odradek/base'
 import { UnfinishedOffsets } from '../../../src/consumer/fetch/partition-state.ts'
-import { Chain } from '../../../src/consumer/run/chain.ts'
+import { LinkedQueue } from '../../../src/consumer/run/linked-queue.ts'
 
 interface Item {
   readonly id: number
@@ -12,7 +12,7 @@ interface Item {
 test('a chain keeps the order of an array, also with items that come back', () => {
   const random = createPrng(1)
   const items = Array.from({ length: 6 }, (_, id): Item => ({ id, next: undefined }))
-  const chain = new Chain<Item>()
+  const chain = new LinkedQueue<Item>()
   let model: Item[] = []
   for (let step = 0; step < 2000; step++) {
     const item = random.pick(items)

@@ -4,7 +4,7 @@
 import type { RecordHeader } from '@odradek/protocol'
 import type { World } from '@odradek/world'
 import { endsWithin } from '../../network/retry.ts'
-import { keepRecords, type Taken } from '../consumer-records.ts'
+import { keepRecords, type RecordRange } from '../consumer-records.ts'
 import type { PollWait } from '../poll-wait.ts'
 import { type ConsumerRecord, readSource } from '../record.ts'
 import type { Deserializers } from './fetched-records.ts'
@@ -22,18 +22,18 @@ const CONCURRENT_LOADS_MAX = 16
 const RELOAD_MS_MAX = 30_000
 
 /** undefined when nothing has to be loaded. The promise never rejects. */
-export function warmUp(
+export function preloadDeserializers(
   records: readonly RawRecord[],
-  taken: readonly Taken[],
-  deserializersOf: (topic: string) => Any
+  taken: readonly RecordRange[],
+  getDeserializers: (topic: string) => Any
 ): Promise<void> | undefined {
-  const loads = missing(records, taken, deserializersOf)
+  const loads = missing(records, taken, getDeserializers)
   const { value: first } = loads.next()
   return first === undefined ? undefined : settleAll(first, loads)
 }
 
 /** Before a retry, loads the schemas that previously failed to load. Never rejects. */
-export async function loadAgain(world: World, record: ConsumerRecord<unknown, unknown>): Promise<void> {
+export async function reloadDeserializers(world: World, record: ConsumerRecord<unknown, unknown>): Promise<void> {
   const { key, value, topic } = readSource(record)
   const loads = [loadOne(key, record, 'key', topic), loadOne(value, record, 'value', topic)]
   if (loads.some((load) => load !== undefined)) await endsWithin(world, Promise.all(loads), RELOAD_MS_MAX)
@@ -41,11 +41,11 @@ export async function loadAgain(world: World, record: ConsumerRecord<unknown, un
 
 function* missing(
   records: readonly RawRecord[],
-  taken: readonly Taken[],
-  deserializersOf: (topic: string) => Any
+  taken: readonly RecordRange[],
+  getDeserializers: (topic: string) => Any
 ): Generator<Promise<void>, undefined> {
   for (const { state, from, to } of taken) {
-    const { key, value } = deserializersOf(state.topic)
+    const { key, value } = getDeserializers(state.topic)
     if (key?.load === undefined && value?.load === undefined) continue
     for (let at = from; at < to; at++) {
       const record = records[at]
@@ -120,9 +120,9 @@ export async function untilLoaded(
 export async function holdUntilLoaded(
   loading: Promise<void>,
   records: { readonly offset: number; readonly leaderEpoch: number | undefined }[],
-  taken: readonly Taken[],
+  taken: readonly RecordRange[],
   waiting: Parameters<typeof untilLoaded>[1]
-): Promise<Taken[]> {
+): Promise<RecordRange[]> {
   for (const { state, from } of taken)
     state.loadingFrom ??= { offset: records[from].offset, epoch: records[from].leaderEpoch ?? -1 }
   await untilLoaded(loading, waiting)

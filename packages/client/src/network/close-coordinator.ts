@@ -3,9 +3,9 @@
 
 import { AsyncLocalStorage } from 'node:async_hooks'
 import type { Cluster } from './cluster.ts'
-import { END_TIMEOUT_MS, Ending, workBudgetMs } from './ending.ts'
+import { EventLoopTurn } from './event-loop-turn.ts'
 import { endsWithin } from './retry.ts'
-import { Turn } from './turn.ts'
+import { SHUTDOWN_TIMEOUT_MS, ShutdownDeadline, workBudgetMs } from './shutdown-deadline.ts'
 
 /** The wait for a handler or loop that has called close() itself, and may be awaiting it. */
 const OWN_WORK_MS = 100
@@ -15,14 +15,15 @@ const LOOP_MS = 3_000
 /**
  * Identifies the consumer whose handler is running. Disabled before Node 24, where it would slow down every promise.
  */
-const handlers = Number.parseInt(process.versions.node, 10) >= 24 ? new AsyncLocalStorage<Closing>() : undefined
+const handlers =
+  Number.parseInt(process.versions.node, 10) >= 24 ? new AsyncLocalStorage<CloseCoordinator>() : undefined
 
-export class Closing {
+export class CloseCoordinator {
   readonly #cluster: Cluster
   /** How long a `close` without a deadline waits for handlers, which may themselves be awaiting that `close`. */
   readonly #endlessWorkMs: number
   /** Tracks the event loop iteration in which a stream's loop received or acknowledged its current record. */
-  readonly #loopTurn: Turn
+  readonly #loopTurn: EventLoopTurn
   #isLoopRecordAcknowledged = false
   #onBegin: (() => void) | undefined
   #workDeadlineMs: number | undefined
@@ -35,7 +36,7 @@ export class Closing {
   constructor(cluster: Cluster, endlessWorkMs: number) {
     this.#cluster = cluster
     this.#endlessWorkMs = endlessWorkMs
-    this.#loopTurn = new Turn(cluster.world)
+    this.#loopTurn = new EventLoopTurn(cluster.world)
   }
 
   /** Called when a loop receives a record, and again if it acknowledges that record. */
@@ -49,36 +50,40 @@ export class Closing {
     void (handlers === undefined ? loop() : handlers.run(this, loop))
   }
 
-  begin(what: string, timeoutMs: number | undefined): Ending {
+  begin(what: string, timeoutMs: number | undefined): ShutdownDeadline {
     const isEndless = timeoutMs === Infinity
     const askedMs = isEndless
       ? Math.max(this.#endlessWorkMs, this.runTimeoutMs ?? 0)
-      : workBudgetMs(timeoutMs ?? this.runTimeoutMs ?? END_TIMEOUT_MS)
+      : workBudgetMs(timeoutMs ?? this.runTimeoutMs ?? SHUTDOWN_TIMEOUT_MS)
 
     // A handler that has called `close` may be awaiting it, and so can never finish. Its call therefore cannot extend
     // the wait.
     const ownMs =
-      this.runTimeoutMs === Infinity ? this.#endlessWorkMs : workBudgetMs(this.runTimeoutMs ?? END_TIMEOUT_MS)
+      this.runTimeoutMs === Infinity ? this.#endlessWorkMs : workBudgetMs(this.runTimeoutMs ?? SHUTDOWN_TIMEOUT_MS)
     const workMs = handlers?.getStore() === this ? Math.min(askedMs, ownMs) : askedMs
     this.#workDeadlineMs = this.#cluster.world.clock.monotonicMs() + workMs
     this.#onBegin?.()
 
     // A short `endTimeoutMs` shortens the wait for the run's handlers, but not the wait for the final commit.
-    const ending = new Ending(this.#cluster, what, timeoutMs ?? Math.max(END_TIMEOUT_MS, this.runTimeoutMs ?? 0))
+    const shutdown = new ShutdownDeadline(
+      this.#cluster,
+      what,
+      timeoutMs ?? Math.max(SHUTDOWN_TIMEOUT_MS, this.runTimeoutMs ?? 0)
+    )
 
     // A loop that is active in this event loop iteration may be the caller. An explicit timeout still protects an
     // unfinished record.
     const mayBeInLoop = this.#loopTurn.isNow
     if (mayBeInLoop && this.#isLoopRecordAcknowledged) {
-      ending.workMsMax = workMs
+      shutdown.workMsMax = workMs
       this.#loopMs = Math.min(OWN_WORK_MS, workMs)
-      return ending
+      return shutdown
     }
 
     const isOwnClose = this.isInHandler || (mayBeInLoop && (timeoutMs === undefined || isEndless))
-    ending.workMsMax = isOwnClose ? OWN_WORK_MS : workMs
-    if (timeoutMs !== undefined) this.#loopMs = ending.workMsMax
-    return ending
+    shutdown.workMsMax = isOwnClose ? OWN_WORK_MS : workMs
+    if (timeoutMs !== undefined) this.#loopMs = shutdown.workMsMax
+    return shutdown
   }
 
   /** Returns how long to wait for a loop's current record: at most `limitMs`, unless `close` was given a timeout. */

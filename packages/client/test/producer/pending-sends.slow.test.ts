@@ -5,8 +5,8 @@ import { ErrorCode } from '@odradek/protocol'
 import { createNodeWorld } from '@odradek/world/node'
 import { createSimulation } from '@odradek/world/sim'
 import { KafkaError } from '../../src/errors.ts'
+import { PendingSends } from '../../src/producer/pending-sends.ts'
 import type { PreparedRecord } from '../../src/producer/prepared-record.ts'
-import { WaitingRoom } from '../../src/producer/waiting-room.ts'
 
 const metadata = { topic: 't', partition: 0, offset: 0, timestamp: 0 }
 const record: PreparedRecord = {
@@ -23,7 +23,7 @@ const record: PreparedRecord = {
 const roomOf = (
   memoryBytes: number,
   take: (taken: PreparedRecord) => Promise<typeof metadata> | undefined
-): WaitingRoom => new WaitingRoom(createNodeWorld(), { maxBlockMs: 60_000, memoryBytes }, take)
+): PendingSends => new PendingSends(createNodeWorld(), { maxBlockMs: 60_000, memoryBytes }, take)
 
 test('three hundred thousand records that wait for their topic are sent at once when it is known', async () => {
   let taken = 0
@@ -66,7 +66,7 @@ test('the room is free again when the topic is not found', async () => {
 
 test('a send that waits for memory after all others were rejected waits for max.block.ms and no longer', async () => {
   const sim = createSimulation({ seed: 1 })
-  const room = new WaitingRoom(sim.node('client').world, { maxBlockMs: 1_000, memoryBytes: 1_000 }, () => undefined)
+  const room = new PendingSends(sim.node('client').world, { maxBlockMs: 1_000, memoryBytes: 1_000 }, () => undefined)
   const aborted = assert.rejects(room.forMemory(record, undefined), { code: 'INVALID_TXN_STATE' })
   room.rejectAll(new KafkaError(ErrorCode.INVALID_TXN_STATE))
   await aborted

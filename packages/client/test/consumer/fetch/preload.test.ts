@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { createSimulation } from '@odradek/world/sim'
 import { PartitionState } from '../../../src/consumer/fetch/partition-state.ts'
-import { untilLoaded, warmUp } from '../../../src/consumer/fetch/warm-up.ts'
+import { preloadDeserializers, untilLoaded } from '../../../src/consumer/fetch/preload.ts'
 import { PollWait } from '../../../src/consumer/poll-wait.ts'
 
 const plain = { deserialize: (bytes: Buffer) => String(bytes) }
@@ -14,17 +14,17 @@ const all = (count: number) => [{ state: new PartitionState('t', 0), from: 0, to
 test('nothing is awaited when no deserializer loads, or all data is there', () => {
   const records = recordsOf('a', 'b')
   assert.equal(
-    warmUp(records, all(2), () => ({ value: plain })),
+    preloadDeserializers(records, all(2), () => ({ value: plain })),
     undefined
   )
   assert.equal(
-    warmUp(records, all(2), () => ({})),
+    preloadDeserializers(records, all(2), () => ({})),
     undefined
   )
   const asked: string[] = []
   const value = { ...plain, load: (bytes: Buffer, topic: string) => void asked.push(`${topic}:${bytes}`) as undefined }
   assert.equal(
-    warmUp(recordsOf('a', null, 'b'), all(3), () => ({ value })),
+    preloadDeserializers(recordsOf('a', null, 'b'), all(3), () => ({ value })),
     undefined
   )
   assert.deepEqual(asked, ['t:a', 't:b'])
@@ -49,7 +49,7 @@ test('loads are awaited, at most sixteen at once; failed ones, thrown or rejecte
     }
   }
   const values = Array.from({ length: 100 }, (_, at) => `${at}`)
-  await warmUp(recordsOf(...values), all(100), () => ({ value }))
+  await preloadDeserializers(recordsOf(...values), all(100), () => ({ value }))
   assert.equal(done.size, 98)
   assert.equal(most, 16)
 })

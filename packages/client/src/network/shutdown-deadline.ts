@@ -10,7 +10,7 @@ import type { Cluster } from './cluster.ts'
  * The default for `close`, `unsubscribe` and a run whose signal has aborted: Docker kills a container 10 s after
  * SIGTERM, Kubernetes after 30 s.
  */
-export const END_TIMEOUT_MS = 9_000
+export const SHUTDOWN_TIMEOUT_MS = 9_000
 
 const SILENCE_MS = 1_000
 /** The part of the time that is reserved for the commit after the handlers. */
@@ -20,7 +20,7 @@ export function workBudgetMs(timeoutMs: number): number {
   return timeoutMs - Math.min(COMMIT_MS, timeoutMs / 4)
 }
 
-export class Ending {
+export class ShutdownDeadline {
   readonly #cluster: Cluster
   readonly #deadlineMs: number
   readonly #controller = new AbortController()

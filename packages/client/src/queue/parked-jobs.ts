@@ -11,7 +11,7 @@ interface ParkedJobs {
   readonly records: readonly UnfinishedRecord[]
 }
 
-export async function readAsideJobs(context: QueueContext, limit: number, signal: AbortSignal): Promise<ParkedJobs> {
+export async function readParkedJobs(context: QueueContext, limit: number, signal: AbortSignal): Promise<ParkedJobs> {
   const { cluster, layout, clients } = context
   const { topic: jobsTopic, groupId } = layout
   const log = new ParkingLog({ cluster, jobsTopic, groupId, createReader: (options) => clients.consumer(options) })
