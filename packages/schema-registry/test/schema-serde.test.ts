@@ -166,9 +166,8 @@ test('an unknown id is an error of the registry, for callers that wait and for t
 })
 
 test('random ids in bytes lead to at most 64 requests at a time', async () => {
-  await using fake = await startFakeRegistry()
-  const serde = await avro<object>({ registry: registryOf(fake, { timeoutMs: 1500 }), topic: 'orders' })
-  fake.intercept = () => 'hang'
+  const { registry, requests } = scripted(() => new Error('reset'))
+  const serde = await avro<object>({ registry, topic: 'orders' })
   const bytes = Buffer.alloc(6)
   for (let id = 1; id <= 1_000; id++) {
     bytes.writeInt32BE(id, 1)
@@ -176,7 +175,7 @@ test('random ids in bytes lead to at most 64 requests at a time', async () => {
   }
   bytes.writeInt32BE(1, 1)
   await assert.rejects(async () => serde.load(bytes), { code: 'REGISTRY_UNREACHABLE' })
-  assert.equal(fake.requests.filter((each) => each.startsWith('GET /schemas')).length, 64)
+  assert.equal(requests.filter((each) => each.startsWith('GET /schemas')).length, 64)
 })
 
 test('a schema of another type is refused', async () => {
