@@ -6,6 +6,7 @@ import type { Settings, SinkRecord } from '@odradek/connect'
 import { sweepSeeds } from '@odradek/testkit'
 import type { HttpRequest } from '@odradek/world'
 import type { Simulation } from '@odradek/world/sim'
+import type { Skips } from '../../packages/connect/src/keyed/generations/decision.ts'
 import { openSink } from '../../packages/connectors/src/iceberg/sink.ts'
 import { listFiles } from '../../packages/connectors/src/iceberg/table/manifests.ts'
 import { branchHead, currentSchema, setSchema } from '../../packages/connectors/src/iceberg/table/metadata.ts'
@@ -194,14 +195,19 @@ for (const [name, catalog] of Object.entries({
   )
 
 /** Runs a new task over these records, in order. */
-async function run(lake: VirtualLake, records: readonly SinkRecord[], settings: Settings = {}) {
-  const progress = { ends: async () => ({ topicId: 'A', offsets: [] }), positions: () => [] }
+async function run(
+  lake: VirtualLake,
+  records: readonly SinkRecord[],
+  { settings = {}, skips = {}, warnings = 0 }: { settings?: Settings; skips?: Skips; warnings?: number } = {}
+) {
+  const progress = { ends: async () => ({ topicId: 'A', offsets: [] }), positions: () => [], skips: () => skips }
   const task = await lake.open({ ...CDC, ...settings }, { progress, reject: (_, error) => Promise.reject(error) })
   await task.write(...records)
   await lake.complete(task.sink.tick())
   await task.commit()
   await lake.complete(task.sink.close())
-  assert.deepEqual(task.warnings, [])
+  assert.equal(task.warnings.length, warnings, task.warnings.join())
+  for (const warning of task.warnings) assert.match(warning, /odradek resnapshot t/)
   return await lake.rows()
 }
 
@@ -256,7 +262,7 @@ test('a generation removes no rows from a table with several topics, or from an 
   const rows = first.records.filter(({ key }) => key !== null)
   assert.deepEqual(await run(lake, rows), [{ id: 1 }, { id: 2 }, { id: 3 }])
 
-  const appended = await run(new VirtualLake(), rows, { 'iceberg.tables.upsert-mode-enabled': 'false' })
+  const appended = await run(new VirtualLake(), rows, { settings: { 'iceberg.tables.upsert-mode-enabled': 'false' } })
   assert.equal(appended.length, rows.length)
 })
 
@@ -357,4 +363,51 @@ test('changes without headers survive the swap of the generation before them', a
 test('the error for an omitted TOAST value without a row has the recovery command', async () => {
   const topic = loaded({ id: 1, text: 'old' }).put({ id: 2, text: '__debezium_unavailable_value' })
   await assert.rejects(run(new VirtualLake(), topic.records), /odradek resnapshot t/)
+})
+
+test('a generation whose snapshot was skipped removes no rows, but the next one does', async () => {
+  const atMs = 2_500_000
+  const cases: { skips: Skips; read: number; resumeAt: number }[] = [
+    { skips: { lostAtMs: atMs }, read: 0, resumeAt: 4 },
+    { skips: { resetAtMs: atMs }, read: 0, resumeAt: 4 },
+    { skips: { lostAtMs: atMs }, read: 0, resumeAt: 3 },
+    { skips: { lostAtMs: atMs }, read: 2, resumeAt: 4 }
+  ]
+  for (const { skips, read, resumeAt } of cases) {
+    const [lake, topic] = [new VirtualLake(), loaded({ id: 1 }, { id: 2 }, { id: 3 })]
+    const start = topic.records.length
+    await run(lake, topic.load(topic.rows).records.slice(0, start + read))
+
+    const { records } = topic.complete().put({ id: 4 })
+    assert.deepEqual(await run(lake, records.slice(start + resumeAt), { skips, warnings: 1 }), topic.rows)
+    assert.deepEqual(Object.keys(lake.metadata.refs), ['main'])
+    assert.deepEqual(await run(lake, topic.load([{ id: 5 }]).complete().records, { skips }), [{ id: 5 }])
+  }
+})
+
+test('a restored topic continues with an older generation and its columns', async () => {
+  const [lake, topic] = [new VirtualLake(), loaded({ id: 1, n: 1 })]
+  await run(lake, topic.load(topic.rows).complete().records)
+
+  const restored = loaded({ id: 1, n: 1 }).put({ id: 2, n: 2 }).addColumn('m', 7)
+  const write = (warnings: number) => {
+    // The changes after the backup have newer timestamps than the table.
+    const records = restored.records.map((each, at) => ({ ...each, topicId: 'B', timestamp: at < 3 ? 1 : 9e6 + at }))
+    return run(lake, records, { settings: { 'iceberg.restored.records': 'skip' }, warnings })
+  }
+  assert.deepEqual(await write(1), restored.rows)
+  restored.load([{ id: 3, n: 'a', m: 1 }]).complete()
+  assert.deepEqual(await write(0), restored.rows)
+})
+
+test('a row with an omitted TOAST value may change its key twice, with a commit after each record', async () => {
+  const [lake, topic] = [new VirtualLake(), loaded({ id: 1, text: 'large' })]
+  await run(lake, topic.records)
+
+  const moved = { id: 2, text: '__debezium_unavailable_value' }
+  const { records } = topic.delete(1).put(moved)
+  const superseded = { name: 'odradek.superseded', schema: null, value: 'true' }
+  await run(lake, records.with(-1, { ...records.at(-1), headers: [...(records.at(-1)?.headers ?? []), superseded] } as SinkRecord))
+  await run(lake, topic.put(moved).records)
+  assert.deepEqual(await run(lake, topic.delete(2).put({ id: 3, text: 'large' }).records), topic.rows)
 })

@@ -328,6 +328,25 @@ postgresTest(
   }
 )
 
+postgresTest('a snapshot that an accepted loss has cut short removes no row', async (database, context) => {
+  const topic = await setUp(database, context)
+  await topic.snapshot(generation(1), rows('1|1 2|2 3|3'))
+  await topic.load(generation(2), rows('1|1'))
+  await topic.start()
+  await topic.shows('2', "SELECT state #>> '{stagedLayout,generation}' FROM odradek_generations")
+  await topic.set('stop')
+  await topic.failsWith(/STOPPED.*"tasks":\[\]/)
+
+  await topic.load(generation(2), rows('2|2 3|3'))
+  await topic.expire()
+  await topic.change(generation(2), '4|4')
+  await topic.start({ 'errors.lost.records.until': new Date(Date.now() + 3_600_000).toISOString() })
+  await topic.set('resume')
+  await topic.shows('1|1 2|2 3|3 4|4')
+  await topic.snapshot(generation(3), rows('5|5'))
+  await topic.shows('5|5')
+})
+
 postgresTest('changes without headers survive the swap of the generation before them', async (database, context) => {
   const topic = await setUp(database, context)
   await topic.snapshot(generation(1), rows('1|1 2|2'))

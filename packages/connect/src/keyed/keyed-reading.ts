@@ -66,7 +66,8 @@ export class KeyedReading {
   readonly notes: TableNotes
   readonly progress: TopicProgress = {
     ends: (topic) => this.#readEnds(topic).catch(rethrowForSink),
-    positions: (topic) => this.#readPositions(topic).catch(rethrowForSink)
+    positions: (topic) => this.#readPositions(topic).catch(rethrowForSink),
+    skips: (topic) => this.losses.skips(topic)
   }
   readonly #options: Options
   readonly #admin: Admin
@@ -247,8 +248,10 @@ export class KeyedReading {
       const key = topicPartitionKey(partition)
       const committed = offsets.get(key)
       if (committed !== undefined) this.#committed.set(key, committed)
-      if (committed?.offset && committed.metadata?.startsWith(METADATA)) this.#continuedTopics.add(partition.topic)
-      return { ...partition, stored: committed && parseCheckpoint(committed) }
+      const isOwnOffset = committed?.metadata?.startsWith(METADATA) === true
+      if (committed?.offset && isOwnOffset) this.#continuedTopics.add(partition.topic)
+      const isReset = committed === undefined ? !this.#startsAtEarliest : committed.offset > 0 && !isOwnOffset
+      return { ...partition, stored: committed && parseCheckpoint(committed), isReset }
     })
     await this.losses.begin(partitions)
     for (const topic of new Set(added.map(({ topic }) => topic))) {
@@ -336,12 +339,17 @@ export class KeyedReading {
       : Number.POSITIVE_INFINITY
   }
 
+  get #startsAtEarliest(): boolean {
+    const { host, settings } = this.#options
+    const reset = clientSettings(host.worker, settings, 'consumer')['auto.offset.reset'] ?? 'earliest'
+    return reset.trim().toLowerCase() === 'earliest'
+  }
+
   #onLoss(loss: Loss): void {
     const { kind, cause } = loss
     const { host, settings, copy } = this.#options
     const nowMs = host.world.clock.now()
-    const reset = clientSettings(host.worker, settings, 'consumer')['auto.offset.reset'] ?? 'earliest'
-    const startsLater = kind === 'snapshot' && reset.trim().toLowerCase() !== 'earliest'
+    const startsLater = kind === 'snapshot' && !this.#startsAtEarliest
     // A table without deletes may be a staging table, which its users empty.
     const isRoutine = !copy.appliesTombstones && (kind === 'emptied' || kind === 'recreated')
     if (startsLater || isRoutine || copy.emptying === undefined || acceptsLoss(settings, nowMs)) {
@@ -390,8 +398,8 @@ function rethrowForSink(error: unknown): never {
   throw isTemporary(error) ? new RetriableError(error.message, { cause: error }) : error
 }
 
-const formatMetadata = ({ safeMs, isTransactional, hasMovedKeys }: Checkpoint): string =>
-  METADATA + JSON.stringify({ safeMs, isTransactional, hasMovedKeys })
+const formatMetadata = ({ safeMs, isTransactional, hasMovedKeys, skips }: Checkpoint): string =>
+  METADATA + JSON.stringify({ safeMs, isTransactional, hasMovedKeys, skips })
 
 /** The offsets of other releases, of Java's connectors and of an operator have no such metadata. */
 function parseCheckpoint({ offset, metadata = '' }: OffsetAndMetadata): Checkpoint {

@@ -14,6 +14,7 @@ import { topicPartitionKey } from '@odradek/base'
 import { type Admin, type ConsumerRecord, KafkaError, type TopicPartition } from '@odradek/client'
 import { isChangeEvent } from '../data/change-event.ts'
 import type { SchemaAndValue } from '../data/schema.ts'
+import type { Skips } from './generations/decision.ts'
 import { type MovableRecord, MovedKeys } from './moved-keys.ts'
 
 /** A new sink has this long for its first reading, however soon tombstones go. */
@@ -30,6 +31,7 @@ export interface Checkpoint {
   readonly isTransactional?: boolean | undefined
   /** Set while the sink has rows of moved keys, and has not reached the topic's end. */
   readonly hasMovedKeys?: true | undefined
+  readonly skips?: Skips | undefined
 }
 
 export interface Loss {
@@ -84,6 +86,7 @@ export class LossWatch {
   readonly #tombstones = new Map<string, { readonly keptMs: number; readonly readAtMs: number }>()
   /** By topic: whether its records are the changes of a database. */
   readonly #isDatabase = new Map<string, boolean>()
+  readonly #skips = new Map<string, Skips>()
   readonly #movedKeys = new MovedKeys()
 
   constructor(options: LossWatchOptions) {
@@ -106,12 +109,20 @@ export class LossWatch {
       .some((each) => each.topic === topic && (each.missedBefore > 0 || each.start !== undefined))
   }
 
-  /** A partition without a checkpoint is new to the sink. */
-  async begin(partitions: readonly (TopicPartition & { readonly stored: Checkpoint | undefined })[]): Promise<void> {
+  /** The latest skips in any partition of the topic. */
+  skips(topic: string): Skips {
+    return this.#skips.get(topic) ?? {}
+  }
+
+  /** A partition without a checkpoint is new to the sink. `isReset` means that the sink did not choose its offset. */
+  async begin(
+    partitions: readonly (TopicPartition & { readonly stored: Checkpoint | undefined; readonly isReset?: boolean })[]
+  ): Promise<void> {
     const starts = await this.#options.beginningOffsets(partitions)
     const nowMs = this.#options.clock.now()
 
-    for (const { topic, partition, stored } of partitions) {
+    for (const { topic, partition, stored, isReset } of partitions) {
+      this.#addSkips(topic, isReset ? { resetAtMs: nowMs } : stored?.skips)
       const key = topicPartitionKey({ topic, partition })
       const start = starts.get(key) ?? 0
       const next = stored?.offset ?? start
@@ -202,7 +213,7 @@ export class LossWatch {
       if (isDatabase === undefined) continue
 
       const cause = `${key} has the changes of a database, but none before offset ${progress.missedBefore}, so a new table lacks the rows that have not changed since`
-      if (isDatabase) this.#options.onLoss({ kind: 'snapshot', topic: progress.topic, cause })
+      if (isDatabase) this.#onMissingRecords({ kind: 'snapshot', topic: progress.topic, cause })
       progress.missedBefore = 0
     }
   }
@@ -214,7 +225,7 @@ export class LossWatch {
 
     const { next: offset, safeMs, isTransactional, topic } = progress
     const isCompacted = Number.isFinite(this.#tombstones.get(topic)?.keptMs)
-    return { offset, isTransactional, ...(isCompacted && { safeMs }), ...movedKeysMark(progress) }
+    return { offset, isTransactional, ...(isCompacted && { safeMs }), ...this.#history(progress) }
   }
 
   /** What holds for any offset that the sink has reached since `begin`. */
@@ -224,8 +235,26 @@ export class LossWatch {
       offset,
       isTransactional: progress?.isTransactional,
       safeMs: progress?.firstSafeMs,
-      ...movedKeysMark(progress)
+      ...this.#history(progress)
     }
+  }
+
+  /** The part of a checkpoint that applies to the whole topic. */
+  #history(progress: Progress | undefined): Pick<Checkpoint, 'hasMovedKeys' | 'skips'> {
+    const skips = progress && this.#skips.get(progress.topic)
+    return { ...(progress?.hasMovedKeys && { hasMovedKeys: true }), ...(skips && { skips }) }
+  }
+
+  /** Throws, unless the user accepts the loss. */
+  #onMissingRecords(loss: Loss): void {
+    this.#options.onLoss(loss)
+    this.#addSkips(loss.topic, { lostAtMs: this.#options.clock.now() })
+  }
+
+  #addSkips(topic: string, added: Skips | undefined): void {
+    if (added === undefined) return
+    const latest = (name: keyof Skips) => Math.max(this.skips(topic)[name] ?? 0, added[name] ?? 0) || undefined
+    this.#skips.set(topic, { lostAtMs: latest('lostAtMs'), resetAtMs: latest('resetAtMs') })
   }
 
   /** The compacted topics whose end the sink has yet to reach, or whose records up to there it has yet to check. */
@@ -294,7 +323,7 @@ export class LossWatch {
     const keptMs = this.#tombstones.get(topic)?.keptMs ?? Number.POSITIVE_INFINITY
     const mayLackTombstones = clock.now() > Math.max(safeMs + keptMs, progress.trustedUntilMs)
     if (!isMarker && start !== undefined) {
-      onLoss({
+      this.#onMissingRecords({
         kind: 'changes',
         topic,
         cause: `${key} has lost the offsets ${next} to ${start - 1} before they were read`
@@ -310,9 +339,6 @@ export class LossWatch {
     progress.start = undefined
   }
 }
-
-const movedKeysMark = (progress: Progress | undefined): Pick<Checkpoint, 'hasMovedKeys'> =>
-  progress?.hasMovedKeys ? { hasMovedKeys: true } : {}
 
 /** A client that may not read the topic's settings assumes no compaction, and logs a warning. */
 export async function readTombstoneMs(

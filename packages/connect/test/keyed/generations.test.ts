@@ -77,7 +77,31 @@ test('each state and generation has one action', () => {
     [{ swappedAt: { topicId: 'deleted', offsets: [6] } }, undefined, 'apply']
   ]
   for (const [before, generation, action, state = before] of cases)
-    assert.deepEqual(decideGeneration(before, generation, { topicId: 't', partition: 0, offset: 5 }), { action, state })
+    assert.deepEqual(decideGeneration({ ...before, topicId: 't' }, generation, { topicId: 't', partition: 0, offset: 5 }), { action, state: { ...state, topicId: 't' } })
+})
+
+test('a generation replaces rows only if no skip or restore has affected its snapshot', () => {
+  const cases: [GenerationState, Generation, object, string][] = [
+    [{ visible: 1 }, loading(5), { lostAtMs: 6 }, 'adopt'],
+    [{ visible: 1 }, loading(5), { lostAtMs: 4 }, 'restage'],
+    [{ visible: 1 }, loading(5), { lostAtMs: 6, isTruncate: true }, 'restage'],
+    [{ visible: 1 }, loading(5), { resetAtMs: 6 }, 'restage'],
+    [{ visible: 1 }, complete(5), { resetAtMs: 6 }, 'adopt'],
+    [{ staged: loading(2) }, complete(5), { resetAtMs: 6 }, 'adopt'],
+    [{ staged: loading(5) }, complete(5), { lostAtMs: 6 }, 'adopt'],
+    [{ staged: loading(5), lostAtMs: 6 }, complete(5), { lostAtMs: 6 }, 'stage'],
+    [{ visible: 9 }, complete(5), { topicId: 'restored' }, 'adopt'],
+    [{ visible: 9 }, loading(5), { topicId: 'restored', isTruncate: true }, 'restage']
+  ]
+  for (const [before, generation, facts, action] of cases)
+    assert.equal(decideGeneration(before, generation, { partition: 0, offset: 0, ...facts }).action, action)
+})
+
+test('a generation does not pass its barrier after a loss during staging', async () => {
+  const progress = { ends: async () => ({ offsets: [] }), positions: () => [], skips: () => ({ lostAtMs: 6 }) }
+  const barrier = new GenerationBarrier(progress)
+  assert.equal(await barrier.findPassed('t', { staged: complete(5) }), undefined)
+  assert.deepEqual(await barrier.findPassed('t', { staged: complete(5), lostAtMs: 6 }), { offsets: [] })
 })
 
 test('a sink resumes only at a generation that is provably intact and unread', () => {

@@ -96,7 +96,8 @@ export class TableOffsets {
       offset: Math.max(next, stored?.offset ?? 0),
       safeMs,
       isTransactional: stored?.isTransactional,
-      hasMovedKeys: stored?.hasMovedKeys
+      hasMovedKeys: stored?.hasMovedKeys,
+      skips: stored?.skips
     }
   }
 

@@ -20,7 +20,7 @@ import { adviseSettings } from './columns/rules.ts'
 import { loadParquet } from './data/parquet.ts'
 import { PendingSwaps } from './generations/pending-swaps.ts'
 import { openStaging } from './generations/staging.ts'
-import { resetSchema, restage } from './generations/start.ts'
+import { adoptGeneration, resetSchema, restage } from './generations/start.ts'
 import { GenerationTracker } from './generations/tracker.ts'
 import { SourceWatch } from './heuristics/source-watch.ts'
 import { Maintenance } from './maintenance/maintenance.ts'
@@ -289,9 +289,10 @@ export class IcebergSink implements Sink {
       if (prerequisite === 'truncate') return
 
       const { table, generations } = batch
-      if (prerequisite === 'restage') {
-        const { state: after } = generations.place(source, record, change)
-        await restage(this.environment, table, { before: generations.state, after })
+      if (prerequisite === 'restage' || prerequisite === 'adopt') {
+        const states = { before: generations.state, after: generations.place(source, record, change).state }
+        if (prerequisite === 'restage') await restage(this.environment, table, states)
+        else await adoptGeneration(this.environment, table.withView(), states)
       } else if (prerequisite === 'reset-schema') {
         await resetSchema(this.environment, table, cause)
       } else if (prerequisite === 'reopen') {

@@ -2,13 +2,14 @@
 // complete one was written, so end offsets that are read after a complete record lie beyond the snapshot in all
 // partitions. The barrier is not stored: after a restart, later end offsets serve as well.
 
-import type { GenerationState, TopicEnds } from './decision.ts'
+import { type GenerationState, hasLossSinceStaging, type Skips, type TopicEnds } from './decision.ts'
 
 export interface TopicProgress {
   /** The current end offsets of all partitions. */
   ends(topic: string): Promise<TopicEnds>
   /** By partition, the offset below which the sink has received every record. It must pass transaction markers. */
   positions(topic: string): Promise<readonly number[]> | readonly number[]
+  skips?(topic: string): Skips
 }
 
 export class GenerationBarrier {
@@ -20,7 +21,8 @@ export class GenerationBarrier {
   }
 
   /** Call between writes, even without new records. Returns the argument for `afterSwap` once the swap is due. */
-  async findPassed(topic: string, { staged }: GenerationState): Promise<TopicEnds | undefined> {
+  async findPassed(topic: string, state: GenerationState): Promise<TopicEnds | undefined> {
+    const { staged } = state
     if (!staged?.isComplete) return undefined
 
     let barrier = this.#barriers.get(topic)
@@ -30,6 +32,7 @@ export class GenerationBarrier {
     }
 
     const positions = await this.#progress.positions(topic)
+    if (hasLossSinceStaging(state, this.#progress.skips?.(topic) ?? {})) return undefined
     return barrier.ends.offsets.every((end, partition) => (positions[partition] ?? 0) >= end) ? barrier.ends : undefined
   }
 }

@@ -122,7 +122,8 @@ async function open(world: World, options: FollowOptions, resumedAt?: TableConte
     checkpoint: (partition, offset) => reader.losses?.watch.earlierCheckpoint(partition, offset),
     progress: {
       ends: () => reader.readEnds(),
-      positions: (topic) => (topic === options.topic ? reader.readPositions() : [])
+      positions: (topic) => (topic === options.topic ? reader.readPositions() : []),
+      skips: (topic) => reader.losses?.watch.skips(topic) ?? {}
     },
     copyWatch: {
       check: async (source, state) => reader.losses?.checkTopic(source, state),

@@ -7,15 +7,16 @@ import type { TableGenerations } from './state.ts'
 
 export interface Placement {
   /**
-   * `skip` only advances the offset. `restage` starts an empty staging table, and `reset-schema` derives its schema
-   * from this record; after either, the record is placed again.
+   * `skip` only advances the offset. `restage` starts an empty staging table, `reset-schema` derives its schema from
+   * this record, and `adopt` abandons staging for the visible table. After these three, the record is placed again.
    */
-  readonly action: 'skip' | 'visible' | 'staging' | 'restage' | 'reset-schema'
+  readonly action: 'skip' | 'visible' | 'staging' | 'restage' | 'reset-schema' | 'adopt'
   readonly state: TableGenerations
 }
 
-export interface PlacedRecord extends Source {
-  readonly offset: number
+type DecidedRecord = Parameters<typeof decideGeneration>[2]
+
+export interface PlacedRecord extends Source, DecidedRecord {
   readonly timestamp: number | null
   readonly generation: Generation | undefined
   readonly action: RowChange['action']
@@ -23,9 +24,10 @@ export interface PlacedRecord extends Source {
 
 /** `latestMs` is the largest timestamp that the table has from the topic, or undefined if it has no record of it. */
 export function placeRecord(current: TableGenerations, record: PlacedRecord, latestMs: number | undefined): Placement {
-  const { topic, generation = inheritGeneration(current, record.timestamp) } = record
-  const before = generation && adopts(current, record, latestMs) ? { topic, visible: generation.id } : current
+  const { topic, topicId, generation = inheritGeneration(current, record.timestamp) } = record
+  const before = generation && adopts(current, record, latestMs) ? { topic, topicId, visible: generation.id } : current
   const decision = decideGeneration(before, generation, record)
+  if (decision.action === 'adopt') return { action: 'adopt', state: { ...decision.state, topic } }
   const state = decision.state === before ? before : { ...before, ...decision.state, topic }
 
   if (decision.action === 'ignore') return { action: 'skip', state }
@@ -38,7 +40,8 @@ export function placeRecord(current: TableGenerations, record: PlacedRecord, lat
   if (!state.needsSchema) return { action: 'visible', state }
 
   // The generation was swapped in while empty. Its first row determines the schema, through a second swap.
-  return { action: 'restage', state: { ...state, visible: undefined, staged: { id: generation.id, isComplete: true } } }
+  const staged = { id: generation.id, isComplete: true }
+  return { action: 'restage', state: { ...state, visible: undefined, staged, lostAtMs: record.lostAtMs } }
 }
 
 /**

@@ -1,5 +1,7 @@
-// The two commits that start a generation: one empties the staging table, and one derives its schema from the first row.
+// The commits that start a generation. One empties the staging table, and one derives its schema from the first row.
+// A generation whose snapshot the sink has missed is adopted instead, and is written to the visible table.
 
+import { formatResnapshot } from '@odradek/connect'
 import { canPartition } from '../data/partitions.ts'
 import { findColumn, mapFields, typeText } from '../data/schema.ts'
 import type { PartitionField, TableSchema } from '../data/types.ts'
@@ -9,8 +11,9 @@ import { commitSnapshot } from '../table/snapshots.ts'
 import { ConflictError, type Table } from '../table/table.ts'
 import { type Cause, planTable } from '../table-changes.ts'
 import { TableColumns } from '../table-columns.ts'
-import { createStagingView, PARTITIONS_PROPERTY } from './staging.ts'
+import { createStagingView, PARTITIONS_PROPERTY, removeStaging } from './staging.ts'
 import { formatGenerations, isSameState, readGenerations, type TableGenerations } from './state.ts'
+import { removeStagedFiles } from './swap.ts'
 
 /** Discards the rows of an unfinished generation. Its columns stay, since they carry the user's latest column rules. */
 export async function restage(
@@ -27,6 +30,28 @@ export async function restage(
     return formatGenerations({ ...after, lastColumnId, isDamaged: undefined }, branch)
   }
   await commitSnapshot(staging, { branch, added: [], truncates: true, check })
+}
+
+export async function adoptGeneration(
+  environment: SinkEnvironment,
+  table: Table,
+  { before, after }: { before: TableGenerations; after: TableGenerations }
+): Promise<void> {
+  const { branch } = environment.settings.forTable(table.name)
+  const { metadata } = table
+  await table.update(() => {
+    const current = readGenerations(table.metadata, branch)
+    if (isSameState(current, after)) return []
+    if (!isSameState(current, before))
+      throw new ConflictError(`another writer has changed the generation of ${table.name}`)
+    const removals = before.staged === undefined ? [] : removeStaging(table.metadata, branch)
+    return [...removals, { action: 'set-properties', updates: formatGenerations(after, branch) }]
+  })
+  environment.context.log(
+    `${table.name} keeps its rows, because the sink has not received the whole current snapshot of ${after.topic}. Some rows may be outdated. To replace them, run \`${formatResnapshot(after.topic ?? '')}\``,
+    'WARN'
+  )
+  await removeStagedFiles(environment, table, metadata)
 }
 
 export async function resetSchema(environment: SinkEnvironment, staging: Table, cause: Cause): Promise<void> {

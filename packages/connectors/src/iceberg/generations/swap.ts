@@ -58,10 +58,14 @@ export async function swapGeneration(environment: SinkEnvironment, table: Table,
   const fence = createFence(table)
   const updates = [...layout, ...removeStaging(metadata, branch)]
   await commitSnapshot(table, { branch, ...rows, truncates: true, updates, check: () => fence(properties) })
+  await removeStagedFiles(environment, table, metadata)
+}
 
+/** `before` is the metadata from before the staging branch was removed. */
+export async function removeStagedFiles({ settings, context }: SinkEnvironment, table: Table, before: TableMetadata) {
   if (!allowsRemoval(table.metadata)) return
-  await removeUnusedFiles(table, stagedSnapshots(metadata, branch)).catch((error) =>
-    context.log(`Could not remove the unused staging files of ${name}: ${errorText(error)}`, 'WARN')
+  await removeUnusedFiles(table, stagedSnapshots(before, settings.forTable(table.name).branch)).catch((error) =>
+    context.log(`Could not remove the unused staging files of ${table.name}: ${errorText(error)}`, 'WARN')
   )
 }
 

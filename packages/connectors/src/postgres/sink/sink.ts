@@ -190,7 +190,7 @@ class TableSink implements Sink {
   #transitionContext(database: Database): TransitionContext {
     const replacing = async ({ table, topic, state }: Target, transaction: () => Promise<Target>): Promise<Target> => {
       const note = async (hasRows: boolean): Promise<void> => {
-        await this.#context.copyWatch?.note({ topic, topicId: state.topicId }, { table, hasRows })
+        await this.#context.copyWatch?.note({ topic, topicId: state.generations.topicId }, { table, hasRows })
         await this.#restores?.accept(database, table)
       }
 
@@ -200,7 +200,7 @@ class TableSink implements Sink {
       await note(!target.state.awaitsFirstRow && (await database.query(`SELECT 1 FROM ${table} LIMIT 1`)).length > 0)
       return target
     }
-    return { database, settings: this.#settings, warn: this.#warn, replacing }
+    return { database, settings: this.#settings, progress: this.#context.progress, warn: this.#warn, replacing }
   }
 
   #createRouter(database: Database): GenerationRouter {

@@ -28,9 +28,10 @@ export class ShapeTracker {
     if (shape === undefined || this.#topics.some((each) => each !== topic)) return undefined
 
     const generation = readGeneration(record)?.id ?? 0
+    const { topicId } = record
     let seen = this.#headers.get(shape)
-    if (seen?.generation !== generation || seen.topic !== topic) {
-      seen = { ...shape, topic, generation, key: isObject(record.key) ? Object.keys(record.key) : [] }
+    if (seen?.generation !== generation || seen.topic !== topic || seen.topicId !== topicId) {
+      seen = { ...shape, topic, topicId, generation, key: isObject(record.key) ? Object.keys(record.key) : [] }
       this.#headers.set(shape, seen)
     }
     return this.current === undefined || isSameTable(this.current, seen) || isNewer(seen, this.current)

@@ -12,6 +12,7 @@ export interface BoundColumn extends ShapeColumn {
 
 export interface SourceTable extends Shape {
   readonly topic: string
+  readonly topicId?: string | undefined
   readonly generation: number
   /** The fields of the record keys. */
   readonly key: readonly string[]
@@ -25,8 +26,11 @@ const allNames = ({ name, settingNames = [] }: BoundColumn): string[] => [name, 
 export const isSameTable = (a: SourceTable | undefined, b: SourceTable): boolean =>
   a !== undefined && a.tableId === b.tableId
 
+/** A topic that was restored from a backup has a new id, and can continue with an older generation. */
 export const isNewer = (seen: SourceTable, bound: SourceTable): boolean =>
-  (seen.generation - bound.generation || seen.version - bound.version) > 0
+  seen.generation === bound.generation
+    ? seen.version > bound.version
+    : seen.generation > bound.generation || seen.topicId !== bound.topicId
 
 /** Whether a setting with this path follows a column number. */
 export const isBoundPath = (table: SourceTable | undefined, path: string): boolean =>

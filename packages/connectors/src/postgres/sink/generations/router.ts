@@ -68,12 +68,12 @@ export class GenerationRouter {
   /** Whether the generation that starts with this change replaces the table's rows. */
   async replacesRows(change: Change, table: string): Promise<boolean> {
     const { record, row, generation } = change
-    const { settings, sharesTable } = this.#options
+    const { sharesTable } = this.#options
     if (generation === undefined || sharesTable(record)) return false
     if (row?.action === 'truncate') return true
 
     const stored = (await this.#load(change, table))?.target.state.generations ?? {}
-    return nextGenerations(stored, { ...change, generation }, settings).staged?.id === generation.id
+    return nextGenerations(this.#options, stored, { ...change, generation }).state.staged?.id === generation.id
   }
 
   /** Undefined for a row that has no effect. */

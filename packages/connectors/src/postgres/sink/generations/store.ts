@@ -12,7 +12,6 @@ const IS_USABLE = `(SELECT bool_and(has_table_privilege(c.oid, p)) FROM unnest('
   AND has_schema_privilege(n.oid, 'USAGE')`
 
 export interface TargetState {
-  readonly topicId?: string | undefined
   readonly generations: GenerationState
   readonly layout?: Layout | undefined
   /** Present while the staging table exists. */

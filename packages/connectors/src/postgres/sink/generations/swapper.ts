@@ -53,7 +53,8 @@ export class Swapper {
         // An unavailable or deleted topic must not hold up the other topics.
         if (!(error instanceof RetriableError)) throw error
       })
-      if (!ends || (ends.topicId && target.state.topicId && ends.topicId !== target.state.topicId)) continue
+      const { topicId } = target.state.generations
+      if (!ends || (ends.topicId && topicId && ends.topicId !== topicId)) continue
       if (!(await checkStaging(context, target))) continue
 
       const onSkipped = (key: string, { message }: Error): void =>

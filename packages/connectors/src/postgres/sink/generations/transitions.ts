@@ -8,10 +8,12 @@ import {
   decodeInitialValue,
   formatResnapshot,
   type Generation,
+  type GenerationDecision,
   type GenerationState,
   type Shape,
   type SinkRecord,
-  type TopicEnds
+  type TopicEnds,
+  type TopicProgress
 } from '@odradek/connect'
 import { type Database, quoteName, quoteNames } from '../../database.ts'
 import { type Columns, describeTable } from '../sink-catalog.ts'
@@ -36,6 +38,7 @@ export interface Change {
 export interface TransitionContext {
   readonly database: Database
   readonly settings: SinkSettings
+  readonly progress: TopicProgress | undefined
   warn(message: string): void
   /** If present, a swap skips the rows that the target rejects. */
   onSkipped?(key: string, error: Error): void
@@ -52,39 +55,45 @@ interface Sample {
 
 /** Applies the record's generation: starts or completes staging, or adopts the table. */
 export async function enterGeneration(context: TransitionContext, target: Target, change: Change): Promise<Target> {
-  const { database, settings } = context
-  const { record, generation } = change
+  const { database, settings, warn } = context
+  const { generation } = change
   if (generation === undefined) return target
 
-  // A topic that was restored from a backup can continue with an older generation.
-  const { topicId, generations: stored } = target.state
-  const isRestored = topicId !== record.topicId && generation.id < (stored.staged?.id ?? stored.visible ?? 0)
-  const state: TargetState = isRestored ? { generations: {} } : target.state
-  const generations = nextGenerations(state.generations, { ...change, generation }, settings)
-  if (generations === stored && topicId === record.topicId) return target
+  const stored = target.state.generations
+  const { action, state: generations } = nextGenerations(context, stored, { ...change, generation })
+  if (generations === stored) return target
+  if (action === 'adopt' && settings.canTruncate && settings.canDelete)
+    warn(
+      `${target.table} keeps its rows, because the sink has not received the whole current snapshot of ${target.topic}. Some rows may be outdated. To replace them, run \`${formatResnapshot(target.topic)}\``
+    )
 
+  // The layouts of a later generation do not apply to a topic that was restored from a backup.
+  const isRestored = action !== 'ignore' && generation.id < (stored.staged?.id ?? stored.visible ?? 0)
+  const state: Partial<TargetState> = isRestored ? {} : target.state
   return await updateTarget(database, target, async () => {
     const keepsStaging = generations.staged?.id === stored.staged?.id
     if (!keepsStaging) await database.query(`DROP TABLE IF EXISTS ${target.staging}`)
-    const stagedLayout = keepsStaging ? state.stagedLayout : undefined
-    return { ...state, topicId: record.topicId, generations, stagedLayout }
+    return { ...state, generations, stagedLayout: keepsStaging ? state.stagedLayout : undefined }
   })
 }
 
 /** Only a sink that applies truncates replaces rows, and a first snapshot without a truncate only adds rows. */
 export function nextGenerations(
+  { settings, progress }: Pick<TransitionContext, 'settings' | 'progress'>,
   state: GenerationState,
-  { record, row, generation }: Change & { generation: Generation },
-  { canTruncate, canDelete, sharesTopics }: SinkSettings
-): GenerationState {
-  const decision = decideGeneration(state, generation, record)
-  if (decision.action !== 'restage' || state.staged !== undefined) return decision.state
+  { record, row, generation }: Change & { generation: Generation }
+): GenerationDecision {
+  const { canTruncate, canDelete, sharesTopics } = settings
+  const { topic, originalTopic = topic, topicId, partition, offset } = record
+  const isTruncate = row?.action === 'truncate'
+  const skips = progress?.skips?.(originalTopic)
+  const decision = decideGeneration(state, generation, { topicId, partition, offset, isTruncate, ...skips })
+  if (decision.action !== 'restage' || state.staged !== undefined) return decision
 
-  // Records arrive in time order, so a generation that starts complete means that the offsets skipped its snapshot.
+  // Records arrive in time order, so a generation that starts complete has delivered no snapshot.
   const hasSnapshot = !generation.isComplete || sharesTopics
-  const replacesRows =
-    row?.action === 'truncate' || (canTruncate && canDelete && hasSnapshot && state.visible !== undefined)
-  return replacesRows ? decision.state : { ...state, visible: generation.id }
+  const replacesRows = isTruncate || (canTruncate && canDelete && hasSnapshot && state.visible !== undefined)
+  return replacesRows ? decision : { action: 'apply', state: { ...state, topicId, visible: generation.id } }
 }
 
 /** Applies the record's shape to the staging table or to the target, if the shape is newer than their layout. */
@@ -136,13 +145,13 @@ export function swap(context: TransitionContext, target: Target, ends: TopicEnds
   const { table, state } = target
   return context.replacing(target, () =>
     updateTarget(database, target, async () => {
-      const { topicId, layout, stagedLayout } = state
+      const { layout, stagedLayout } = state
       const generations = afterSwap(state.generations, ends)
       if (stagedLayout !== undefined)
-        return { topicId, generations, layout: await replaceRows(context, target, stagedLayout) }
+        return { generations, layout: await replaceRows(context, target, stagedLayout) }
 
       if ((await describeTable(database, table)) !== undefined) await database.query(`DELETE FROM ${table}`)
-      return { topicId, generations, layout, awaitsFirstRow: true }
+      return { generations, layout, awaitsFirstRow: true }
     })
   )
 }
