@@ -2,8 +2,8 @@
 // would queue behind that statement. The guard runs on timers and its own connection, so it also works during a long
 // sort and while the task is paused. A role needs no privilege to terminate its own connections.
 //
-// The snapshot of a table without a key starts over after yielding. So that it finishes, repeated restarts earn it a
-// growing grace period. A backoff between the attempts lets a series of migrations pass first.
+// The snapshot of a table without a key starts over after yielding. It still yields at once, and retries with a capped
+// exponential backoff, which lets a series of migrations pass first.
 
 import { errorText } from '@odradek/base'
 import type { Database } from '../database.ts'
@@ -11,8 +11,7 @@ import { connect, type Source } from '../session.ts'
 
 const CHECK_MS = 100
 const RETRY_MS = 1000
-const IMMEDIATE_RESTARTS = 3
-const GRACE_MS = 1000
+const RESTARTS_BEFORE_WARNING = 5
 const BACKOFF_MS = 500
 const BACKOFF_MS_MAX = 60_000
 const WAITERS = `SELECT 1 FROM pg_locks WHERE CASE WHEN NOT granted THEN $1::int = ANY (pg_blocking_pids(pid)) END LIMIT 1`
@@ -31,7 +30,6 @@ export class LockGuard {
   #timer: { cancel(): void } | undefined
   #checking: Promise<void> | undefined
   #isArmed = false
-  #blockedMs = 0
 
   constructor(source: Source, guarded: Database, restarts: { count: number } = { count: 0 }) {
     this.#restarts = restarts
@@ -78,12 +76,12 @@ export class LockGuard {
     try {
       this.#monitor ??= await connect(this.#source)
       const waiters = await this.#monitor.query(WAITERS, values)
-      const excess = this.#restarts.count - IMMEDIATE_RESTARTS
-      const graceMs = this.losesProgress && excess >= 0 ? GRACE_MS * 2 ** excess : 0
-      this.#blockedMs = waiters.length === 0 ? 0 : this.#blockedMs + CHECK_MS
-      if (this.#blockedMs <= graceMs || !this.#isArmed) return this.#schedule(CHECK_MS)
+      if (waiters.length === 0 || !this.#isArmed) return this.#schedule(CHECK_MS)
 
-      if (this.losesProgress) this.#restarts.count++
+      if (this.losesProgress && ++this.#restarts.count === RESTARTS_BEFORE_WARNING)
+        this.#source.warn(
+          'the snapshot of a table without a key keeps starting over, because other statements need its locks. To let it finish, pause DDL and TRUNCATE on the tables that it copies, or add a primary key'
+        )
       this.hasYielded = true
       await this.#monitor.query('SELECT pg_terminate_backend($1)', values)
     } catch (error) {
