@@ -405,9 +405,10 @@ test('a row with an omitted TOAST value may change its key twice, with a commit 
   await run(lake, topic.records)
 
   const moved = { id: 2, text: '__debezium_unavailable_value' }
-  const { records } = topic.delete(1).put(moved)
+  const [insert] = topic.delete(1).put(moved).records.slice(-1)
   const superseded = { name: 'odradek.superseded', schema: null, value: 'true' }
-  await run(lake, records.with(-1, { ...records.at(-1), headers: [...(records.at(-1)?.headers ?? []), superseded] } as SinkRecord))
+  const value = { ...(insert.value as object), op: 'c' }
+  await run(lake, topic.records.with(-1, { ...insert, value, headers: [...insert.headers, superseded] }))
   await run(lake, topic.put(moved).records)
   assert.deepEqual(await run(lake, topic.delete(2).put({ id: 3, text: 'large' }).records), topic.rows)
 })

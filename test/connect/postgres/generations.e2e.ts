@@ -250,16 +250,15 @@ postgresTest('streaming continues while a keyless snapshot waits for overlapping
   await pipeline.assertEqual()
 })
 
-postgresTest('a keyless snapshot finishes although every attempt blocks a statement', async (database) => {
+postgresTest('a keyless snapshot yields its lock on every attempt, and finishes afterwards', async (database) => {
   await using pipeline = await Pipeline.start(database, KEYLESS)
   await pipeline.restart({ 'resnapshot.tables': 'public.t=1' })
-  for (let attempts = 0; pipeline.completed.size < 2; ) {
+  let attempts = 0
+  while (pipeline.completed.size < 2) {
     const record = await pipeline.next()
     if (record.isOffsetOnly || eventOf(record).op !== 't') continue
-    assert.ok(++attempts <= 6, 'the snapshot keeps starting over')
-    await database.sql(
-      'DO $$ BEGIN SET LOCAL lock_timeout = 900; LOCK t; EXCEPTION WHEN lock_not_available THEN NULL; END $$'
-    )
+    if (++attempts <= 4) await database.sql("BEGIN; SET LOCAL lock_timeout = '20s'; LOCK t; COMMIT")
   }
+  assert.equal(attempts, 5)
   await pipeline.assertEqual()
 })

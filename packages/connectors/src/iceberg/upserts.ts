@@ -11,7 +11,7 @@ import {
   type SchemaAndValue,
   type SinkRecord
 } from '@odradek/connect'
-import { placeholderTest } from '../postgres/sink/sink-placeholder.ts'
+import { placeholderTest, SUPERSEDED_HEADER } from '../postgres/sink/sink-placeholder.ts'
 import type { RowChange } from './changes.ts'
 import { takesField } from './columns/bindings.ts'
 import { ColumnMatcher } from './columns/headerless/matching.ts'
@@ -212,6 +212,10 @@ export class Upserts {
     const omitted = names.filter((name) => this.#isPlaceholder((value as Record<string, ConnectValue>)[name]))
     const positions = omitted.flatMap((name) => this.#findPosition(name) ?? [])
     if (positions.length === 0) return undefined
+    // No earlier row has this key. The row keeps its placeholder until the delete that follows, so that the updates in
+    // between find a row.
+    const isInsert = isChangeEvent(record.value) && record.value.op === 'c'
+    if (isInsert && record.headers.some(({ name }) => name === SUPERSEDED_HEADER)) return undefined
 
     const present = new Set(names.map(this.#findPosition))
     const absent = [...this.#schema.fields.keys()].filter(

@@ -379,11 +379,11 @@ export class Changes {
       table.identity.length === 0 && before !== undefined && !valueColumns.some(differs)
     if (op === 'u' && !hasLostKey && this.#session.settings.skipsUnchanged && isUnchanged()) return []
     if (op === 'u' && !hasLostKey && wasCopied && isCopied)
-      return [{ op, before, after: await this.#completed(table, after, false) }]
+      return [{ op, before, ...(await this.#completed(table, after, false)) }]
     const changes: Change[] = []
     if (before !== undefined && (wasCopied || (hasLostKey && this.#hasStrayRows)))
       changes.push({ op: 'd', before, otherRow: after })
-    if (isCopied) changes.push({ op: 'c', after: await this.#completed(table, after, true), otherRow: before })
+    if (isCopied) changes.push({ op: 'c', ...(await this.#completed(table, after, true)), otherRow: before })
     return changes
   }
 
@@ -391,12 +391,12 @@ export class Changes {
    * Reads unchanged TOAST values from the table where a placeholder would not do: consumers have no earlier value under
    * a new key.
    */
-  async #completed(table: Table, row: Tuple, isNewKey: boolean): Promise<Tuple> {
+  async #completed(table: Table, row: Tuple, isNewKey: boolean): Promise<Pick<Change, 'after' | 'isSuperseded'>> {
     const { envelopes, present, isRewritten } = table
     const { valueColumns, relation } = envelopes
     // A key of message.key.columns need not be unique.
     const keyColumns = [...relation.columns.keys()].filter((i) => relation.key.includes(relation.columns[i].name))
-    if (!row.includes(undefined) || present === undefined || keyColumns.length === 0) return row
+    if (!row.includes(undefined) || present === undefined || keyColumns.length === 0) return { after: row }
     const { settings } = this.#session
     const current = presentNames(table)
     const exists = (i: number): boolean => current[i] !== undefined
@@ -414,14 +414,16 @@ export class Changes {
       this.#session.warn(
         `a row of ${relation.schema}.${relation.name} with a new key lacks its large value in ${relation.columns[i].name}, since the table was altered afterwards: run odradek resnapshot for its topic`
       )
-    if (missing.length === 0 || !keyColumns.every(exists)) return row
+    if (missing.length === 0 || !keyColumns.every(exists)) return { after: row }
     await this.#awaitVisibility()
     const names = (places: readonly number[]): string => quoteNames(places.map((i) => String(current[i])))
     const statement = `SELECT ${names(missing)} FROM ${sqlName(present)} WHERE (${names(keyColumns)}) = (${parameters(keyColumns.length)})`
     const key = keyColumns.map((i) => row[i] ?? null)
-    const [found = []] = await this.#select(present, statement, key)
+    const [found] = await this.#select(present, statement, key)
+    if (found === undefined) return { after: row, isSuperseded: isNewKey && !settings.skipped.has('d') }
+
     for (const value of found) this.reselectedBytes += value?.length ?? 0
-    return row.map((value, i) => (missing.includes(i) ? found[missing.indexOf(i)] : value))
+    return { after: row.map((value, i) => (missing.includes(i) ? found[missing.indexOf(i)] : value)) }
   }
 
   async #select(table: CatalogTable, statement: string, values: readonly Text[]): Promise<Text[][]> {

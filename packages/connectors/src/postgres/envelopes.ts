@@ -20,6 +20,7 @@ import type { Relation, Tuple } from './pgoutput.ts'
 import { field, type Origin, SOURCE_SCHEMAS, sourceValue, TRANSACTION } from './record-source.ts'
 import type { Session, Source } from './session.ts'
 import type { Registry, TableState } from './tables/state.ts'
+import { SUPERSEDED_HEADER } from './sink/sink-placeholder.ts'
 import { claimTopic } from './topics.ts'
 
 export interface Change {
@@ -28,7 +29,11 @@ export interface Change {
   readonly after?: Tuple | undefined
   /** For the halves of an update of the key: the row of the other half. */
   readonly otherRow?: Tuple | undefined
+  /** An inserted row has a placeholder because it no longer exists under this key. A later change deletes it. */
+  readonly isSuperseded?: boolean
 }
+
+const SUPERSEDED: ConnectHeader = { name: SUPERSEDED_HEADER, schema: { type: 'STRING' }, value: 'true' }
 
 /** For each column, the other qualified names whose exclusions and masks apply to it. */
 type Aliases = readonly (readonly string[])[]
@@ -147,7 +152,7 @@ export class Envelopes {
     return this.#placeholder(column) !== undefined
   }
 
-  toRecords({ op, before, after, otherRow }: Change, origin: Origin): SourceRecord[] {
+  toRecords({ op, before, after, otherRow, isSuperseded }: Change, origin: Origin): SourceRecord[] {
     const { settings, partition, world } = this.#source
     const { relation } = this
     const isDebezium = settings.format === 'debezium'
@@ -166,6 +171,7 @@ export class Envelopes {
       value.ts_us = nowMs * 1000
       value.ts_ns = BigInt(nowMs) * 1_000_000n
     }
+    const headers = isDebezium && otherRow !== undefined ? this.#keyChangeHeaders(op, otherRow) : this.#headers
     const record = {
       topic: this.#topic,
       hasJavaText: isDebezium,
@@ -173,7 +179,7 @@ export class Envelopes {
       key,
       valueSchema: this.#valueSchema,
       value,
-      headers: isDebezium && otherRow !== undefined ? this.#keyChangeHeaders(op, otherRow) : this.#headers,
+      headers: isSuperseded && this.#state?.generation ? [...headers, SUPERSEDED] : headers,
       partition,
       offset: origin.offset
     }

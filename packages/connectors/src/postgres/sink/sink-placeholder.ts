@@ -4,6 +4,9 @@
 import { type ConnectValue, isObject, ownField } from '@odradek/connect'
 import { placeholderUuid } from '../columns/debezium-types.ts'
 
+/** Marks an insert whose placeholder the source could not resolve, because a later change has removed the row's key. */
+export const SUPERSEDED_HEADER = 'odradek.superseded'
+
 export function placeholderTest(placeholder: string): (value: ConnectValue) => boolean {
   const bytes = Buffer.from(placeholder)
   const numbers = new Int8Array(bytes)
