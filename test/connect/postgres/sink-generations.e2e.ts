@@ -109,6 +109,17 @@ async function setUp(database: TestDatabase, context: TestContext) {
     set: (state: 'stop' | 'resume') => worker.request('PUT', `${path}/${state}`),
     restart: () => worker.request('POST', `${path}/tasks/0/restart`),
     expire: () => admin.deleteRecords([0, 1, 2].map((partition) => ({ topic, partition, beforeOffset: -1 }))),
+    async deadLetters(count: number): Promise<string[]> {
+      await using consumer = worker.kafka.consumer({ 'auto.offset.reset': 'earliest' })
+      consumer.assign([{ topic: `${topic}-dead`, partition: 0 }])
+      const found: string[] = []
+      await eventually(async () => {
+        for (const { rawValue } of await consumer.poll(100))
+          found.push(Object.values(JSON.parse(String(rawValue)).payload.after).join('|'))
+        assert.equal(found.length, count)
+      })
+      return found.sort()
+    },
     failsWith: (cause: RegExp) => eventually(async () => assert.match(await status(), cause)),
     shows: (text: string, query = ROWS) =>
       eventually(async () => {
@@ -131,7 +142,7 @@ postgresTest(
     await topic.load(generation(2), rows('9|9'))
     await topic.shows('2', "SELECT state #>> '{stagedLayout,generation}' FROM odradek_generations")
     const [staging] = await database.sql("SELECT tablename FROM pg_tables WHERE tablename ~ 'staging'")
-    await topic.shows('9|9', `TABLE ${staging}`)
+    await topic.shows('9|9', `SELECT id, n FROM ${staging}`)
     await database.sql(`DROP TABLE ${staging}`)
     await topic.change(generation(2), '9|9')
     await topic.shows('true', "SELECT state #>> '{generations,staged,isComplete}' FROM odradek_generations")
@@ -320,11 +331,16 @@ postgresTest(
 
     await topic.snapshot(generation(2), rows('1|10 2|200 5|1 6|600 7|2'))
     await topic.failsWith(/cannot apply the new snapshot/)
-    await topic.start({ 'errors.tolerance': 'all' })
+    await topic.start({
+      'errors.tolerance': 'all',
+      'errors.deadletterqueue.topic.name': `${database.name}-dead`,
+      'errors.deadletterqueue.topic.replication.factor': '1'
+    })
     await topic.shows('1|10 2|2 4|4 5|1')
 
     await topic.snapshot(generation(3, [ID, [2, 'n', 'INT64']]), rows('1|11 4|44 8|800'))
     await topic.shows('1|11 4|44')
+    assert.deepEqual(await topic.deadLetters(4), ['2|200', '6|600', '7|2', '8|800'])
   }
 )
 

@@ -508,18 +508,24 @@ postgresTest('a row with a new key keeps its large value if the column is widene
   assert.doesNotMatch(reader.warnings.join(), /large value/)
 })
 
-postgresTest('an insert that lacks its large value after a second key change is marked as superseded', async (database) => {
-  const large = randomBytes(4000).toString('hex')
-  await database.sql(`CREATE TABLE t (id int PRIMARY KEY, body text); INSERT INTO t VALUES (1, '${large}')`)
-  await using reader = new Reader(database.source)
-  await reader.take(1)
+postgresTest(
+  'an insert that lacks its large value after a second key change is marked as superseded',
+  async (database) => {
+    const large = randomBytes(4000).toString('hex')
+    await database.sql(`CREATE TABLE t (id int PRIMARY KEY, body text); INSERT INTO t VALUES (1, '${large}')`)
+    await using reader = new Reader(database.source)
+    await reader.take(1)
 
-  await database.sql('UPDATE t SET id = 2; UPDATE t SET id = 3')
-  const records = await reader.take(6)
-  const marked = records.filter(({ headers }) => headers?.some(({ name }) => name === 'odradek.superseded'))
-  assert.deepEqual(marked.map((record) => eventOf(record).after), [{ id: 2, body: '__debezium_unavailable_value' }])
-  assert.deepEqual(eventOf(records[5]).after, { id: 3, body: large })
-})
+    await database.sql('UPDATE t SET id = 2; UPDATE t SET id = 3')
+    const records = await reader.take(6)
+    const marked = records.filter(({ headers }) => headers?.some(({ name }) => name === 'odradek.superseded'))
+    assert.deepEqual(
+      marked.map((record) => eventOf(record).after),
+      [{ id: 2, body: '__debezium_unavailable_value' }]
+    )
+    assert.deepEqual(eventOf(records[5]).after, { id: 3, body: large })
+  }
+)
 
 postgresTest('a row is repeated if only a delete follows a migration', async (database) => {
   await database.sql(`${ITEMS}, (2, 'b')`)

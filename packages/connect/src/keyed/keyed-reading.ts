@@ -12,13 +12,16 @@ import {
   type TopicPartition,
   type TopicPartitionOffset
 } from '@odradek/client'
-import { type KeyedCopy, RetriableError } from '../connector.ts'
+import { type KeyedCopy, RetriableError, type SinkRecord } from '../connector.ts'
 import { list, type Settings } from '../settings.ts'
+import { taskConverters } from '../worker/converters.ts'
 import { BadRecordError } from '../worker/failures.ts'
+import { SinkConversion } from '../worker/sink-conversion.ts'
 import { createSinkNotes } from '../worker/sink-notes.ts'
 import { clientSettings, createAdminLike, type TaskHost } from '../worker/task.ts'
 import type { TopicProgress } from './generations/barrier.ts'
 import type { TopicEnds } from './generations/decision.ts'
+import { readFirst } from './generations/recovery.ts'
 import { LossError, LossRecovery } from './loss-recovery.ts'
 import { type Checkpoint, type Loss, LossWatch, readTombstoneMs } from './loss-watch.ts'
 import { acceptsLoss, formatConsent, sharesTopics } from './settings.ts'
@@ -32,6 +35,11 @@ const REFRESH_MS = 2000
 const CHECKPOINTS_MAX = 1000
 const WARNINGS_MAX = 1000
 const METADATA = 'odradek:'
+const AS_BYTES = {
+  'key.converter': 'ByteArrayConverter',
+  'value.converter': 'ByteArrayConverter',
+  'header.converter': 'ByteArrayConverter'
+}
 
 interface Options {
   readonly host: TaskHost
@@ -67,7 +75,8 @@ export class KeyedReading {
   readonly progress: TopicProgress = {
     ends: (topic) => this.#readEnds(topic).catch(rethrowForSink),
     positions: (topic) => this.#readPositions(topic).catch(rethrowForSink),
-    skips: (topic) => this.losses.skips(topic)
+    skips: (topic) => this.losses.skips(topic),
+    reread: (position) => this.#reread(position).catch(rethrowForSink)
   }
   readonly #options: Options
   readonly #admin: Admin
@@ -290,6 +299,22 @@ export class KeyedReading {
       return this.#order.waitingFrom(partition) ?? consumed.get(key) ?? committed?.get(key)?.offset ?? 0
     })
     return this.#recovery.isResuming(topic, positions) ? [] : positions
+  }
+
+  async #reread({ topic, partition, offset }: TopicPartitionOffset): Promise<SinkRecord | undefined> {
+    const { asker, host, signal } = this.#options
+    const source = { topic, partition }
+    const starts = await asker.beginningOffsets([source], { signal })
+    if (offset < (starts.get(topicPartitionKey(source)) ?? 0)) return undefined
+
+    const range = { ...source, offset, end: offset + 1 }
+    const found = await readFirst(asker, range, { clock: host.world.clock, signal }).finally(() => asker.assign([]))
+    if (found === undefined) return undefined
+
+    const { topicId, timestamp, rawKey: key, rawValue: value, headers } = found
+    const conversion = new SinkConversion(taskConverters(host, AS_BYTES), [], () => undefined)
+    const raw = { ...source, topicId, offset, timestamp, key, value, headers }
+    return await conversion.convert(raw, { name: 'KEY_CONVERTER', type: '' })
   }
 
   #owned(topic: string): TopicPartition[] {

@@ -77,7 +77,10 @@ test('each state and generation has one action', () => {
     [{ swappedAt: { topicId: 'deleted', offsets: [6] } }, undefined, 'apply']
   ]
   for (const [before, generation, action, state = before] of cases)
-    assert.deepEqual(decideGeneration({ ...before, topicId: 't' }, generation, { topicId: 't', partition: 0, offset: 5 }), { action, state: { ...state, topicId: 't' } })
+    assert.deepEqual(
+      decideGeneration({ ...before, topicId: 't' }, generation, { topicId: 't', partition: 0, offset: 5 }),
+      { action, state: { ...state, topicId: 't' } }
+    )
 })
 
 test('a generation replaces rows only if no skip or restore has affected its snapshot', () => {

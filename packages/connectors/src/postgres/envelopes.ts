@@ -19,8 +19,8 @@ import { recordKey } from './columns/record-key.ts'
 import type { Relation, Tuple } from './pgoutput.ts'
 import { field, type Origin, SOURCE_SCHEMAS, sourceValue, TRANSACTION } from './record-source.ts'
 import type { Session, Source } from './session.ts'
-import type { Registry, TableState } from './tables/state.ts'
 import { SUPERSEDED_HEADER } from './sink/sink-placeholder.ts'
+import type { Registry, TableState } from './tables/state.ts'
 import { claimTopic } from './topics.ts'
 
 export interface Change {

@@ -107,7 +107,8 @@ async function findLast(
   return found
 }
 
-async function readFirst(
+/** The first record in the range from `offset` to `end`. Reassigns the consumer. */
+export async function readFirst(
   reader: Reader,
   { offset, end, ...partition }: TopicPartition & { offset: number; end: number },
   { clock, signal }: ReadOptions

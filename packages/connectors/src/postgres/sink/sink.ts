@@ -110,6 +110,9 @@ class TableSink implements Sink {
       this.#swapper = new Swapper({
         connector: settings.name ?? '',
         toleratesErrors: settings['errors.tolerance']?.trim().toLowerCase() === 'all',
+        reject: settings['errors.deadletterqueue.topic.name']?.trim()
+          ? (record, error) => context.reject(record, error).then(() => context.flushRejected?.())
+          : undefined,
         progress,
         clock: access.world.clock
       })

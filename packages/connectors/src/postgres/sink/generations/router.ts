@@ -15,6 +15,7 @@ import { describeTable } from '../sink-catalog.ts'
 import type { Row } from '../sink-rows.ts'
 import { withExistingAliases } from './alter.ts'
 import { createProjection, type Layout } from './layout.ts'
+import { ORIGIN } from './sift.ts'
 import { holdTarget, loadTarget, type Target, updateTarget } from './store.ts'
 import {
   type Change,
@@ -101,7 +102,10 @@ export class GenerationRouter {
       isComparable && (entry.projections.get(shape) ?? (await this.#project(entry, { shape, generation, layout })))
     const projected = project ? project(row) : row
     if (!isStaged) return { ...projected, isDescribed: isComparable }
-    return { ...projected, isDescribed: true, isStaged, table: { existing: [staging], created: [] } }
+
+    const origin = { name: ORIGIN, schema: { type: 'STRING' }, value: `${record.partition}:${record.offset}` } as const
+    const others = row.action === 'delete' || row.action === 'truncate' ? [] : [...projected.others, origin]
+    return { ...projected, others, isDescribed: true, isStaged, table: { existing: [staging], created: [] } }
   }
 
   /** Call first in the transaction that writes the rows. */

@@ -6,6 +6,17 @@ import { isRowFault } from '../row-faults.ts'
 /** A row can fail only because another one has not been applied yet, so faults are retried. */
 const PASSES_MAX = 10
 const ORDINAL = 'odradek_ordinal'
+/** The staging column with the position of the row's last record, as `PARTITION:OFFSET`. */
+export const ORIGIN = 'odradek_origin'
+
+export interface SkippedRow {
+  readonly key: string
+  readonly error: Error
+  /** Undefined for a row that the swap could not delete, since no record has it. */
+  readonly origin: { readonly partition: number; readonly offset: number } | undefined
+}
+
+export type OnSkipped = (row: SkippedRow) => Promise<void>
 
 interface Work {
   readonly table: string
@@ -25,7 +36,7 @@ type Fault = Range & { readonly error: Error }
 interface Options {
   /** Whether the statements are rolled back. */
   readonly isDryRun?: boolean
-  onSkipped(key: string, error: Error): void
+  readonly onSkipped: OnSkipped
 }
 
 /** Reports the failing rows, and removes them from their work tables. */
@@ -47,10 +58,11 @@ export async function sift(database: Database, works: readonly Work[], options: 
   await database.query('RELEASE sifting')
 
   for (const { work, first, error } of faults) {
-    const [[key]] = await database.query(
-      `DELETE FROM ${work.table} WHERE ${ORDINAL} = ${first} RETURNING ROW(${quoteNames(work.key)})::text`
+    const [[key, position]] = await database.query(
+      `DELETE FROM ${work.table} WHERE ${ORDINAL} = ${first} RETURNING ROW(${quoteNames(work.key)})::text, ${ORIGIN}`
     )
-    options.onSkipped(String(key), error)
+    const [partition, offset] = position?.split(':').map(Number) ?? []
+    await options.onSkipped({ key: String(key), error, origin: position ? { partition, offset } : undefined })
   }
 }
 

@@ -10,14 +10,14 @@ import { type Alteration, addColumn, dropAndRename, isSameKey, replaceKey } from
 import { blocked, findForeignKeys, requireNoDependents } from './dependents.ts'
 import { copyFrozen, type Refill } from './frozen-copy.ts'
 import type { Layout } from './layout.ts'
-import { sift } from './sift.ts'
+import { type OnSkipped, ORIGIN, sift } from './sift.ts'
 
 const UNIQUE_VIOLATION = '23505'
 
 interface Swap extends Alteration {
   readonly staging: string
   /** If present, rows that the target rejects are skipped instead of failing the swap. */
-  readonly onSkipped?: ((key: string, error: Error) => void) | undefined
+  readonly onSkipped?: OnSkipped | undefined
 }
 
 interface Plan extends Swap, Refill {
@@ -33,9 +33,10 @@ export async function swapIn(database: Database, swap: Swap): Promise<Layout> {
   const { table, staging, next, canAdd } = swap
   await database.query(`SET LOCAL statement_timeout = 0; ANALYZE ${staging}`)
   if ((await describeTable(database, table)) === undefined)
-    await database.query(`CREATE TABLE ${table} (LIKE ${staging} INCLUDING ALL)`)
+    await database.query(`CREATE TABLE ${table} (LIKE ${staging} INCLUDING ALL); ALTER TABLE ${table} DROP ${ORIGIN}`)
 
-  const staged = await describe(database, staging)
+  const staged = new Map(await describe(database, staging))
+  staged.delete(ORIGIN)
   const layout = await dropAndRename(database, swap, await describe(database, table))
   const existing = await describe(database, table)
   for (const column of staged.values()) {
@@ -115,7 +116,8 @@ async function merge(database: Database, plan: Plan): Promise<boolean> {
   if (onSkipped !== undefined) {
     const gone = 'pg_temp.odradek_gone'
     await database.query(
-      `CREATE TEMP TABLE ${gone} ON COMMIT DROP AS SELECT ${quoteNames(key)} FROM ${table} target WHERE ${isGone}`
+      `CREATE TEMP TABLE ${gone} ON COMMIT DROP AS SELECT ${quoteNames(key)}, NULL::text AS ${ORIGIN}
+       FROM ${table} target WHERE ${isGone}`
     )
     const remove = (range: string): string =>
       `DELETE FROM ${table} target USING ${gone} staged WHERE ${matches} AND ${range}`

@@ -1,9 +1,10 @@
 // Swaps staged generations in once their barriers are passed. A crash or a rebalance can leave a staged generation
 // whose topic has no further records, so the stored states are also searched periodically.
 
-import { GenerationBarrier, RetriableError, type TopicProgress } from '@odradek/connect'
+import { GenerationBarrier, RetriableError, type SinkRecord, type TopicProgress } from '@odradek/connect'
 import { SqlError } from '../../database.ts'
 import { isRowFault } from '../row-faults.ts'
+import type { OnSkipped } from './sift.ts'
 import { findStagedTargets, type Target } from './store.ts'
 import { checkStaging, swap, type TransitionContext } from './transitions.ts'
 
@@ -13,6 +14,8 @@ const FOREIGN_KEY_VIOLATION = '23503'
 interface Options {
   readonly connector: string
   readonly toleratesErrors: boolean
+  /** Stores a dead letter. Undefined without a dead letter topic. */
+  readonly reject: ((record: SinkRecord, error: Error) => Promise<void>) | undefined
   readonly progress: TopicProgress
   readonly clock: { monotonicMs(): number }
 }
@@ -38,7 +41,7 @@ export class Swapper {
   }
 
   async swapDue(connect: () => Promise<TransitionContext>): Promise<void> {
-    const { clock, connector, toleratesErrors } = this.#options
+    const { clock, connector, toleratesErrors, reject, progress } = this.#options
     if (!this.#hasComplete && clock.monotonicMs() < this.#searchAtMs) return
     this.#searchAtMs = clock.monotonicMs() + SEARCH_INTERVAL_MS
 
@@ -57,8 +60,11 @@ export class Swapper {
       if (!ends || (ends.topicId && topicId && ends.topicId !== topicId)) continue
       if (!(await checkStaging(context, target))) continue
 
-      const onSkipped = (key: string, { message }: Error): void =>
-        context.warn(`the new snapshot of ${target.table} skips the row with the key ${key}: ${message}`)
+      const onSkipped: OnSkipped = async ({ key, error, origin }) => {
+        const record = reject && origin && (await progress.reread?.({ topic: target.topic, ...origin }))
+        if (record) await reject?.(record, error)
+        else context.warn(`the new snapshot of ${target.table} skips the row with the key ${key}: ${error.message}`)
+      }
       try {
         await swap(context, target, ends).catch(async (error) => {
           // The swap of the table at the other end of a foreign key may resolve the violation.

@@ -24,6 +24,7 @@ import { newColumnType, requireAutoCreate, withColumnNames } from '../sink-table
 import { inZone, plainTarget, sqlColumnType, toSqlText } from '../sink-types.ts'
 import { addColumn, alterInPlace, type NewColumn } from './alter.ts'
 import { allCells, identify, type Layout, renumber, sourceColumnNames } from './layout.ts'
+import { type OnSkipped, ORIGIN } from './sift.ts'
 import { holdTarget, type Target, type TargetState, updateTarget } from './store.ts'
 import { swapIn } from './swap.ts'
 
@@ -41,7 +42,7 @@ export interface TransitionContext {
   readonly progress: TopicProgress | undefined
   warn(message: string): void
   /** If present, a swap skips the rows that the target rejects. */
-  onSkipped?(key: string, error: Error): void
+  readonly onSkipped?: OnSkipped
   /** Runs a transaction that replaces the table's rows, so that the loss checks do not report it. */
   replacing(target: Target, transaction: () => Promise<Target>): Promise<Target>
 }
@@ -147,8 +148,7 @@ export function swap(context: TransitionContext, target: Target, ends: TopicEnds
     updateTarget(database, target, async () => {
       const { layout, stagedLayout } = state
       const generations = afterSwap(state.generations, ends)
-      if (stagedLayout !== undefined)
-        return { generations, layout: await replaceRows(context, target, stagedLayout) }
+      if (stagedLayout !== undefined) return { generations, layout: await replaceRows(context, target, stagedLayout) }
 
       if ((await describeTable(database, table)) !== undefined) await database.query(`DELETE FROM ${table}`)
       return { generations, layout, awaitsFirstRow: true }
@@ -193,7 +193,7 @@ async function stage({ database, settings }: TransitionContext, target: Target, 
   }
 
   const former = state.layout && renumber({ current: state.layout, next })
-  await database.query(`CREATE TABLE ${table} ()`)
+  await database.query(`CREATE TABLE ${table} (${ORIGIN} text)`)
   for (const cell of allCells(row)) {
     const number = next.columns.find(({ name }) => name === cell.name)?.number
     const bound = former?.columns.find((column) => column.number === number)
