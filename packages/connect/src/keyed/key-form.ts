@@ -1,7 +1,7 @@
-// What the bytes of a key have apart from its values. Keys of one form have the same fields and types.
+// The form of a key is its bytes without the values. Keys of the same form have the same fields and types.
 
 const OPEN_BRACE = 0x7b
-/** A zero, and the id of a registered schema. */
+/** The magic byte and the id of a registered schema. */
 const REGISTRY_HEAD_BYTES = 5
 const PAYLOAD = Buffer.from(',"payload":')
 const FIELD_NAME = /[{,]\s*"[^"]*"\s*:/g

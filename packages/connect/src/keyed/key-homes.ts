@@ -1,6 +1,6 @@
-// Reads from the hash of a key when its record was written. Kafka's default partitioner takes the hash modulo the
-// number of partitions, so a record outside of its key's present partition is from a time when the topic had fewer. It
-// is "displaced".
+// Infers from a key's hash how many partitions the topic had when the record was written. Kafka's default partitioner
+// uses the hash modulo the partition count, so a record outside its key's current partition predates added partitions.
+// Such a record is called "displaced".
 
 import { crc32 } from 'node:zlib'
 import { murmur2 } from '@odradek/base'
@@ -34,9 +34,7 @@ export function leastPartitionCount({ partition, rawKey }: KeyedRecord): number 
 }
 
 export class KeyHomes {
-  /**
-   * The topics with a record that no number of partitions explains. Their producers choose partitions in another way.
-   */
+  /** The topics with a record that matches no partition count. Their producers use another partitioner. */
   readonly #foreignTopics = new Set<string>()
   /** The producers with a displaced record that no other known partitioner explains. */
   readonly #defaultProducers = new Set<string>()
@@ -45,12 +43,15 @@ export class KeyHomes {
     return this.#foreignTopics.has(topic)
   }
 
-  /** Whether another partitioner would have put all displaced records of this one's producer where they are. */
+  /** Whether another known partitioner explains all displaced records of this record's producer. */
   mayBeOfOtherPartitioner(displaced: KeyedRecord): boolean {
     return !this.#defaultProducers.has(producerKey(displaced))
   }
 
-  /** The most partitions that the topic can have had at a displaced record. Undefined for any other record. */
+  /**
+   * The highest partition count that the topic can have had when a displaced record was written. Undefined for other
+   * records.
+   */
   findFormerCountMax(record: KeyedRecord, partitionCount: number): number | undefined {
     if (partitionCount <= 1 || record.partition >= partitionCount || this.isForeign(record.topic)) return undefined
     const key = record.rawKey

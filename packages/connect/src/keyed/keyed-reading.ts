@@ -1,5 +1,5 @@
-// How a task reads for an upsert sink: whole topics, in timestamp order, and without
-// unnoticed losses. The checkpoints of the loss watch are the metadata of the group's offsets.
+// Reads for an upsert sink: each topic in one task, in timestamp order, and with loss detection. The checkpoints of
+// `LossWatch` are stored as the metadata of the group's committed offsets.
 
 import { topicPartitionKey } from '@odradek/base'
 import {
@@ -47,7 +47,7 @@ interface Options {
   readonly settings: Settings
   readonly copy: KeyedCopy
   readonly consumer: Consumer
-  /** A second one, because requests for offsets would queue behind the fetches of the first. */
+  /** A second consumer, because offset requests would queue behind the fetches of the first. */
   readonly asker: Consumer
   readonly signal: AbortSignal
   replacesRows(record: ConsumerRecord): Promise<boolean>
@@ -59,7 +59,7 @@ export function withWholeTopics(consumer: Settings, connector: Settings): Consum
   const prompt = { 'metadata.max.age.ms': NEW_PARTITIONS_MS }
   if (Number(connector['tasks.max'] ?? 1) <= 1 || sharesTopics(connector)) return { ...prompt, ...consumer }
 
-  // The other assignors serve while the group has members of another release.
+  // The other assignors are a fallback while the group has members of another release.
   const { 'group.remote.assignor': _, 'partition.assignment.strategy': others = 'range', ...rest } = consumer
   return {
     ...prompt,
@@ -82,13 +82,13 @@ export class KeyedReading {
   readonly #admin: Admin
   readonly #order: TimeOrder
   readonly #recovery: LossRecovery
-  /** By partition, from the oldest that a commit may need. */
+  /** By partition, starting with the oldest checkpoint that a commit may need. */
   readonly #checkpoints = new Map<string, Checkpoint[]>()
   readonly #committed = new Map<string, OffsetAndMetadata>()
   readonly #warnings = new Set<string>()
-  /** The topics that the task has had with all their partitions. */
+  /** The topics whose partitions have all been assigned to this task. */
   readonly #wholeTopics = new Set<string>()
-  /** The topics that the task has begun at the commits of an earlier one. */
+  /** The topics that this task started at offsets that an earlier task committed. */
   readonly #continuedTopics = new Set<string>()
   #refreshAtMs = 0
   #positions = new Map<string, number>()
@@ -134,12 +134,12 @@ export class KeyedReading {
     })
   }
 
-  /** Before a poll. */
+  /** Call before each poll. */
   pauseFull(): void {
     this.#options.consumer.pause(this.#order.fullPartitions())
   }
 
-  /** Takes the records of a poll, and returns those that are next in order. Brokers that are down only delay them. */
+  /** Takes the records of a poll, and returns those that are next in order. Unavailable brokers only delay records. */
   async admit(polled: readonly ConsumerRecord[]): Promise<readonly ConsumerRecord[]> {
     const { consumer } = this.#options
     try {
@@ -157,8 +157,8 @@ export class KeyedReading {
   }
 
   /**
-   * After the sink has got the admitted records: the positions that are worth a commit without a new record. They are
-   * beyond the markers of transactions, or have a newer checkpoint.
+   * The positions to commit although no new record has arrived, because they pass transaction markers or have a newer
+   * checkpoint. Call after the sink has received the admitted records.
    */
   settledPositions(): TopicPartitionOffset[] {
     return this.#options.consumer.consumedOffsets().flatMap(({ topic, partition, offset }) => {
@@ -172,7 +172,9 @@ export class KeyedReading {
     })
   }
 
-  /** Adds the latest checkpoint that holds for the offset. A sink that collects records commits behind the consumer. */
+  /**
+   * Adds the latest checkpoint that is valid for the offset. A sink that buffers records commits behind the consumer.
+   */
   withMetadata<T extends TopicPartitionOffset>(position: T): T {
     const key = topicPartitionKey(position)
     const present = this.losses.checkpoint(position)
@@ -284,7 +286,7 @@ export class KeyedReading {
     return { topicId, offsets: partitions.map((each) => ends.get(topicPartitionKey(each)) ?? Number.MAX_SAFE_INTEGER) }
   }
 
-  /** The partitions of other tasks count up to their committed offsets. */
+  /** For the partitions of other tasks, the position is the committed offset. */
   async #readPositions(topic: string): Promise<number[]> {
     const { consumer, signal } = this.#options
     const { partitions } = await this.#describe(topic)
@@ -321,14 +323,14 @@ export class KeyedReading {
     return this.#options.consumer.assignment().filter((each) => each.topic === topic)
   }
 
-  /** The topics of which the task lacks partitions. */
+  /** The topics that have partitions which are not assigned to this task. */
   async #findPartial(topics: readonly string[]): Promise<Set<string>> {
     const described = await this.#admin.describeTopics(topics, { signal: this.#options.signal })
     const isPartial = (topic: string) => this.#owned(topic).length < (described.get(topic)?.partitions.length ?? 0)
     return new Set(topics.filter(isPartial))
   }
 
-  /** A topic that other members of the group read too is never whole, and has no order. */
+  /** If other group members also read a topic, its partitions cannot be merged in order. */
   async #noteWholeTopics(topics: readonly string[]): Promise<void> {
     if (sharesTopics(this.#options.settings)) return
     const partial = await this.#findPartial(topics)
@@ -346,7 +348,7 @@ export class KeyedReading {
     const whole = topics.filter((topic) => this.#wholeTopics.has(topic))
     const grown = whole.length === 0 ? new Set<string>() : await this.#findPartial(whole)
 
-    // A fresh list lets the consumer ask its group for the new partitions.
+    // Refreshing the metadata makes the consumer request a rebalance for the new partitions.
     const { consumer, signal, host } = this.#options
     const nowMs = host.world.clock.monotonicMs()
     if (grown.size > 0 && nowMs >= this.#refreshAtMs) {

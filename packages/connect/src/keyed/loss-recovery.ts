@@ -1,6 +1,6 @@
-// Handles a bad or lost record in a worker. A sink that swaps needs no record from before the topic's newest generation,
-// so the task resumes there if that generation is intact, and fails otherwise. Before it fails, it notes the topic's end
-// offsets, which later prove that a new generation is intact.
+// Handles a bad or lost record in a worker. A sink that swaps needs no record from before the topic's newest
+// generation, so the task resumes there if that generation is intact, and fails otherwise. Before it fails, it stores
+// the topic's end offsets, which later prove that a new generation is intact.
 
 import { topicPartitionKey } from '@odradek/base'
 import type { Consumer, ConsumerRecord, TopicPartition, TopicPartitionOffset } from '@odradek/client'
@@ -45,7 +45,7 @@ export class LossRecovery {
     this.#options = options
   }
 
-  /** Returns the offsets to resume at, or throws the error that ends the task. */
+  /** Returns the offsets to resume at, or throws the error that fails the task. */
   async passLoss(error: LossError, consent: string): Promise<TopicPartitionOffset[]> {
     const { loss, message } = error
     const { topic, kind, cause } = loss
@@ -66,7 +66,7 @@ export class LossRecovery {
     throw new LossError(`${cause}. To recover, ${remedy}. To accept the loss instead, set ${consent}`, loss)
   }
 
-  /** Returns the offsets to resume at, or throws the error that ends the task. */
+  /** Returns the offsets to resume at, or throws the error that fails the task. */
   async passBadRecord(error: BadRecordError): Promise<TopicPartitionOffset[]> {
     const { position, message, cause } = error
     const { topic, partition, offset } = position

@@ -17,13 +17,13 @@ import type { SchemaAndValue } from '../data/schema.ts'
 import type { Skips } from './generations/decision.ts'
 import { type MovableRecord, MovedKeys } from './moved-keys.ts'
 
-/** A new sink has this long for its first reading, however soon tombstones go. */
+/** A new sink has at least this long to catch up, even if `delete.retention.ms` is shorter. */
 const FIRST_READING_MS = 600_000
 /** A topic's settings are read again after this time. */
 const SETTINGS_MS = 300_000
 
 export interface Checkpoint {
-  /** The sink lacks nothing before this offset. */
+  /** The sink has missed no record before this offset. */
   readonly offset: number
   /** No tombstone that the sink still needs is older than this. */
   readonly safeMs?: number | undefined
@@ -61,7 +61,7 @@ export interface LossWatchOptions {
 }
 
 interface Progress extends TopicPartition {
-  /** The offset after all that was checked. */
+  /** The offset after the last checked record. */
   next: number
   safeMs: number
   isTransactional: boolean | undefined
@@ -69,7 +69,7 @@ interface Progress extends TopicPartition {
   start: number | undefined
   /** Whether the consumer may have jumped to the log's start. */
   mayHaveJumped: boolean
-  /** For a new sink: the log's start, until a record shows whether the topic is a database's. */
+  /** For a new sink, the log start offset, until a record shows whether this is a CDC topic. */
   missedBefore: number
   /** Whether compaction has left a gap before the sink has reached the topic's end. */
   hasGaps: boolean
@@ -84,7 +84,7 @@ export class LossWatch {
   readonly #options: LossWatchOptions
   readonly #partitions = new Map<string, Progress>()
   readonly #tombstones = new Map<string, { readonly keptMs: number; readonly readAtMs: number }>()
-  /** By topic: whether its records are the changes of a database. */
+  /** By topic: whether it is a CDC topic. */
   readonly #isDatabase = new Map<string, boolean>()
   readonly #skips = new Map<string, Skips>()
   readonly #movedKeys = new MovedKeys()
@@ -149,7 +149,7 @@ export class LossWatch {
     for (const partition of partitions) this.#partitions.delete(topicPartitionKey(partition))
   }
 
-  /** The consumer has asked for an offset that the log does not have. */
+  /** Call when the consumer has fetched an offset that is out of range. */
   onReset(position: TopicPartition & { readonly offset: number }): void {
     const progress = this.#partitions.get(topicPartitionKey(position))
     if (progress === undefined) return
@@ -157,7 +157,7 @@ export class LossWatch {
     progress.mayHaveJumped = true
   }
 
-  /** Looks at the gaps before, between and after the records of a poll. */
+  /** Checks the offset gaps before, between and after the records of a poll. */
   async check(records: readonly (MovableRecord & Pick<ConsumerRecord, 'offset' | 'isTransactional'>)[]): Promise<void> {
     const { clock, consumer } = this.#options
     await this.#refresh()
@@ -194,17 +194,14 @@ export class LossWatch {
     }
   }
 
-  /**
-   * Learns from a decoded record whether its topic is a database's: it has an envelope, or the schemas of a flattened
-   * one.
-   */
+  /** Detects a CDC topic from a decoded record, which then has a change envelope or the schemas of a flattened one. */
   see(topic: string, key: SchemaAndValue, { schema, value }: SchemaAndValue): void {
     if (value === null || this.#isDatabase.has(topic)) return
     const isFlattened = key.schema?.name?.endsWith('.Key') === true && schema?.name?.endsWith('.Value') === true
     this.#isDatabase.set(topic, isFlattened || isChangeEvent(value))
   }
 
-  /** After `see`, and before the sink gets those records. */
+  /** Call after `see`, and before the sink receives those records. */
   checkDecoded(): void {
     for (const [topic, { partitions }] of this.#findCatchingUp()) this.#checkMovedKeys(topic, partitions)
 
@@ -228,7 +225,7 @@ export class LossWatch {
     return { offset, isTransactional, ...(isCompacted && { safeMs }), ...this.#history(progress) }
   }
 
-  /** What holds for any offset that the sink has reached since `begin`. */
+  /** A checkpoint that is valid for any offset that the sink has reached since `begin`. */
   earlierCheckpoint(partition: TopicPartition, offset: number): Checkpoint {
     const progress = this.#partitions.get(topicPartitionKey(partition))
     return {
@@ -257,7 +254,7 @@ export class LossWatch {
     this.#skips.set(topic, { lostAtMs: latest('lostAtMs'), resetAtMs: latest('resetAtMs') })
   }
 
-  /** The compacted topics whose end the sink has yet to reach, or whose records up to there it has yet to check. */
+  /** The compacted topics that the sink has not yet read and checked up to their end. */
   #findCatchingUp(): Map<string, { keptMs: number; partitions: Progress[] }> {
     const topics = new Map<string, { keptMs: number; partitions: Progress[] }>()
     for (const [topic, partitions] of Map.groupBy(this.#partitions.values(), ({ topic }) => topic)) {

@@ -1,15 +1,15 @@
-// Detects the records of a compacted topic that no tombstone can remove, because their key has since got another
-// partition or other bytes. Once compaction has removed the key's tombstone too, a sink that reads such a record gets a
-// deleted row back.
+// Detects the records of a compacted topic that no tombstone can remove, because their key has since moved to another
+// partition or changed its encoding. Once compaction has also removed the tombstone, such a record restores a deleted
+// row.
 //
-// With Kafka's default partitioner the hash of a key shows its move. With any other, a key in two partitions does.
+// With Kafka's default partitioner, a key's hash reveals a move. With any other, the same key in two partitions does.
 
 import { hash } from 'node:crypto'
 import type { ConsumerRecord } from '@odradek/client'
 import { keyForm } from './key-form.ts'
 import { KeyHomes } from './key-homes.ts'
 
-/** This many keys of a topic are remembered. A move of keys takes most of them along, so a sample shows it. */
+/** The number of keys to track per topic. A move affects most keys, so a sample reveals it. */
 const SAMPLED_KEYS_MAX = 50_000
 const PLAIN_KEY_BYTES_MAX = 64
 
@@ -28,8 +28,8 @@ export class MovedKeys {
   readonly #oldForms = new Map<string, string>()
 
   /**
-   * Whether the topic has shown a record beyond the horizon whose key has moved. Only a database's keys have one form
-   * at a time.
+   * Whether the topic had a record from before the horizon whose key has moved. A change of the key form counts only in
+   * a CDC topic, because other topics may mix forms.
    */
   has(topic: string, { isDatabase }: { isDatabase: boolean }): boolean {
     const isDisplaced = this.#displaced.has(topic) && !this.#homes.isForeign(topic)

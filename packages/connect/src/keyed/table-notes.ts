@@ -1,9 +1,9 @@
-// Detects that a sink and its position no longer belong together: the topic was recreated, or the table was
+// Detects that a sink's table and its committed offsets no longer match: the topic was recreated, or the table was
 // emptied, rolled back, or replaced in the settings.
 //
-// A group loses its offsets with their topic, and a table loses everything with its rows. So what a sink has last known
-// of both is kept in the worker's offsets, where no source has this name. Each topic has a note, and one more for each
-// of its tables.
+// Deleting a topic deletes the group's offsets, and dropping a table deletes its metadata. The last known state of both
+// is therefore stored in the worker's offset store, under a name that no source uses. There is one such note per topic,
+// and one for each of its tables.
 
 import { hash } from 'node:crypto'
 import type { CopyState, CopyWatch, TopicIdentity } from '../connector.ts'
@@ -16,7 +16,7 @@ const NAMING_SETTINGS = /table\.name|^collection\.name|to\.tables|^iceberg\.tabl
 
 type Subject = { readonly topic: string; readonly table?: string }
 type Note = {
-  /** The digest of the settings that have last chosen the tables. */
+  /** A digest of the settings that last determined the table names. */
   readonly naming: string
   readonly topicId?: string | null
   readonly hasRows?: boolean
@@ -27,9 +27,9 @@ interface Options {
   readonly offsets: TaskOffsets
   readonly connector: string
   readonly settings: Settings
-  /** Whether this task alone reads the topic. Other tasks would delete rows unseen. */
+  /** Whether this task alone reads the topic. Other tasks could delete rows without this task noticing. */
   isWhole(topic: string): boolean
-  /** Whether the task has begun the topic at offsets that a sink has committed, and nobody has set. */
+  /** Whether the task started the topic at offsets that a sink committed, and that no user has set. */
   isContinued(topic: string): boolean
   onLoss(loss: Loss): void
   warn(message: string): void
@@ -69,7 +69,7 @@ export class TableNotes implements CopyWatch {
       onLoss({ kind: 'emptied', topic, cause })
     }
 
-    // The table counts as one of these settings only with its first commit, as the topic does.
+    // The table is linked to the current settings only by its first commit, as the topic is.
     await this.#noteTable(source, state, note?.naming ?? '')
   }
 
@@ -84,7 +84,8 @@ export class TableNotes implements CopyWatch {
   }
 
   /**
-   * Whether the topic went elsewhere under earlier settings. An unknown table that has rows may only have been renamed.
+   * Whether earlier settings sent the topic to another table. An unknown table that has rows may only have been
+   * renamed.
    */
   async #isNewlyNamed(topic: string, note: Note | undefined, { hasRows, isRouted }: CopyState): Promise<boolean> {
     if (isRouted || (!note?.naming && hasRows)) return false
@@ -123,7 +124,7 @@ export class TableNotes implements CopyWatch {
 
 const cacheKey = ({ topic, table = '' }: Subject): string => `${topic} ${table}`
 
-/** What has happened to a table that has less than its note says. */
+/** Describes what happened to a table that has fewer rows or commits than its note records. */
 function findSetback(note: Note | undefined, { hasRows, commits = 0, hasOtherWriters }: CopyState): string | undefined {
   if (note?.hasRows && !hasRows && !hasOtherWriters) return 'was dropped or emptied'
   return commits < (note?.commits ?? 0) ? 'was put back to an earlier state' : undefined

@@ -1,9 +1,8 @@
-// Merges the partitions of each topic by the times of their records. A key moves to another partition when its topic
-// gets more, or when its bytes change with its type or its name. A record that is read late would then overwrite a
-// newer row.
+// Merges the partitions of each topic by record timestamp. A key moves to another partition when partitions are added,
+// or when a new type or name changes the key's bytes. A record that is read late would then overwrite a newer row.
 //
-// Each partition keeps its own order. A record waits until every other partition of its topic has a later one, or has
-// reached its end. Where the hashes of the keys show which record is the earlier one, they overrule the timestamps.
+// Each partition keeps its own order. A record waits until every other partition of its topic has a later record, or
+// has reached its end. If the key hashes show which record is earlier, they override the timestamps.
 
 import { topicPartitionKey } from '@odradek/base'
 import type { ConsumerRecord, TopicPartition } from '@odradek/client'
@@ -11,26 +10,26 @@ import { keyForm } from './key-form.ts'
 import { KeyHomes, leastPartitionCount } from './key-homes.ts'
 import { isLaterInLog } from './log-position.ts'
 
-/** A partition pauses while this much of it waits, or its share of the limit for all. */
+/** A partition is paused while its waiting records reach this size, or its share of the total limit. */
 const PARTITION_BYTES_MAX = 2 << 20
 const ALL_BYTES_MAX = 64 << 20
 const RECORD_BYTES = 200
 /**
- * Where keys get another form, earlier records have this long to appear. A transaction ends in one partition after the
- * other.
+ * After the key form changes, earlier records have this long to appear, because a transaction's commit does not reach
+ * all partitions at once.
  */
 const SETTLE_MS = 500
-/** For so long a producer may not know of new partitions, which is the default of `metadata.max.age.ms`. */
+/** How long a producer may be unaware of new partitions: the default of `metadata.max.age.ms`. */
 const STALE_PRODUCER_MS = 300_000
 
-/** What the merge asks of the consumer. */
+/** The part of the consumer that the merge uses. */
 export interface OrderedLog {
   assignment(): readonly TopicPartition[]
   position(partition: TopicPartition): number | Promise<number>
   endOffsets(partitions: readonly TopicPartition[]): Promise<ReadonlyMap<string, number>>
   /**
-   * Those of the topics that have got partitions which are not assigned yet. Their records wait, since those may have
-   * earlier ones.
+   * The topics that have new, still unassigned partitions. Their records wait, because those partitions may have
+   * earlier records.
    */
   findGrown(topics: readonly string[]): Promise<ReadonlySet<string>>
 }
@@ -68,9 +67,9 @@ class Queue<Item extends OrderedRecord> {
   #taken = 0
   #keyForm: string | undefined
   #leastCount: number | undefined
-  /** The last waiting records from times when the topic had fewer partitions, by the most that it can have had. */
+  /** The last waiting displaced records, by the highest partition count that the topic can have had at the time. */
   readonly #displaced = new Map<number, Item>()
-  /** This many of the last records have not been looked at by `findDisplaced`. */
+  /** The number of trailing records that `findDisplaced` has not examined. */
   #unseen = 0
 
   constructor({ topic, partition }: TopicPartition) {
@@ -143,14 +142,16 @@ export class TimeOrder<Item extends OrderedRecord = ConsumerRecord> {
   readonly #log: OrderedLog
   /** Only for partitions with waiting records. */
   readonly #queues = new Map<string, Queue<Item>>()
-  /** Fetched after each waiting record was written, so no earlier record is beyond them. */
+  /**
+   * The end offsets. They were fetched after all waiting records were written, so no earlier record lies beyond them.
+   */
   #ends: ReadonlyMap<string, number> = new Map()
   /** Found after the ends were fetched. */
   #grown: ReadonlySet<string> = new Set()
-  /** By topic: the form of the last key that has passed. */
+  /** By topic: the form of the last released key. */
   readonly #keyForms = new Map<string, string>()
   readonly #homes = new KeyHomes()
-  /** The ends of `SETTLE_MS` ago, and those that become so. */
+  /** The end offsets from at least `SETTLE_MS` ago, and their pending successor. */
   #settled: ReadonlyMap<string, number> = new Map()
   #settling: { readonly ends: ReadonlyMap<string, number>; readonly atMs: number } | undefined
 
@@ -164,7 +165,7 @@ export class TimeOrder<Item extends OrderedRecord = ConsumerRecord> {
     return this.#queues.get(topicPartitionKey(partition))?.first?.offset
   }
 
-  /** The partitions that the next poll must leave out. */
+  /** The partitions to pause before the next poll. */
   fullPartitions(): TopicPartition[] {
     const bytesMax = Math.min(PARTITION_BYTES_MAX, ALL_BYTES_MAX / this.#queues.size)
     return [...this.#queues.values()].filter(({ bytes }) => bytes >= bytesMax).map(({ source }) => source)
@@ -174,7 +175,7 @@ export class TimeOrder<Item extends OrderedRecord = ConsumerRecord> {
   async merge(polled: readonly Item[]): Promise<readonly Item[]> {
     const assigned = Map.groupBy(this.#log.assignment(), ({ topic }) => topic)
     for (const record of polled) this.#enqueue(record)
-    // After an empty poll, the log that is waited for may have become shorter.
+    // After an empty poll, the awaited partition may have been truncated.
     if (polled.length === 0) this.#ends = new Map()
     this.#settle()
     if (this.#queues.size === 0) return []
@@ -203,7 +204,7 @@ export class TimeOrder<Item extends OrderedRecord = ConsumerRecord> {
     this.#ends = new Map()
   }
 
-  /** Ends the wait at another form of the keys, if its time is over. */
+  /** Stops waiting at a new key form once `SETTLE_MS` has passed. */
   #settle(): void {
     if (this.#settling === undefined || this.#clock.monotonicMs() < this.#settling.atMs) return
     this.#settled = this.#settling.ends
@@ -255,7 +256,7 @@ export class TimeOrder<Item extends OrderedRecord = ConsumerRecord> {
     return passed
   }
 
-  /** Ends when an unfinished partition has no record left, since its next one may be the earliest. */
+  /** Stops when an unfinished partition has no waiting record, because its next record may be the earliest. */
   #takeEarliest(topic: string, queues: readonly Queue<Item>[], unfinished: ReadonlySet<string>): Item[] {
     const passed: Item[] = []
     const open = [...queues]

@@ -1,11 +1,11 @@
-// A truncate is in one partition. Its timestamp places it among the records of the others, unless one of them has the
-// same.
+// A truncate is written to one partition. Its timestamp orders it against the other partitions, unless one of their
+// records has the same timestamp.
 
 import type { Consumer, TopicPartition } from '@odradek/client'
 
 /**
- * For a reader that merges all `partitions` of the topic by time. The broker is asked, so a restart gives the same
- * result.
+ * For a reader that merges all `partitions` of the topic by timestamp. It queries the broker, so the result is the same
+ * after a restart.
  */
 export async function hasOwnTimestamp(
   consumer: Pick<Consumer, 'offsetsForTimes'>,

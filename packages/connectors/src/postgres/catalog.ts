@@ -1,4 +1,4 @@
-// Reads tables and types from PostgreSQL's catalog. The catalog shows the present, while the stream may be in the past.
+// Reads tables and types from PostgreSQL's catalog. The catalog is always current, while the stream may lag behind it.
 
 import { quoteName } from './database.ts'
 import type { Column, Relation } from './pgoutput.ts'
@@ -19,7 +19,7 @@ export interface CatalogColumn extends Column {
   readonly default: string | null
 }
 
-/** Keys have the order of their index. */
+/** Key columns are in index order. */
 export interface CatalogTable extends Relation, TableName {
   readonly columns: readonly CatalogColumn[]
   /** The key of Debezium's records: the primary key, or else the first unique index by name. */
@@ -32,19 +32,16 @@ export interface CatalogTable extends Relation, TableName {
   readonly hasDeferrablePrimaryKey?: boolean
   /** The columns of its deferrable primary and unique keys. */
   readonly deferrableKeys?: readonly (readonly string[])[]
-  /**
-   * The columns of the unique indexes that are younger than the table, and maybe than the changes that the slot still
-   * has.
-   */
+  /** The columns of the unique indexes that are newer than the table, and so may be newer than changes in the slot. */
   readonly youngKeys?: readonly (readonly string[])[]
-  /** The end of the log when the table was described. Later changes obey all of its keys. */
+  /** The end of the WAL when the table was described. Later changes satisfy all of its key constraints. */
   readonly describedLsn?: string
 }
 
 export interface PublishedTable extends TableName {
   /**
-   * The ids of the table and of its entry in the publication. A table that was out of the publication for a while has a
-   * new mark.
+   * The OIDs of the table and of its publication entry. The value changes if the table leaves the publication and
+   * returns.
    */
   readonly mark: string
   /** The column list and the WHERE clause of the publication. */
@@ -76,7 +73,7 @@ export const sqlName = ({ schema, name, isPartitioned }: TableName): string =>
   `${isPartitioned ? '' : 'ONLY '}${quoteName(schema)}.${quoteName(name)}`
 
 export async function capturedTables({ database, settings }: Session): Promise<PublishedTable[]> {
-  // The detour through JSON reads columns that servers before version 15 lack.
+  // Converting to JSON tolerates columns that are missing before PostgreSQL 15.
   const tables = await database.objects<PublishedTable>(
     `SELECT DISTINCT ${TABLE_NAME}, to_jsonb(p) -> 'attnames' AS "columnNames", to_jsonb(p) ->> 'rowfilter' AS "rowFilter",
        concat_ws(':', c.oid, (SELECT r.oid FROM pg_publication_rel r JOIN pg_publication o ON o.oid = prpubid
@@ -84,7 +81,7 @@ export async function capturedTables({ database, settings }: Session): Promise<P
      FROM ${TABLES} JOIN pg_publication_tables p ON p.schemaname = n.nspname AND p.tablename = c.relname WHERE p.pubname = $1 ORDER BY 1`,
     [settings.publication]
   )
-  // Debezium's snapshot has the rows of partitions in the topic of their table too.
+  // Debezium's snapshot also writes the rows of partitions to the topic of their root table.
   const roots = await database.objects<PublishedTable>(
     `SELECT ${TABLE_NAME}, NULL AS "columnNames", NULL AS "rowFilter", concat_ws(':', c.oid, r.oid) AS mark
      FROM ${TABLES} JOIN pg_publication p ON pubname = $1 LEFT JOIN pg_publication_rel r ON prpubid = p.oid AND prrelid = c.oid

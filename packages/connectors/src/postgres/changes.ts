@@ -1,6 +1,6 @@
-// Turns the messages of the stream into records, and keeps the position after them. Changes of rows that no snapshot
-// has copied yet are left out during the first snapshot, which contains their effect. Later all changes are delivered:
-// an outbox has events, but no rows.
+// Converts replication messages to records, and tracks the position after them. During the initial snapshot, changes to
+// rows that are not yet copied are omitted, because the snapshot includes their effect. Afterwards all changes are
+// delivered, since an outbox table has events but no lasting rows.
 
 import { RetriableError, type SourceRecord, sleep } from '@odradek/connect'
 import { type CatalogTable, capturedTables, describeTable, hasColumnName, sqlName } from './catalog.ts'
@@ -34,16 +34,16 @@ interface Table {
   readonly numbers: readonly (number | undefined)[]
   /** The stored shape with which the numbers were found. */
   readonly shape: TableShape | undefined
-  /** Its last description, which outlasts the table. */
+  /** The table's last description, which is kept after it is dropped. */
   readonly known: CatalogTable | undefined
-  /** The columns of old rows; none for whole rows. */
+  /** The replica identity columns. Empty for REPLICA IDENTITY FULL. */
   readonly identity: readonly string[]
   /** The indexes of the columns of each key that two rows may share within a transaction. */
   readonly sharedKeys: readonly (readonly number[])[]
   /** Transactions that commit before this position may be older than the key of the records. */
   readonly keyKnownLsn: bigint
   /**
-   * Whether ALTER TABLE has rewritten its rows during this stream, so that consumers may have other large values or
+   * Whether ALTER TABLE has rewritten the table during this stream, so that consumers may have outdated TOAST values or
    * keys.
    */
   readonly isRewritten: boolean
@@ -58,13 +58,13 @@ function presentNames({ envelopes, present, numbers }: Table): (string | undefin
   })
 }
 
-/** The row after a change, with the unchanged large values that its old row has. */
+/** The row after a change, with unchanged TOAST values filled in from the old row. */
 const newRow = ({ before, after }: RowChange): Tuple | undefined =>
   after?.map((value, i) => (value === undefined ? (before?.[i] ?? undefined) : value))
 
 export class Changes {
   position: Position
-  /** The size of the values that were read from tables; the queue of the stream does not limit them. */
+  /** The size of the values that were queried from tables. The stream's queue limit does not cover them. */
   reselectedBytes = 0
   readonly #session: Session
   readonly #snapshot: Snapshot | undefined
@@ -125,7 +125,7 @@ export class Changes {
       await this.#describe({ ...cached.envelopes.relation, key: cached.identity }, cached)
     const doubts = message.kind === 'row' ? this.#watchKeys(message, this.#transaction) : []
     const isDelivered = ++this.#count <= this.position.changes
-    // The orders and counts of a transaction include its delivered changes.
+    // Transaction metadata must also count the changes that were already delivered.
     if (isDelivered && this.#bounds === undefined) return []
     const origin = this.#origin(message.lsn)
     const records = this.#bounds?.begin(origin) ?? []
@@ -194,7 +194,7 @@ export class Changes {
     return endingAt(records, this.position)
   }
 
-  /** Returns the keys in doubt when they are too many to wait for the commit. */
+  /** Returns the keys that must be reread if there are too many to wait for the commit. */
   #watchKeys(change: RowChange, { commitLsn }: Begin): DoubtedKey[] {
     const table = this.#tables.get(change.tableId)
     if (table === undefined) return []
@@ -208,8 +208,8 @@ export class Changes {
   }
 
   /**
-   * Gives each row that has one of the keys an update that changes nothing. The row may be newer than this transaction,
-   * but then the stream has its later changes too.
+   * Emits a no-op update for each row that has one of the keys. The row may be newer than this transaction, but then
+   * the stream also delivers its later changes.
    */
   async #repeatRows(tableId: number, doubts: readonly DoubtedKey[], lsn: bigint): Promise<SourceRecord[]> {
     const table = this.#tables.get(tableId)
@@ -236,7 +236,7 @@ export class Changes {
       doubts.flatMap(({ values }) => values)
     )
 
-    // A column that is gone has no value any more. One of another type has a value that does not fit these records.
+    // A dropped column has no value. A retyped column has a value that does not fit the schema of these records.
     const isRetyped = ({ name }: Column, i: number): boolean =>
       isWanted(i) && names[i] === undefined && present.columns.some((column) => column.name === name)
     if (rows.length > 0 && relation.columns.some(isRetyped)) return this.#oweSnapshot(relation)
@@ -250,7 +250,7 @@ export class Changes {
     return records
   }
 
-  /** For keys in doubt whose columns have changed since. Only a new snapshot repairs them. */
+  /** For keys that cannot be reread because their columns have changed. Only a new snapshot repairs them. */
   #oweSnapshot({ id, schema, name }: Relation): [] {
     this.position = withOwed(this.position, Drift.VALUES, id)
     if (!this.#session.settings.resnapshots)
@@ -260,7 +260,10 @@ export class Changes {
     return []
   }
 
-  /** Its `lsn` is its end. The stream after a snapshot delivers the messages beyond that snapshot. */
+  /**
+   * The message's `lsn` is its end position. The stream that follows a snapshot delivers the messages after that
+   * snapshot.
+   */
   #onNonTransactionalMessage(message: LogicalMessage): SourceRecord[] {
     const records = messageRecord(this.#session, message, this.#origin(message.lsn))
     this.#advance(message.lsn)
@@ -272,7 +275,7 @@ export class Changes {
     if (lsn > this.position.lsn) this.position = { ...this.position, lsn, changes: 0 }
   }
 
-  /** The keys in doubt have the columns of the earlier description, so they are read before that is replaced. */
+  /** The keys to reread refer to the previous table description, so they are read before it is replaced. */
   async #onRelation(relation: Relation): Promise<SourceRecord[]> {
     const earlier = this.#tables.get(relation.id)
     const hasOtherColumns = JSON.stringify(earlier?.envelopes.relation.columns) !== JSON.stringify(relation.columns)
@@ -341,8 +344,8 @@ export class Changes {
   }
 
   /**
-   * Without Kafka's transactions a killed task may have sent rows beyond its offset. No snapshot reports their removal,
-   * so the stream must.
+   * Without exactly-once delivery, a killed task may have sent rows beyond its stored offset. A snapshot does not
+   * report their deletion, so the stream must.
    */
   get #hasStrayRows(): boolean {
     return this.#snapshot !== undefined && this.#session.context.isExactlyOnce !== true
@@ -356,7 +359,7 @@ export class Changes {
       )
       this.position = withOwed(this.position, Drift.ROWS, relation.id)
     }
-    // Sinks take the truncate of a loading generation for its opening one, so that generation must not complete.
+    // Sinks treat any truncate in a loading generation as its opening truncate, so that generation must not complete.
     if (findState(this.position, relation)?.generation?.isComplete === false)
       this.position = withOwed(this.position, Drift.VALUES, relation.id)
     return this.#isFullyCopied(relation) || this.position.partial?.tableId === relation.id || this.#hasStrayRows
@@ -388,8 +391,8 @@ export class Changes {
   }
 
   /**
-   * Reads unchanged TOAST values from the table where a placeholder would not do: consumers have no earlier value under
-   * a new key.
+   * Queries the table for unchanged TOAST values where a placeholder is insufficient. For example, consumers have no
+   * earlier value under a new key.
    */
   async #completed(table: Table, row: Tuple, isNewKey: boolean): Promise<Pick<Change, 'after' | 'isSuperseded'>> {
     const { envelopes, present, isRewritten } = table

@@ -59,7 +59,7 @@ export interface Access {
   readonly world: World
   readonly driver: Driver
   readonly address: Address
-  /** Closes the connection, also in the middle of a statement. */
+  /** Aborting closes the connection, even during a statement. */
   readonly signal: AbortSignal
 }
 
@@ -75,7 +75,7 @@ const DROPPED = /^(?:could not open relation with OID|cache lookup failed)/
 const LOCK_NOT_AVAILABLE = '55P03'
 const TLS_FAILURE = /SSL|TLS|CERT|SIGNATURE|SASL/
 
-/** The server refused a statement. */
+/** The server rejected a statement. */
 export class SqlError extends Error {
   override readonly name = 'SQLException'
   readonly state: string
@@ -191,7 +191,7 @@ export class Database {
     }
   }
 
-  /** `isTemporary` decides about errors that do not come from the server. */
+  /** `isTemporary` classifies errors that do not come from the server. */
   #explain(error: Error & { code?: string; severity?: string; hint?: string }, isTemporary: boolean): Error {
     const { host, port } = this.#access.address
     const { code = '', severity, hint } = error

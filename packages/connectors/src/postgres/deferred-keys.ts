@@ -1,12 +1,12 @@
-// Finds the keys whose row a transaction has hidden from keyed consumers. Under a deferrable constraint two rows can
-// share a key for a while, as in SET id = id + 1. When one of them leaves, its delete removes the other one downstream
-// too.
+// Finds the keys whose row an upsert consumer would wrongly delete. Under a deferrable constraint, two rows can share a
+// key within a transaction, as in SET id = id + 1. When one row moves away from the key, its delete also removes the
+// other row downstream.
 //
-// The log does not tell whether a row has stayed. So each key that a row has left after one has arrived is read again
-// at the commit.
+// The WAL does not show whether a row still has the key. Each key that one row entered and one row then left is
+// therefore reread at the commit.
 //
-// The same holds for changes from before their key. With REPLICA IDENTITY FULL the log names no key, so a source that
-// is behind gives them the key of today, which rows may have shared then.
+// The same applies to changes that predate their key. With REPLICA IDENTITY FULL the WAL has no key, so a lagging
+// source uses the current key, which rows may have shared at the time.
 
 import type { CatalogTable } from './catalog.ts'
 import { renamedKey } from './columns/record-key.ts'
@@ -15,7 +15,7 @@ import type { Envelopes } from './envelopes.ts'
 import type { RowChange, Tuple } from './pgoutput.ts'
 
 const ARRIVALS_MAX = 100_000
-/** So many keys are read with one statement, if need be before the commit. */
+/** The most keys to reread in one statement. At this count they are read before the commit. */
 const DOUBTS_MAX = 1000
 
 export interface DoubtedKey {
@@ -25,7 +25,7 @@ export interface DoubtedKey {
 }
 
 /**
- * The indexes of the columns of the records' key if it is deferrable, and `withOthers` of each other such constraint.
+ * The column indexes of the record key if it is deferrable and, if `withOthers` is set, of every other deferrable key.
  */
 export function deferrableKeys(envelopes: Envelopes, table: CatalogTable | undefined, withOthers: boolean): number[][] {
   const { relation, keyColumns } = envelopes
@@ -39,7 +39,7 @@ export function deferrableKeys(envelopes: Envelopes, table: CatalogTable | undef
   return isKeyDeferrable ? [[...keyColumns], ...others] : others
 }
 
-/** Whether the records' key may be younger than the changes that the stream still has to deliver. */
+/** Whether the record key may be newer than the changes that the stream has yet to deliver. */
 export function hasYoungKey({ relation, keyColumns }: Envelopes, table: CatalogTable | undefined): boolean {
   const names = keyColumns.map((i) => relation.columns[i].name)
   return (table?.youngKeys ?? [])

@@ -223,8 +223,8 @@ export class Envelopes {
   }
 
   /**
-   * Converters write the default of a schema for a null, as Debezium's users get it. The task does not see the worker's
-   * converter.
+   * Converters replace a null with the schema's default, as they do for Debezium. The task cannot see the worker's
+   * converter settings.
    */
   #reportDefault(column: number): void {
     if (this.#source.settings.keepsNulls) return
@@ -270,8 +270,7 @@ export class Envelopes {
 }
 
 /**
- * Debezium's format tells the first and the last records of a snapshot and of its tables. The record must not be sent
- * yet.
+ * Debezium's format flags the first and last records of a snapshot and of each table. Call before the record is sent.
  */
 export function markSnapshot({ settings }: Source, record: SourceRecord | undefined, mark: string): void {
   const source = record !== undefined && isObject(record.value) ? record.value.source : null

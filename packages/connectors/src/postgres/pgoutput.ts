@@ -17,7 +17,7 @@ export interface Relation {
   readonly schema: string
   readonly name: string
   readonly columns: readonly Column[]
-  /** The columns that identify a row. Messages name none under REPLICA IDENTITY FULL. */
+  /** The columns that identify a row. Empty under REPLICA IDENTITY FULL. */
   readonly key: readonly string[]
   /** Whether `key` is the primary key, and not another index. */
   readonly isKeyPrimary: boolean

@@ -1,5 +1,4 @@
-// The offset of the source. It states one fact: the topics contain the copied rows as they were at this place in the
-// log.
+// The source's offset. It states that the topics contain the copied rows as they were at this WAL position.
 
 import type { ConnectObject, SourceRecord } from '@odradek/connect'
 import type { Format } from './source-settings.ts'
@@ -15,14 +14,14 @@ export interface Position {
   readonly lsn: bigint
   /** The number of delivered changes of the transaction that commits at `lsn`. */
   readonly changes: number
-  /** The marks of the fully copied tables, with commas. Undefined when no table needs a snapshot. */
+  /** The comma-separated `PublishedTable.mark` of each fully copied table. Undefined when no table needs a snapshot. */
   readonly tables: string | undefined
   readonly partial: PartialCopy | undefined
   /** The publication and the filters of the last complete snapshot. Undefined until the first is complete. */
   readonly scope: string | undefined
-  /** The snapshots that signals or changes outside of the log have asked for, and that are not complete. */
+  /** The unfinished snapshots that signals or unlogged changes have requested. */
   readonly requests: readonly SnapshotRequest[]
-  /** The next record in the topic of signals, as TOPIC:OFFSET. */
+  /** The next record of the signal topic, as TOPIC:OFFSET. */
   readonly nextSignal?: string
   readonly registry?: Registry
   /** The table fingerprints of release 0.5, until they are migrated to `registry`. */
@@ -48,7 +47,7 @@ export interface SnapshotRequest {
   readonly cursor?: (Omit<PartialCopy, 'tableId'> & { readonly end: PartialCopy['last'] }) | undefined
 }
 
-/** The end of the `order` of a copy that a signal has asked for. */
+/** The suffix of `order` for a requested snapshot. */
 export const REQUESTED = 'requested'
 
 /** A table whose rows are copied up to `last`, in the order `order`. */
@@ -128,7 +127,7 @@ export function fromOffset(offset: ConnectObject): Position {
   }
 }
 
-/** Gives the position to the last record alone: a restart after an earlier record must repeat the others. */
+/** Sets the offset only on the last record, so that a restart after an earlier record repeats the rest. */
 export function endingAt(records: SourceRecord[], position: Position): SourceRecord[] {
   const last = records.at(-1)
   return last === undefined ? records : records.with(-1, { ...last, offset: toOffset(position) })

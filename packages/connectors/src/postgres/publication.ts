@@ -32,7 +32,7 @@ export async function createPublication(session: Session): Promise<void> {
   )
 }
 
-/** PostgreSQL refuses the updates of published tables without a replica identity, so the application would fail. */
+/** PostgreSQL rejects updates to published tables without a replica identity, so the application would fail. */
 async function checkIdentities({ database, settings, warn }: Session): Promise<void> {
   const tables = await database.objects<TableName>(
     `SELECT ${TABLE_NAME} FROM ${TABLES} WHERE ${IS_PUBLISHABLE} AND NOT ${HAS_IDENTITY}`

@@ -1,4 +1,4 @@
-// The part `source` of records, which gives the position of a change in the database.
+// The `source` field of records, which gives the position of a change in the database.
 
 import { type ConnectObject, type Field, integer, type Schema, type SchemaType } from '@odradek/connect'
 import type { Source } from './session.ts'
@@ -13,7 +13,7 @@ export interface Origin {
   readonly lastCommitLsn?: bigint | undefined
   /** The server from which a subscription has brought the change. */
   readonly replicationOrigin?: { readonly name: string; readonly lsn: bigint } | undefined
-  /** Counts a record of a table, and returns its part `transaction`. */
+  /** Counts a record of a table, and returns its `transaction` field. */
   readonly transaction?: { count(table: string, lsn: bigint): ConnectObject } | undefined
 }
 

@@ -1,6 +1,6 @@
-// The stream of a replication slot. The socket is paused while the queue is full; status messages continue meanwhile, so
-// that the server keeps the connection of a task that is paused or waits for Kafka. The slot is only ever told
-// positions that the worker has stored.
+// The stream of a replication slot. The socket is paused while the queue is full. Status messages continue meanwhile,
+// so that the server keeps the connection of a task that is paused or waits for Kafka. Only positions that the worker
+// has stored are confirmed to the slot.
 
 import { RetriableError } from '@odradek/connect'
 import type { World } from '@odradek/world'
@@ -111,7 +111,7 @@ export class ReplicationStream {
     status.writeBigUInt64BE(flushedLsn, 9)
     status.writeBigUInt64BE(flushedLsn, 17)
     status.writeBigInt64BE(BigInt(this.#world.clock.now()) * 1000n - EPOCH_US, 25)
-    // A silent server is asked for a response.
+    // Requests a reply from a server that has been silent.
     status[33] = this.#silenceMs > 0 ? 1 : 0
     this.#database.connection.sendCopyFromChunk(status)
   }

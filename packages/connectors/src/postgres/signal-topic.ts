@@ -1,5 +1,6 @@
-// The signals in the first partition of `signal.kafka.topic`. The source's offset names the next one, so that none is
-// lost or repeated. Until then the offset of the consumer group counts, where Debezium has stopped.
+// Reads signals from the first partition of `signal.kafka.topic`. The source's offset includes the next signal's
+// offset, so no signal is lost or repeated. Until it does, reading starts at the consumer group's offset, where
+// Debezium stopped.
 
 import { errorText } from '@odradek/base'
 import { Kafka } from '@odradek/client'

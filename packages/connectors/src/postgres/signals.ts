@@ -1,6 +1,6 @@
-// The rows that users insert into the table `signal.data.collection`: an id, a type and JSON. A request for a snapshot
-// becomes a part of the offset of its row, so that it is neither lost nor repeated. A signal that cannot be followed is
-// reported, and never ends the task.
+// Handles the rows that users insert into the table `signal.data.collection`: an id, a type and JSON data. A snapshot
+// request is stored in the offset of its row, so it is neither lost nor repeated. An invalid signal is logged, and
+// never fails the task.
 
 import { capturedTables } from './catalog.ts'
 import { namePatterns } from './name-patterns.ts'
@@ -15,7 +15,7 @@ const SNAPSHOT_OPTIONS = ['type', 'data-collections', 'additional-conditions', '
 
 interface Signal {
   readonly isIncremental: boolean
-  /** Undefined when the signal names no tables. */
+  /** Undefined when the signal lists no tables. */
   readonly matches: ((table: string) => boolean) | undefined
   filter(table: string): string | undefined
 }
@@ -76,7 +76,7 @@ export async function followSignal(session: Session, position: Position, [id, ty
   return { ...position, requests: [...position.requests, ...added] }
 }
 
-/** Throws for data that ask for something unknown: a snapshot without its filter could publish the wrong rows. */
+/** Throws for unknown options, because a snapshot that ignored its filter could publish the wrong rows. */
 function parseSignal(text: string): Signal {
   const data: Record<string, unknown> = JSON.parse(text)
   const unknown = Object.keys(data).find((name) => !SNAPSHOT_OPTIONS.includes(name))

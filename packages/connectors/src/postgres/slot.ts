@@ -1,5 +1,6 @@
-// Finds the position at which a session starts, and creates the slot for a new connector. The slot only learns stored
-// offsets, so a slot that is ahead of the offset proves a gap; PostgreSQL itself would silently continue after the gap.
+// Finds the position at which a session starts, and creates the slot for a new connector. Only stored offsets are
+// confirmed to the slot, so a slot that is ahead of the offset proves a gap. PostgreSQL itself would silently continue
+// after the gap.
 
 import { type ConnectObject, RetriableError, sleep } from '@odradek/connect'
 import { quoteName } from './database.ts'
@@ -105,7 +106,9 @@ function takeOver(offset: ConnectObject, slot: Slot | undefined, { system, timel
   }
 }
 
-/** The slot is unguarded during a snapshot. The next session reports a gap, or starts anew. */
+/**
+ * Another client may advance or drop the slot during a snapshot. The next session then reports a gap, or starts over.
+ */
 export async function verifySlot(session: Session, position: Position): Promise<void> {
   const gap = findGap(position, await releasedSlot(session), { ...position, history: new Map() })
   if (gap !== undefined) throw new RetriableError(`the replication slot ${session.settings.slot} ${gap}`)

@@ -1,4 +1,4 @@
-// The settings of the source, by the names of Debezium's connector, and what becomes of Debezium's other settings.
+// The source's settings, under the names of Debezium's connector, and the handling of Debezium's other settings.
 
 import type { Setting } from '@odradek/connect'
 import { defineSettings, NAME_ADJUSTMENTS, setting } from '@odradek/connect'
@@ -261,7 +261,7 @@ export const DEBEZIUM_DEFAULTS = {
   'event.converting.failure.handling.mode': 'warn'
 }
 
-/** Settings without an effect in Odradek's format, each with the values that ask for nothing else. */
+/** Settings that have no effect in Odradek's format, each with the values that match its behaviour anyway. */
 export const DEBEZIUM_FORMAT_ONLY = {
   'schema.name.adjustment.mode': /^none$/i,
   'field.name.adjustment.mode': /^none$/i,

@@ -90,8 +90,8 @@ export function readSourceSettings(settings: Settings, begun?: Format, mayHaveRu
 }
 
 /**
- * The check before the start, when the offset is unknown. The task of a stored connector refuses what its offset does
- * not excuse.
+ * Validates the settings before startup, when the offset is unknown. For a stored connector, the task rejects later
+ * whatever is invalid for the format in its offset.
  */
 export function checkSourceSettings(settings: Settings, { isStored = false }: SettingsOrigin = {}): void {
   const [name] = readSourceSettings(settings, undefined, isStored).ineffective
@@ -141,8 +141,8 @@ function readAddress(read: Reader) {
 }
 
 /**
- * What the routers among the transforms make of a topic, to tell which tables share one. Their predicates are taken as
- * true.
+ * Returns the topic name after the routing transforms, to detect tables that share a topic. Predicates are assumed to
+ * be true.
  */
 export function readRouters(settings: Settings): (topic: string) => string {
   const routers = list(settings.transforms ?? '').flatMap((alias) => {

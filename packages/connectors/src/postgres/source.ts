@@ -100,7 +100,7 @@ async function* readWithRetries(base: Omit<Source, 'storedLsn'>, hasOffset: bool
     try {
       for await (const { records, position, isBarrier } of readSession(source, reached, restarts)) {
         if (records.length > 0 || position.lsn !== reached?.lsn) retries = 0
-        // A new start may be on another server, whose slot must not learn a position of the old one.
+        // A new session may be on another server, whose slot must not receive a position of the old server.
         if (position.system !== reached?.system || position.lsn < storedLsn) storedLsn = 0n
         const storesOffsets = isBarrier || position.registry !== reached?.registry
         reached = position

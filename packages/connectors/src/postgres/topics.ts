@@ -1,5 +1,4 @@
-// Refuses two tables whose different names give one topic, because their rows would overwrite each other under equal
-// keys.
+// Rejects two tables that map to the same topic name, because their rows would overwrite each other under equal keys.
 
 import type { Relation } from './pgoutput.ts'
 import type { Source } from './session.ts'

@@ -1,5 +1,4 @@
-// Sorts the given settings of a connector into defined, accepted and refused ones, and finds the defined ones under
-// their synonyms.
+// Classifies a connector's settings as defined, accepted or rejected, and resolves the synonyms of defined settings.
 
 import {
   ConfigError,
@@ -30,9 +29,9 @@ export interface Vocabulary {
   readonly synonyms: Readonly<Record<string, string>>
   /** Names that change nothing in topics or tables, or that are read without a definition. */
   readonly accepted: RegExp
-  /** Names that are not served, each with the values that ask for nothing. The first match counts. */
+  /** Unsupported settings, each with the values that need no support. The first match applies. */
   readonly unserved: readonly (readonly [names: RegExp, idle?: RegExp])[]
-  /** The unserved names that every release has refused. A connector may have run with the others. */
+  /** The unsupported settings that every release has rejected. A connector may have run with the others. */
   readonly alwaysRefused: RegExp
 }
 
@@ -48,7 +47,7 @@ export class GivenSettings<Values> {
   readonly #settings: Record<string, { readonly name: string; readonly value: string }> = {}
   readonly #defaults: Settings
 
-  /** Refuses the settings that are not served: ignoring a mask, for one, would publish a secret column. */
+  /** Rejects unsupported settings. Ignoring a mask, for example, would publish a secret column. */
   constructor(
     table: SettingsDefinition<Values>,
     vocabulary: Vocabulary,
@@ -108,6 +107,6 @@ export function workerDefinitions(
   )
 }
 
-/** Matches the whole of one of `names`, which are separated by spaces. A star stands for any text. */
+/** Matches exactly one of the space-separated `names`. An asterisk matches any string. */
 export const anyName = (names: string): RegExp =>
   new RegExp(`^(?:${names.trim().replaceAll('.', '\\.').replaceAll('*', '.*').split(/\s+/).join('|')})$`)

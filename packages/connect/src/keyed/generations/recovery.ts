@@ -84,7 +84,7 @@ export async function surveyTopic(
 const generationId = (record: ConsumerRecord | undefined): number =>
   (record && readGeneration(record))?.id ?? NO_GENERATION
 
-/** In a topic with keys, only a truncate has none. */
+/** In a topic with keys, a record without a key is a truncate. */
 function classify(record: ConsumerRecord | undefined): PartitionSurvey['first'] {
   const generation = record && readGeneration(record)
   if (generation === undefined) return undefined

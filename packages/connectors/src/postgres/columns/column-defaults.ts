@@ -1,5 +1,4 @@
-// The defaults of columns in the schemas of Debezium's format. They are part of the bytes of a key, and so choose its
-// partition.
+// Column defaults for the schemas of Debezium's format. They are part of a serialized key, and so affect its partition.
 
 import { type ConnectValue, DataError, DECIMAL, Decimal, isTemporal } from '@odradek/connect'
 import type { Mapping } from './source-types.ts'
@@ -7,7 +6,7 @@ import type { Mapping } from './source-types.ts'
 const FUNCTION = /^\(?[\w.]+\(.*\)|^(?:current_(?:timestamp|time|date)|localtime|localtimestamp)$/is
 const NUMBER = /^-?\d+(?:\.\d+)?(?:e[+-]?\d+)?$/i
 
-/** The types that have defaults, each with the text that stands for the result of a function. */
+/** The types that support defaults, each with the value that replaces the result of a function. */
 const GENERATED = new Map(
   Object.entries({
     bool: 'f',

@@ -1,5 +1,5 @@
-// The field of each column of a table. In Odradek's format every field of a row is optional, because the log does not
-// say which columns were NOT NULL. Debezium's format takes that, and the defaults, from the catalog.
+// Maps each column to a record field. In Odradek's format every row field is optional, because the WAL does not record
+// NOT NULL constraints. Debezium's format reads those constraints and the defaults from the catalog.
 
 import type { ConnectValue, Schema } from '@odradek/connect'
 import type { CatalogTable, CatalogType } from '../catalog.ts'
@@ -18,7 +18,7 @@ export interface ColumnField {
   /** The schemas in keys and in rows. */
   readonly keySchema: Schema
   readonly schema: Schema
-  /** The value for a null: a required field has another. */
+  /** The value that replaces a null. It is not null if the field is required. */
   readonly absent: ConnectValue
   readonly mask: FittedMask | undefined
 }
@@ -31,7 +31,7 @@ interface Catalog extends Pick<Registry, 'maskedTypes'> {
   readonly types: readonly CatalogType[]
 }
 
-/** Undefined for a column whose type Debezium's format leaves out. */
+/** Undefined for a column whose type Debezium's format omits. */
 export function columnField(
   { settings, warn }: Pick<Source, 'settings' | 'warn'>,
   relation: Relation,

@@ -53,7 +53,7 @@ function readMask(name: string): ColumnMask['fit'] {
       : undefined
 }
 
-/** The first version of the hash reads a text as Java's ObjectOutputStream writes it, with surrogates one by one. */
+/** Version 1 of the hash encodes a string as Java's ObjectOutputStream does, with each surrogate encoded separately. */
 function javaSerialized(text: string): Buffer {
   const bytes = text.split('').flatMap((letter) => {
     const code = letter.charCodeAt(0)

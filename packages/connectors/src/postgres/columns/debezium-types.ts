@@ -59,7 +59,7 @@ export interface BaseType {
   readonly moneyDigits: number
 }
 
-/** Undefined for a type that Debezium leaves out. */
+/** Undefined for a type that Debezium omits. */
 export function debeziumMapping(type: BaseType, modes: Modes): Mapping | undefined {
   const { name, modifier, labels } = type
   if (labels !== null)
@@ -146,7 +146,7 @@ function numericMapping(modifier: number, modes: Modes): Mapping {
   return { schema, parse: (text) => own.parse(withoutZeros(text)), empty: own.parse('0') }
 }
 
-/** The text has the signs and separators of the server's locale. */
+/** The string contains the currency symbols and separators of the server's locale. */
 function moneyMapping(digits: number, { decimal, moneyScale }: Modes): Mapping {
   const amount = (text: string): Decimal => {
     const divisor = 10n ** BigInt(digits)
@@ -200,7 +200,7 @@ function invalid(interval: string): never {
   throw new DataError(`the interval ${interval} is out of range: set record.format=odradek`)
 }
 
-/** The last bit is the lowest of the first byte, and leading zeros are left out. */
+/** The last bit is the lowest bit of the first byte, and leading zeros are omitted. */
 function bitsMapping(length: number): Mapping {
   if (length === 1) return { schema: { type: 'BOOLEAN' }, parse: (text) => text === '1' }
   const parse = (text: string): Buffer => {

@@ -29,7 +29,7 @@ export function recordKey(
     return hasOnlyDeferrableKey ? indexes.filter((i) => unique.includes(names[i])) : inTableOrder
   }
 
-  // The log names the primary key of its time, but not its order.
+  // The WAL has the primary key columns at the time of the change, but not their order.
   const isOutdated =
     relation.isKeyPrimary &&
     (unique.length !== relation.key.length || unique.some((name) => !relation.key.includes(name)))
@@ -37,8 +37,8 @@ export function recordKey(
 }
 
 /**
- * The key of another version of the table, by the names in `relation`. A renamed column has its place and type, and a
- * name that is gone.
+ * The key of another version of the table, under the column names of `relation`. A column counts as renamed if its
+ * position and type are the same and its old name is gone.
  */
 export function renamedKey(relation: Relation, other: Relation | undefined): readonly string[] {
   if (other === undefined) return []

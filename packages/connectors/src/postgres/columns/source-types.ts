@@ -1,5 +1,5 @@
-// PostgreSQL's types as Connect's schemas and values, with the names of Debezium. A type without a mapping is delivered
-// as its text. A value that its schema cannot hold is a DataError that names the remedy.
+// Maps PostgreSQL types to Connect schemas and values, with Debezium's schema names. A type without a mapping is
+// delivered as a string. A value that does not fit its schema causes a DataError that explains the remedy.
 
 import type { Schema, SchemaType } from '@odradek/connect'
 import {

@@ -1,5 +1,5 @@
-// The columns of a result as the fields that the JDBC sources make of them with PostgreSQL's JDBC driver. Other types
-// have no field. A value that its field cannot hold is a DataError, and is never rounded.
+// Maps result columns to the fields that the JDBC sources produce with PostgreSQL's JDBC driver. Columns of other types
+// are omitted. A value that does not fit its field causes a DataError, and is never rounded.
 
 import {
   type ConnectValue,

@@ -1,5 +1,5 @@
-// The columns by which a mode orders rows and finds new ones. The positions here have the time of the columns, which
-// may be a local one.
+// The columns by which each polling mode orders rows and finds new ones. Positions in this file use the columns' time,
+// which may be local time.
 
 import { ConfigError, type ConnectObject, DataError } from '@odradek/connect'
 import { quoteName, type Text } from '../database.ts'
@@ -85,8 +85,8 @@ export class Order {
   }
 
   /**
-   * Rows from the instant `endUs` on get no earlier time than this, although columns round their times and clocks go
-   * back.
+   * A lower bound for the times of rows that are written from the instant `endUs` on. It allows for columns that round
+   * times, and for clocks that go back.
    */
   #completeBefore(endUs: bigint): bigint {
     const digits = Math.min(...this.#times.map((index) => this.#columns[index].modifier).filter((n) => n >= 0), 6)

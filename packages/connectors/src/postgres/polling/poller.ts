@@ -1,5 +1,5 @@
-// Polls one table or query through a cursor. A record has the offset of the last position whose rows are all out, so a
-// crash or a lost connection between rows of one position repeats them and loses none.
+// Polls one table or query through a cursor. A record's offset is the last position whose rows have all been emitted,
+// so a crash or a lost connection between rows with the same position repeats them and loses none.
 
 import {
   ConfigError,
@@ -55,7 +55,7 @@ export class Poller {
     const isBulk = !settings.hasIds && !settings.hasTimes
     const select = isBulk ? `${input.select}\n${suffix}` : input.select
     await database.query(isolation === 'DEFAULT' ? 'BEGIN' : `BEGIN ISOLATION LEVEL ${isolation.replace('_', ' ')}`)
-    // The lock of this statement keeps the columns as they are until the commit.
+    // This statement's lock prevents column changes until the commit.
     const columns = await describeColumns(database, select)
     const layout = this.#updateLayout(columns)
     if (isBulk) {

@@ -289,7 +289,9 @@ function columnMappings(
   }
 }
 
-/** JDBC doubles a question mark that is an operator. A last semicolon would end the statement around the text. */
+/**
+ * JDBC escapes a question mark operator by doubling it. A trailing semicolon would terminate the enclosing statement.
+ */
 function fromJdbc(sql: string): string {
   return sql.replace(/;$/, '').replace(/'[^']*'|"[^"]*"|\?\?/g, (found) => (found === '??' ? '?' : found))
 }

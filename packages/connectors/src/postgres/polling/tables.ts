@@ -1,4 +1,4 @@
-// Chooses the tables of a task, and names their topics and source partitions as the JDBC sources do.
+// Selects the tables of a task, and derives their topic names and source partitions as the JDBC sources do.
 
 import { ConfigError, type ConnectObject } from '@odradek/connect'
 import { type Database, quoteName } from '../database.ts'
@@ -18,7 +18,7 @@ export interface Input {
   readonly select: string
   readonly topic: string
   readonly schemaName?: string
-  /** The first is written. Versions of the originals and of their driver have written the others. */
+  /** This source writes the first partition. Versions of the JDBC sources and their driver have written the others. */
   readonly partitions: readonly ConnectObject[]
 }
 

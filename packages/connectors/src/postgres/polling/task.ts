@@ -1,5 +1,5 @@
-// A task of the polling source: it searches for its tables, and polls each when it is due, on one connection. Positions
-// stay in memory across lost connections. A table that fails is tried again later, and the others go on.
+// A task of the polling source. It discovers its tables, and polls each when it is due, over one connection. Positions
+// stay in memory across lost connections. A failed table is retried later, while the others continue.
 
 import { RetriableError, type SourceContext, type SourceRecord, sleep } from '@odradek/connect'
 import type { World } from '@odradek/world'
@@ -123,7 +123,7 @@ export class PollingTask {
       timeUs: hasTimes ? (stored?.timeUs ?? initialTimeUs) : undefined,
       id: hasIds ? (stored?.id ?? settings.initialId) : undefined
     }
-    // Otherwise a restart before the first row would choose a later now, and skip the rows between.
+    // Otherwise a restart before the first row would start at a later time, and skip the rows in between.
     if (stored === undefined && hasTimes && settings.startsNow)
       yield [{ isOffsetOnly: true, value: null, partition, offset: formatPosition(start) }]
     const poller = new Poller({ input, settings, partition, start, warn: this.#warn })
@@ -139,7 +139,7 @@ export class PollingTask {
   async #connection(): Promise<Database> {
     const { address, searchPath, connectionAttempts, backoffMs } = this.#settings
     const { signal } = this.#context
-    // The loss of an idle connection is no failed poll.
+    // Losing an idle connection does not count as a failed poll.
     await this.#database?.query('SELECT 1').catch(() => this.#disconnect())
     for (let attempt = 1; this.#database === undefined; attempt++) {
       try {
@@ -150,7 +150,7 @@ export class PollingTask {
       } catch (error) {
         await this.#disconnect()
         if (signal.aborted || !isDatabaseError(error)) throw error
-        // The worker would go on after a RetriableError.
+        // The worker would retry after a RetriableError.
         if (attempt >= connectionAttempts) throw new Error(`${error.message} (connection.attempts is ${attempt})`)
         this.#context.log(`${error.message}; the next attempt follows in ${backoffMs} ms`, 'WARN')
         await sleep(this.#world, backoffMs, signal)

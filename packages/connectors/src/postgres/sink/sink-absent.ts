@@ -1,5 +1,5 @@
-// What an upsert does to the columns that its record has no field for. Only the user knows whether such a record is a
-// patch, or leaves its nulls out, as JSON often does.
+// Decides what an upsert does to columns for which its record has no field. Only the user knows whether such a record
+// is a partial update, or omits its nulls, as JSON often does.
 
 import { quoteName } from '../database.ts'
 import type { Row } from './sink-rows.ts'

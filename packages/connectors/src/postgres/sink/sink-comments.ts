@@ -1,4 +1,4 @@
-// What the sink remembers in the comment of a column.
+// The metadata that the sink stores in column comments.
 
 import { quoteName } from '../database.ts'
 

@@ -1,5 +1,5 @@
-// Tells the worker's watch whether the tables of a delivery have rows, so that it notices a table that others have
-// emptied.
+// Reports to the worker's `CopyWatch` whether the tables of a delivery have rows, so that the worker detects a table
+// that someone else has emptied.
 
 import type { CopyState, CopyWatch, SinkRecord, TopicIdentity } from '@odradek/connect'
 import type { Database } from '../database.ts'
@@ -54,7 +54,8 @@ export class WatchedCopies {
   }
 
   /**
-   * A table that the sink itself empties is noted first, so that a crash after the commit does not look like a loss.
+   * If the sink itself empties a table, it reports that first, so that a crash after the commit does not look like a
+   * loss.
    */
   async beforeCommit(): Promise<void> {
     for (const copy of this.#copies.values()) {

@@ -1,5 +1,4 @@
-// The JDBC sinks whose class names the sink answers to. They differ in the names of tables and in the columns that they
-// create.
+// The JDBC sinks whose class names this sink accepts. They differ in table names and in the columns that they create.
 
 import { DataError, type Schema } from '@odradek/connect'
 import { quoteName } from '../database.ts'

@@ -1,8 +1,8 @@
-// Debezium's structs of geometry and its bits as PostgreSQL's text.
+// Converts Debezium's geometry structs and bit strings to PostgreSQL's text format.
 
 import { type ConnectObject, type ConnectValue, DataError, isObject } from '@odradek/connect'
 
-/** `type` is the column's. Undefined when it is no geometric type. */
+/** `type` is the column's type. Returns undefined if it is not a geometric type. */
 export function geometryText(value: ConnectObject, type: string): string | undefined {
   const { x, y, a, b, c, center, radius, wkb, extensions = null } = value
   if (type === 'point') return `(${x},${y})`

@@ -1,11 +1,13 @@
-// Finds out whether a table still shows the sink's last change. A table that was moved or copied whole does, and one
-// from an earlier backup does not. Only a digest of the change is kept, because the worker's offsets are no place for
-// the values of rows.
+// Checks whether a table still contains the sink's last change. A table that was moved or fully copied does, and one
+// that was restored from an earlier backup does not. Only a digest of the change is stored, to keep row values out of
+// the worker's offset store.
 
 import { type Database, quoteName, type Text } from '../database.ts'
 import { type FittedRow, inTransaction } from './sink-tables.ts'
 
-/** The text of a value is the same on each server then. The search reads the whole table, so it has a limit. */
+/**
+ * These settings make values print identically on every server. The search scans the whole table, so it has a timeout.
+ */
 const SETTINGS = `
   SET LOCAL DateStyle = 'ISO'; SET LOCAL IntervalStyle = 'iso_8601'; SET LOCAL bytea_output = 'hex';
   SET LOCAL extra_float_digits = 3; SET LOCAL statement_timeout = '30s'`
@@ -32,7 +34,7 @@ export async function digestLastChanges(database: Database, recent: readonly Cha
   const deletedKeys = new Set<string>()
 
   for (const change of recent.toReversed()) {
-    // A truncate names no row, and an update may have found none.
+    // A truncate identifies no row, and an update may have matched none.
     const { action, key, values } = change.row
     if (action === 'truncate' || action === 'update' || key.join() !== recent.at(-1)?.row.key.join()) break
 

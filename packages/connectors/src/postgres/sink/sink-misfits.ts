@@ -1,7 +1,7 @@
-// Finds the values that their column would not give back. PostgreSQL reads a parameter as the type of its column, and
-// so turns `01067` into 1067, rounds a decimal, and cuts the time off a timestamp, all without an error.
+// Finds values that their column would not store unchanged. PostgreSQL parses a parameter as the type of its column, so
+// it silently turns `01067` into 1067, rounds a decimal, or drops the time from a timestamp.
 //
-// The remedy is a wider type. It also holds the older values, because their records are delivered again after a
+// The remedy is a wider type. That type must also hold the older values, because their records are redelivered after a
 // failure.
 
 import {
@@ -66,7 +66,7 @@ export function adapt({ schema, value }: Typed, column: Target): Typed {
     return { schema, value: value.map((item) => adapt({ schema, value: item }, { ...column, isArray: false }).value) }
   if (column.isArray) return { schema, value }
 
-  // The sink makes no column of floats for plain JSON, so its user has wanted doubles.
+  // The sink never creates a float column for schemaless JSON, so the user has chosen that type.
   const isLongFraction = value instanceof WrittenNumber && value.isFloat
   if (isLongFraction && column.type.startsWith('float')) return { schema, value: value.toNumber() }
 
@@ -79,7 +79,7 @@ export function adapt({ schema, value }: Typed, column: Target): Typed {
   return { schema, value: isText ? JSON.stringify(value) : value }
 }
 
-/** Whether the text is JSON that a column gives back: `12E3` would become 12000. */
+/** Whether the string is JSON that a column stores unchanged. For example, `12E3` would become 12000. */
 function isJsonText(text: string): boolean {
   try {
     return typeof JSON.parse(text) !== 'number' || PLAIN_NUMBER.test(text)
@@ -88,7 +88,10 @@ function isJsonText(text: string): boolean {
   }
 }
 
-/** Undefined if the column gives the value back. `format` is the text of the parameter for a value or an item. */
+/**
+ * Undefined if the column stores the value unchanged. `format` returns the parameter string for a value or an array
+ * item.
+ */
 export function findWiderType(given: Typed, column: Target, format: (item: Typed) => string): string | undefined {
   const { schema, value } = given
   if (value === null) return undefined
@@ -115,7 +118,7 @@ export function findWiderType(given: Typed, column: Target, format: (item: Typed
   if (column.category === 'D') return widerForTime(type, format(given), column)
   if (!/^(?:int[248]|float[48]|numeric)$/.test(column.type)) return undefined
 
-  // Earlier releases have made columns of numbers for Avro's microseconds.
+  // Earlier releases created numeric columns for Avro's microsecond types.
   const isCount = schema?.avroType !== undefined || (type === 'interval' && typeof value !== 'string')
   const isNumber = NUMBERS.has(type) || isCount || (type === 'text' && PLAIN_NUMBER.test(format(given)))
   return isNumber ? widerForNumber(type, format(given), column) : 'text'
@@ -188,7 +191,7 @@ function isSameNumber(number: Decimal, text: string): boolean {
   return other !== undefined && new Decimal(number.unscaled, number.scale - other.scale).toWhole() === other.unscaled
 }
 
-/** Casts between the types of numbers round, so the old values go through their text. */
+/** Casts between numeric types round, so the existing values are converted through text. */
 export function wideningStatement(
   table: string,
   column: { name: string; comment?: string | null },

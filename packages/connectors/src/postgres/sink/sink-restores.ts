@@ -54,13 +54,13 @@ const isSame = (a: TableIdentity | undefined, b: TableIdentity): boolean => a?.i
 
 export class RestoreWatch {
   readonly #options: Options
-  /** The tables as this task has last seen them. */
+  /** The tables as this task last saw them. */
   readonly #tables = new Map<string, TableIdentity>()
   /** By table: the last changes of this task. */
   readonly #recent = new Map<string, readonly Change[]>()
-  /** The tables whose notes lack the last of them. */
+  /** The tables whose stored notes do not include their latest change. */
   readonly #unnoted = new Set<string>()
-  /** The server's log after the last transaction of this task. */
+  /** The server's WAL position after this task's last transaction. */
   #position: LogPosition | undefined
 
   constructor(options: Options) {
@@ -96,7 +96,7 @@ export class RestoreWatch {
     this.#unnoted.delete(table)
   }
 
-  /** Never throws, since a delivery that has failed is written again. */
+  /** Never throws, because the worker would then write the committed delivery again. */
   async afterCommit(database: Database, rows: readonly FittedRow[], tables: SinkTables): Promise<void> {
     for (const [table, written] of Map.groupBy(rows, (row) => row.table)) {
       const changes = written.slice(-RECENT_CHANGES).map((row) => ({ row, types: tables.declaredTypes(row) }))
@@ -108,7 +108,10 @@ export class RestoreWatch {
     this.#position = position ?? this.#position
   }
 
-  /** Before the commit of offsets. If the server is down, a note loses its change; this task keeps the newer one. */
+  /**
+   * Call before offsets are committed. If the server is down, a note is stored without its change, which this task
+   * keeps in memory.
+   */
   async flush(database: Database | undefined): Promise<void> {
     const { notes } = this.#options
     if (this.#position !== undefined && this.#unnoted.size > 0) await notes.put(SERVER, this.#position)
@@ -151,7 +154,7 @@ export class RestoreWatch {
     // Another task may have found the table empty, and have written to it since. It stores its note first.
     if (isSame(await this.#readNote(table), facts)) return
 
-    // A staging table keeps its id, and loses its rows in ordinary use.
+    // A user's staging table keeps its OID, and is emptied routinely.
     const isReplaced = facts.id !== earlier.id
     if (isReplaced && isBehind) onLoss(`the table ${table} was replaced by one that lacks the sink's last change`)
     else if (isReplaced) warn(`the table ${table} was replaced. If it is from an older backup, it lacks records`)
@@ -179,7 +182,7 @@ export class RestoreWatch {
     return (await this.#options.notes.get(table)) as TableNote | undefined
   }
 
-  /** A managed server may refuse these functions. */
+  /** A managed server may deny access to these functions. */
   async #ask<T>(database: Database, query: string, values: readonly string[] = []): Promise<T[]> {
     try {
       return await database.objects<T>(query, values)

@@ -46,7 +46,7 @@ export function toRow(record: SinkRecord, settings: SinkSettings): Row | undefin
   const table = (): TableNames => tableNames(record.topic, (name) => sourceVariable(event?.source, name), settings)
   if (event?.op === 't')
     return settings.canTruncate ? { action: 'truncate', table: table(), key: [], others: [] } : undefined
-  // A tombstone names no source table, and the delete before it has removed the row.
+  // A tombstone does not identify its source table, and the preceding delete has already removed the row.
   const needsValue = (): boolean =>
     settings.keyMode === 'record_value' || settings.nameParts.some((part) => part.includes('{source.'))
   if (record.value === null && needsValue()) return undefined

@@ -214,7 +214,7 @@ export function readSinkSettings(given: Settings, { isStored = false }: Settings
     sharesTopics: sharesTopics(given),
     canCreate: read.get('auto.create'),
     canEvolve: read.get('auto.evolve'),
-    /** Nobody may have chosen the type of a column, so it must not change a value. */
+    /** The sink may have chosen the column types itself, so a column must not alter a value. */
     choosesTypes: read.get('auto.create') || read.get('auto.evolve'),
     isFolding: read.get('quote.sql.identifiers') === 'never',
     batchSize: read.get('batch.size') || 1,

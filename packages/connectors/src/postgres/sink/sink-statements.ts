@@ -1,5 +1,5 @@
-// The statements of the sink. Only neighbours share a statement, so rows reach the database in the order of their
-// records.
+// Builds and runs the sink's statements. Only consecutive rows share a statement, so rows reach the database in record
+// order.
 
 import { type Database, parameters, quoteName, quoteNames, SqlError } from '../database.ts'
 import { keepOneRow } from './sink-heuristics.ts'
@@ -65,7 +65,7 @@ const toNulls = (columns: readonly string[]): string[] => columns.map((name) => 
 
 function buildStatement(run: readonly FittedRow[]): string {
   const [{ action, table, key, others, cleared = [], values, widerKey = key }] = run
-  // TRUNCATE would be refused for a table that a foreign key refers to.
+  // PostgreSQL rejects TRUNCATE for a table that a foreign key refers to.
   if (action === 'truncate') return `DELETE FROM ${table}`
   const tuples = run.map((_, i) => `(${parameters(values.length, i * values.length)})`).join()
   if (action === 'delete') return `DELETE FROM ${table} WHERE (${quoteNames(key)}) IN (${tuples})`

@@ -126,7 +126,9 @@ export class SinkTables {
     return [...key, ...others].map((name) => this.#known.get(table)?.get(name)?.declared ?? 'text')
   }
 
-  /** A value that its column would change gets a warning if the user has chosen the type, and is refused otherwise. */
+  /**
+   * A value that its column would alter causes a warning if the user has chosen the type, and is rejected otherwise.
+   */
   #toText(cell: Cell, row: Row, { table, column }: { table: string; column: TargetColumn }): Text {
     const { choosesTypes, zone } = this.#settings
     const format = ({ schema, value }: Typed, target: Target): Text =>
@@ -168,7 +170,7 @@ export class SinkTables {
     return table
   }
 
-  /** The advisory lock orders tasks that find the same table missing. */
+  /** The advisory lock serializes tasks that find the same table missing. */
   async #extend(table: string, row: Row): Promise<Columns | undefined> {
     const database = this.#database
     const { key } = row

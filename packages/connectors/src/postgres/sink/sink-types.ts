@@ -1,5 +1,5 @@
-// Connect's values as the text of parameters, and the column types for them. Parameters have no type, so the server
-// reads each as the type of its column: a string fits a uuid, an enum or an inet.
+// Formats Connect values as statement parameters, and chooses column types for them. Parameters are untyped, so the
+// server parses each as the type of its column: a string fits a uuid, an enum or an inet.
 
 import {
   type ConnectValue,
@@ -32,7 +32,7 @@ import {
 } from '../times.ts'
 import { bitsText, geometryText } from './sink-geometry.ts'
 
-/** The traits of a column, or of its elements, that decide about the text. */
+/** The properties of a column, or of its array elements, that determine how a parameter is formatted. */
 export interface Target {
   readonly isArray: boolean
   /** The name of the type below all domains, its category in the catalog, and its modifier. */
@@ -40,7 +40,7 @@ export interface Target {
   readonly category: string
   readonly modifier: number
   readonly delimiter: string
-  /** Whether a string is a string of JSON here. In other columns of JSON it is the text of a document. */
+  /** Whether a string is stored as a JSON string. In other JSON columns it is parsed as a document. */
   readonly holdsValues?: boolean | null
 }
 
@@ -198,7 +198,7 @@ export function toSqlText(schema: Schema | null, value: ConnectValue, target: Ta
   return typeof value !== 'object' ? String(value) : toJson(schema, value)
 }
 
-/** The types whose text is far from Debezium's values. */
+/** Formats the types whose text format differs greatly from Debezium's values. */
 function specialText(value: ConnectValue, { type, modifier }: Target): string | undefined {
   if (type === 'bit' || type === 'varbit') return bitsText(value, type === 'bit' ? modifier : 0)
   if (type !== 'hstore') return isObject(value) ? geometryText(value, type) : undefined

@@ -1,12 +1,12 @@
-// Keeps the updates that omit a large value, and have found no row that has it. Records are repeated after a crash, so
-// the row's delete or a whole row may follow. An update without such a successor is a bad record. Meanwhile no offset
-// advances.
+// Holds updates that omit a TOAST value and match no existing row. Records are redelivered after a crash, so the row's
+// delete or a complete row may follow. An update without such a successor is a bad record. No offset advances while
+// updates are held.
 
 import { topicPartitionKey } from '@odradek/base'
 import type { SinkPartition, SinkRecord } from '@odradek/connect'
 import type { FittedRow } from './sink-tables.ts'
 
-/** The wait for a successor ends after this time without records, or else after the longer one. */
+/** The wait for a successor ends after `QUIET_MS` without records, and after `WAIT_MS` at the latest. */
 const QUIET_MS = 10_000
 const WAIT_MS = 300_000
 const ROWS_MAX = 100_000
@@ -24,7 +24,10 @@ export class UnfilledRows {
   readonly #clock: { monotonicMs(): number }
   /** By table and the columns of the key, then by the key's values. */
   readonly #groups = new Map<string, Map<string, FittedRow>>()
-  /** The first offsets since a row waits. All partitions are held, so that a restart repeats their records in order. */
+  /**
+   * The first offsets since a row started waiting. All partitions are held, so that a restart redelivers their records
+   * in order.
+   */
   readonly #heldFrom = new Map<string, number>()
   #sinceMs = 0
   #lastWriteMs = 0

@@ -1,5 +1,5 @@
-// The PostgreSQL sink. The records of one delivery are one transaction, so a delivery that is repeated after an error
-// doubles no rows. Only faults of a row reject its record; a database that is down is awaited, and any other error ends
+// The PostgreSQL sink. Each delivery is one transaction, so redelivery after an error duplicates no rows. Only an error
+// that a row causes rejects its record. The sink retries while the database is unavailable, and any other error fails
 // the task.
 
 import type { Sink, SinkConnector, SinkContext, SinkPartition, SinkRecord } from '@odradek/connect'
@@ -230,7 +230,7 @@ class TableSink implements Sink {
     return this.#database
   }
 
-  /** The sinks of the other class names continue after a restore. */
+  /** Under the JDBC sinks' class names, the sink continues after a restore. */
   #onRestore(event: string): void {
     const nowMs = this.#access.world.clock.now()
     const cause = `${event}, so the table may lack records that the connector had written`
@@ -243,13 +243,15 @@ class TableSink implements Sink {
     throw new Error(`${cause}. To recover, ${rewind}. Then, or if no row is missing, set ${formatConsent(nowMs)}`)
   }
 
-  /** A table that only gets inserts may be a staging table. The worker watches that of an upsert sink. */
+  /**
+   * An insert-only table may be a staging table that its user empties. For an upsert sink, the worker checks the table.
+   */
   #onEmptied(table: string): void {
     if (this.#context.copyWatch === undefined)
       this.#warn(`the table ${table} was dropped or emptied, and gets only the records after the connector's offsets`)
   }
 
-  /** A truncate is in one partition, and needs an order with the records of the others. */
+  /** A truncate is in one partition, and must be ordered against the records of the others. */
   async #checkTruncate(record: SinkRecord): Promise<void> {
     const { topic, originalTopic = topic } = record
     const { dialect } = this.#settings
@@ -378,7 +380,7 @@ class TableSink implements Sink {
     } catch (error) {
       if (!isRowFault(error)) throw error
     }
-    /** Halves the rows until each fault has its record. */
+    /** Bisects the rows to find the records that cause the errors. */
     const sift = async (some: readonly FittedRow[]): Promise<void> => {
       await database.query('SAVEPOINT part')
       try {
@@ -396,7 +398,7 @@ class TableSink implements Sink {
     }
     await inTransaction(database, async () => {
       await router?.hold()
-      // A deferred constraint would fail at the commit, which names no row.
+      // A deferred constraint would fail at the commit, where the error identifies no row.
       await database.query('SET CONSTRAINTS ALL IMMEDIATE')
       await sift(rows)
       // Records are rejected before the commit: a task that tolerates no errors leaves no rows that its restart would

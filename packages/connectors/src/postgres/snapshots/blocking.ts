@@ -39,9 +39,9 @@ interface SortedTable extends OpenTable {
   /** The expressions that sort the rows, and the columns in them. */
   readonly sortedBy: readonly string[]
   readonly sortColumns: readonly string[]
-  /** Differs after a change of the table or the publication that gives the copied part another meaning. */
+  /** Changes if an altered table or publication invalidates the position of a partial copy. */
   readonly order: string
-  /** What asks for the rows again. */
+  /** The request for this snapshot. Undefined for the table's initial snapshot. */
   readonly request: SnapshotRequest | undefined
 }
 
@@ -104,8 +104,8 @@ export class Snapshot {
   }
 
   /**
-   * The server compares, because only it knows types and collations; the UNION gives both to the parameters. A row in
-   * doubt counts as copied.
+   * The server does the comparison, because only it knows the types and collations. The UNION applies both to the
+   * parameters. A row that cannot be compared counts as copied.
    */
   async isCopied(partial: PartialCopy, relation: Relation, row: Tuple): Promise<boolean> {
     const [table] = this.#tables
@@ -161,7 +161,7 @@ export class Snapshot {
       position = { ...end.position, tables: copied(), partial: undefined, requests: waiting }
     }
     position = { ...position, scope: settings.hasSnapshots ? this.#poll.scope : position.scope }
-    // The locks end before the last batch, which a paused worker may hold for a long time.
+    // The locks are released before the last batch, which a paused worker may hold for a long time.
     await guard.disarm()
     guard.onFinished()
     await database.query('COMMIT')

@@ -1,4 +1,4 @@
-// Applies the rows of a work table in ranges, and halves a failing range until each fault has its row.
+// Applies the rows of a work table in ranges, and bisects a failing range to find the rows that cause the errors.
 
 import { type Database, quoteNames } from '../../database.ts'
 import { isRowFault } from '../row-faults.ts'

@@ -47,7 +47,7 @@ export interface TransitionContext {
   replacing(target: Target, transaction: () => Promise<Target>): Promise<Target>
 }
 
-/** A row under the table's spelling of its names, and the layout that it asks for. */
+/** A row with the table's spelling of its column names, and the layout that it requires. */
 interface Sample {
   readonly row: Row
   readonly next: Layout
