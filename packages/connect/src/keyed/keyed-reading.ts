@@ -207,8 +207,8 @@ export class KeyedReading {
 
     const finding =
       error instanceof LossError
-        ? this.#recovery.passLoss(error, formatConsent(host.world.clock.now()))
-        : this.#recovery.passBadRecord(error)
+        ? this.#recovery.resumeAfterLoss(error, formatConsent(host.world.clock.now()))
+        : this.#recovery.resumeAfterBadRecord(error)
     const offsets = await finding.catch((failure) => {
       throw failure instanceof LossError || failure instanceof BadRecordError ? failure : error
     })

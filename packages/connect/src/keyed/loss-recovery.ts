@@ -46,7 +46,7 @@ export class LossRecovery {
   }
 
   /** Returns the offsets to resume at, or throws the error that fails the task. */
-  async passLoss(error: LossError, consent: string): Promise<TopicPartitionOffset[]> {
+  async resumeAfterLoss(error: LossError, consent: string): Promise<TopicPartitionOffset[]> {
     const { loss, message } = error
     const { topic, kind, cause } = loss
     const { subject, survey, offsets } = await this.#survey(topic)
@@ -67,7 +67,7 @@ export class LossRecovery {
   }
 
   /** Returns the offsets to resume at, or throws the error that fails the task. */
-  async passBadRecord(error: BadRecordError): Promise<TopicPartitionOffset[]> {
+  async resumeAfterBadRecord(error: BadRecordError): Promise<TopicPartitionOffset[]> {
     const { position, message, cause } = error
     const { topic, partition, offset } = position
     const { subject, survey, offsets } = await this.#survey(topic)

@@ -18,7 +18,7 @@ import type { Skips } from './generations/decision.ts'
 import { type MovableRecord, MovedKeys } from './moved-keys.ts'
 
 /** A new sink has at least this long to catch up, even if `delete.retention.ms` is shorter. */
-const FIRST_READING_MS = 600_000
+const INITIAL_CATCH_UP_MS = 600_000
 /** A topic's settings are read again after this time. */
 const SETTINGS_MS = 300_000
 
@@ -140,7 +140,7 @@ export class LossWatch {
         hasReachedEnd: false,
         isCatchingUp: true,
         missedBefore: stored === undefined ? start : 0,
-        trustedUntilMs: stored === undefined ? nowMs + FIRST_READING_MS : 0
+        trustedUntilMs: stored === undefined ? nowMs + INITIAL_CATCH_UP_MS : 0
       })
     }
   }

@@ -56,13 +56,13 @@ export class TableNotes implements CopyWatch {
     const known = this.#known.get(cacheKey({ topic, table }))
     if (known === undefined) await this.#options.offsets.refresh().catch(this.#warn)
     const note = known ?? (await this.#load({ topic, table }))
-    const state = findSetback(note, given) === undefined ? given : await lookAgain()
+    const state = describeRollback(note, given) === undefined ? given : await lookAgain()
 
     const isOtherTopic = Boolean(topicId && note?.topicId) && note?.topicId !== topicId
     if (state.hasRows && (state.hasEarlierTopic ?? isOtherTopic)) onLoss(recreatedTopicLoss(topic, table))
 
     const isNewlyNamed = known === undefined && (await this.#isNewlyNamed(topic, note, state))
-    const event = isNewlyNamed ? 'has not got the last records' : findSetback(note, state)
+    const event = isNewlyNamed ? 'has not got the last records' : describeRollback(note, state)
     const isInMidTopic = !isOtherTopic && (known !== undefined || isContinued(topic))
     if (event !== undefined && isInMidTopic && isWhole(topic)) {
       const cause = `the table ${table} ${event}, but the connector's offsets of ${topic} have stayed, so it would lack earlier changes`
@@ -125,7 +125,10 @@ export class TableNotes implements CopyWatch {
 const cacheKey = ({ topic, table = '' }: Subject): string => `${topic} ${table}`
 
 /** Describes what happened to a table that has fewer rows or commits than its note records. */
-function findSetback(note: Note | undefined, { hasRows, commits = 0, hasOtherWriters }: CopyState): string | undefined {
+function describeRollback(
+  note: Note | undefined,
+  { hasRows, commits = 0, hasOtherWriters }: CopyState
+): string | undefined {
   if (note?.hasRows && !hasRows && !hasOtherWriters) return 'was dropped or emptied'
   return commits < (note?.commits ?? 0) ? 'was put back to an earlier state' : undefined
 }

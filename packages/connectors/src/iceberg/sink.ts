@@ -78,7 +78,7 @@ export class IcebergSink implements Sink {
   #dueMs: number | undefined
   #hasTakenOver = false
   /** Set during a write or a commit. A task that is cancelled loses its partitions in the middle of one. */
-  #releasedMeanwhile: SinkPartition[] | undefined
+  #deferredReleases: SinkPartition[] | undefined
   #discarding: Promise<unknown> | undefined
 
   constructor(environment: SinkEnvironment) {
@@ -99,7 +99,7 @@ export class IcebergSink implements Sink {
         position.heldFrom ??= offset
         position.next = offset + 1
         this.#scheduleCommit()
-        if (!this.#addAtOnce(position, record)) await this.#add(position, records, at)
+        if (!this.#tryAddSync(position, record)) await this.#add(position, records, at)
       }
       await this.#enforceLimits()
     })
@@ -115,7 +115,7 @@ export class IcebergSink implements Sink {
   }
 
   async flush({ isFinal = false } = {}): Promise<void> {
-    if (isFinal && this.#dueMs !== undefined && this.#releasedMeanwhile === undefined)
+    if (isFinal && this.#dueMs !== undefined && this.#deferredReleases === undefined)
       await this.#guarded(() => this.#commitAll())
   }
 
@@ -136,8 +136,8 @@ export class IcebergSink implements Sink {
   }
 
   release(partitions: readonly SinkPartition[]): void {
-    if (this.#releasedMeanwhile !== undefined) {
-      this.#releasedMeanwhile.push(...partitions)
+    if (this.#deferredReleases !== undefined) {
+      this.#deferredReleases.push(...partitions)
       return
     }
     if (partitions.some((partition) => this.heldFrom(partition) !== undefined)) this.#rewind()
@@ -151,7 +151,7 @@ export class IcebergSink implements Sink {
 
   async #guarded(step: () => Promise<void>): Promise<void> {
     const released: SinkPartition[] = []
-    this.#releasedMeanwhile = released
+    this.#deferredReleases = released
     try {
       if (!this.#hasTakenOver) await adoptAnnouncedFiles(this.environment)
       this.#hasTakenOver = true
@@ -173,7 +173,7 @@ export class IcebergSink implements Sink {
       }
       this.environment.context.log(`${error.message}; the uncommitted records are read again`)
     } finally {
-      this.#releasedMeanwhile = undefined
+      this.#deferredReleases = undefined
       this.release(released)
     }
   }
@@ -205,7 +205,7 @@ export class IcebergSink implements Sink {
   }
 
   /** The synchronous fast path. If it fails, `#add` skips the tables that already have the record. */
-  #addAtOnce(source: Source, record: SinkRecord): boolean {
+  #tryAddSync(source: Source, record: SinkRecord): boolean {
     try {
       const change = toChange(record, this.environment.settings)
       if (change === undefined) return true

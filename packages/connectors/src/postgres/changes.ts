@@ -6,7 +6,7 @@ import { RetriableError, type SourceRecord, sleep } from '@odradek/connect'
 import { type CatalogTable, capturedTables, describeTable, hasColumnName, sqlName } from './catalog.ts'
 import { recordKey, renamedKey } from './columns/record-key.ts'
 import { parameters, quoteName, quoteNames, SqlError, type Text } from './database.ts'
-import { DeferredKeys, type DoubtedKey, deferrableKeys, hasYoungKey } from './deferred-keys.ts'
+import { DeferredKeys, deferrableKeys, hasYoungKey, type KeyToReread } from './deferred-keys.ts'
 import { type Change, Envelopes } from './envelopes.ts'
 import { messageRecord, TransactionRecords } from './notices.ts'
 import type { Begin, Column, LogicalMessage, Message, Relation, RowChange, Tuple } from './pgoutput.ts'
@@ -51,7 +51,7 @@ interface Table {
 }
 
 /** The current name of each logged column, unless the column was dropped, retyped or not identified. */
-function presentNames({ envelopes, present, numbers }: Table): (string | undefined)[] {
+function currentColumnNames({ envelopes, present, numbers }: Table): (string | undefined)[] {
   return envelopes.relation.columns.map((column, i) => {
     const found = present?.columns.find(({ number }) => number === numbers[i])
     return found !== undefined && hasEquivalentType(column, found) ? found.name : undefined
@@ -182,7 +182,7 @@ export class Changes {
   async #onCommit(lsn: bigint): Promise<SourceRecord[]> {
     const records: SourceRecord[] = []
     for (const [tableId, keys] of this.#deferred)
-      records.push(...(await this.#repeatRows(tableId, keys.takeDoubts(), lsn)))
+      records.push(...(await this.#repeatRows(tableId, keys.takeKeysToReread(), lsn)))
     this.#deferred.clear()
 
     records.push(...(this.#bounds?.end(this.#origin(lsn)) ?? []))
@@ -195,7 +195,7 @@ export class Changes {
   }
 
   /** Returns the keys that must be reread if there are too many to wait for the commit. */
-  #watchKeys(change: RowChange, { commitLsn }: Begin): DoubtedKey[] {
+  #watchKeys(change: RowChange, { commitLsn }: Begin): KeyToReread[] {
     const table = this.#tables.get(change.tableId)
     if (table === undefined) return []
     const youngKey = commitLsn < table.keyKnownLsn ? table.envelopes.keyColumns : undefined
@@ -204,20 +204,20 @@ export class Changes {
     const keys = this.#deferred.get(change.tableId) ?? new DeferredKeys(table.sharedKeys, youngKey)
     this.#deferred.set(change.tableId, keys)
     keys.see({ ...change, after: newRow(change) })
-    return keys.isFull ? keys.takeDoubts() : []
+    return keys.isFull ? keys.takeKeysToReread() : []
   }
 
   /**
    * Emits a no-op update for each row that has one of the keys. The row may be newer than this transaction, but then
    * the stream also delivers its later changes.
    */
-  async #repeatRows(tableId: number, doubts: readonly DoubtedKey[], lsn: bigint): Promise<SourceRecord[]> {
+  async #repeatRows(tableId: number, doubts: readonly KeyToReread[], lsn: bigint): Promise<SourceRecord[]> {
     const table = this.#tables.get(tableId)
     if (table?.present === undefined || doubts.length === 0 || this.#session.settings.skipped.has('u')) return []
 
     const { envelopes, present } = table
     const { relation } = envelopes
-    const names = presentNames(table)
+    const names = currentColumnNames(table)
     const hasKeyColumns = doubts.every(({ columns }) => columns.every((i) => names[i] !== undefined))
     if (!hasKeyColumns) return this.#oweSnapshot(relation)
 
@@ -279,7 +279,7 @@ export class Changes {
   async #onRelation(relation: Relation): Promise<SourceRecord[]> {
     const earlier = this.#tables.get(relation.id)
     const hasOtherColumns = JSON.stringify(earlier?.envelopes.relation.columns) !== JSON.stringify(relation.columns)
-    const doubts = (hasOtherColumns && this.#deferred.get(relation.id)?.takeDoubts()) || []
+    const doubts = (hasOtherColumns && this.#deferred.get(relation.id)?.takeKeysToReread()) || []
     const records = await this.#repeatRows(relation.id, doubts, this.position.lsn)
     if (hasOtherColumns) this.#deferred.delete(relation.id)
 
@@ -382,11 +382,11 @@ export class Changes {
       table.identity.length === 0 && before !== undefined && !valueColumns.some(differs)
     if (op === 'u' && !hasLostKey && this.#session.settings.skipsUnchanged && isUnchanged()) return []
     if (op === 'u' && !hasLostKey && wasCopied && isCopied)
-      return [{ op, before, ...(await this.#completed(table, after, false)) }]
+      return [{ op, before, ...(await this.#reselectToast(table, after, false)) }]
     const changes: Change[] = []
     if (before !== undefined && (wasCopied || (hasLostKey && this.#hasStrayRows)))
       changes.push({ op: 'd', before, otherRow: after })
-    if (isCopied) changes.push({ op: 'c', ...(await this.#completed(table, after, true)), otherRow: before })
+    if (isCopied) changes.push({ op: 'c', ...(await this.#reselectToast(table, after, true)), otherRow: before })
     return changes
   }
 
@@ -394,14 +394,14 @@ export class Changes {
    * Queries the table for unchanged TOAST values where a placeholder is insufficient. For example, consumers have no
    * earlier value under a new key.
    */
-  async #completed(table: Table, row: Tuple, isNewKey: boolean): Promise<Pick<Change, 'after' | 'isSuperseded'>> {
+  async #reselectToast(table: Table, row: Tuple, isNewKey: boolean): Promise<Pick<Change, 'after' | 'isSuperseded'>> {
     const { envelopes, present, isRewritten } = table
     const { valueColumns, relation } = envelopes
     // A key of message.key.columns need not be unique.
     const keyColumns = [...relation.columns.keys()].filter((i) => relation.key.includes(relation.columns[i].name))
     if (!row.includes(undefined) || present === undefined || keyColumns.length === 0) return { after: row }
     const { settings } = this.#session
-    const current = presentNames(table)
+    const current = currentColumnNames(table)
     const exists = (i: number): boolean => current[i] !== undefined
     const isCopyOutdated =
       isRewritten ||

@@ -18,7 +18,7 @@ const ARRIVALS_MAX = 100_000
 /** The most keys to reread in one statement. At this count they are read before the commit. */
 const DOUBTS_MAX = 1000
 
-export interface DoubtedKey {
+export interface KeyToReread {
   /** The indexes of its columns. */
   readonly columns: readonly number[]
   readonly values: readonly Text[]
@@ -51,7 +51,7 @@ export function hasYoungKey({ relation, keyColumns }: Envelopes, table: CatalogT
 export class DeferredKeys {
   readonly #keys: readonly (readonly number[])[]
   readonly #arrivals = new Set<string>()
-  readonly #doubts = new Map<string, DoubtedKey>()
+  readonly #doubts = new Map<string, KeyToReread>()
   readonly #youngKey: readonly number[] | undefined
 
   /** Rows may have shared `youngKey` since before the transaction. */
@@ -64,7 +64,7 @@ export class DeferredKeys {
     return this.#doubts.size >= DOUBTS_MAX
   }
 
-  takeDoubts(): DoubtedKey[] {
+  takeKeysToReread(): KeyToReread[] {
     const doubts = [...this.#doubts.values()]
     this.#doubts.clear()
     return doubts

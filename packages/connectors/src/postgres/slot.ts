@@ -31,14 +31,14 @@ export interface Server extends Pick<Position, 'system' | 'timeline' | 'lsn'> {
 export interface Start {
   readonly position: Position
   /** False when the slot or the publication is new: no earlier task has sent records from them. */
-  readonly hasPast: boolean
+  readonly hasEarlierRecords: boolean
 }
 
 /** `reached` is the position of this task before it lost its connections. */
 export async function findStart(session: Session, reached: Position | undefined): Promise<Start> {
   const { settings, context, database, partition } = session
   const server = await identify(session)
-  let slot = await releasedSlot(session)
+  let slot = await awaitInactiveSlot(session)
   // The offset is read after the release of the slot, because an earlier task may advance both until then.
   const offset = await context.offsetOf(partition)
   const inherited = offset !== undefined && isDebeziumOffset(offset) ? offset : undefined
@@ -53,7 +53,7 @@ export async function findStart(session: Session, reached: Position | undefined)
     const gap = isPublished ? findGap(known, slot, server) : `has lost its publication ${settings.publication}`
     if (gap === undefined) {
       await publishTables(session, false)
-      return { position: { ...known, format: settings.format, timeline: server.timeline }, hasPast: true }
+      return { position: { ...known, format: settings.format, timeline: server.timeline }, hasEarlierRecords: true }
     }
     const message = `the replication slot ${settings.slot} ${gap}, so changes after ${formatLsn(known.lsn)} may be missing`
     if (!settings.canStartAnew)
@@ -84,7 +84,7 @@ export async function findStart(session: Session, reached: Position | undefined)
     partial: undefined
   }
   // The gap may have had deletes.
-  return { position: withOwed(position, Drift.ROWS), hasPast: slot !== undefined && isPublished }
+  return { position: withOwed(position, Drift.ROWS), hasEarlierRecords: slot !== undefined && isPublished }
 }
 
 /**
@@ -110,7 +110,7 @@ function takeOver(offset: ConnectObject, slot: Slot | undefined, { system, timel
  * Another client may advance or drop the slot during a snapshot. The next session then reports a gap, or starts over.
  */
 export async function verifySlot(session: Session, position: Position): Promise<void> {
-  const gap = findGap(position, await releasedSlot(session), { ...position, history: new Map() })
+  const gap = findGap(position, await awaitInactiveSlot(session), { ...position, history: new Map() })
   if (gap !== undefined) throw new RetriableError(`the replication slot ${session.settings.slot} ${gap}`)
 }
 
@@ -153,7 +153,7 @@ export function parseHistory(text: string): Map<number, bigint> {
 }
 
 /** The server takes a moment to notice that a connection has closed. */
-async function releasedSlot({ database, settings, world, signal }: Session): Promise<Slot | undefined> {
+async function awaitInactiveSlot({ database, settings, world, signal }: Session): Promise<Slot | undefined> {
   for (let checks = 0; ; checks++) {
     const [slot] = await database.objects<Slot | undefined>(
       `SELECT plugin = 'pgoutput' AND database = current_database() AS "isOurs", wal_status = 'lost' AS "isLost", active_pid AS process,

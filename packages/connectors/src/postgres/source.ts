@@ -136,7 +136,7 @@ async function* readSession(
     const [[version]] = await database.query('SHOW server_version_num')
     const session = { ...source, database, guard, serverVersion: Number(version) }
     await setIdentities(session)
-    let { position, hasPast } = await findStart(session, reached)
+    let { position, hasEarlierRecords } = await findStart(session, reached)
     const captured = await capturedTables(session)
     for (const table of captured) claimTopic(session, table)
     if (reached === undefined) await reportUnmatched(session, captured, position)
@@ -150,15 +150,15 @@ async function* readSession(
         tables: undefined,
         partial: position.requests.length > 0 ? position.partial : undefined
       }
-    else if (settings.snapshotsAtEachStart && reached === undefined && hasPast)
+    else if (settings.snapshotsAtEachStart && reached === undefined && hasEarlierRecords)
       position = { ...position, tables: '', partial: undefined, scope: '' }
     else if (position.tables === undefined)
       position = { ...position, tables: captured.map(({ mark }) => mark).join(), scope: await captureScope(session) }
-    if (listTables(position.registry).length === 0 && (hasPast || !settings.hasSnapshots))
+    if (listTables(position.registry).length === 0 && (hasEarlierRecords || !settings.hasSnapshots))
       position = adoptTables(session, position, await readCatalog(session, position))
     // An old slot cannot be read before its publication was created, so a new connector's first offset is that of its
     // snapshot.
-    if (hasPast || !settings.hasSnapshots) yield { records: [], position }
+    if (hasEarlierRecords || !settings.hasSnapshots) yield { records: [], position }
     signals = SignalTopic.open(session, position)
 
     const isInitial =
@@ -167,10 +167,10 @@ async function* readSession(
     const initial = isInitial ? await SnapshotExport.start(session) : undefined
     let snapshot = initial && (await Snapshot.begin(session, position, await initial.open()))
     gate = new BlockingGate(session)
-    for (; !session.signal.aborted; hasPast = true) {
+    for (; !session.signal.aborted; hasEarlierRecords = true) {
       snapshot ??= await gate.begin(position)
       if (snapshot !== undefined) {
-        if (hasPast) position = yield* new Follower(session, position, { snapshot }).run()
+        if (hasEarlierRecords) position = yield* new Follower(session, position, { snapshot }).run()
         position = yield* snapshot.copy(position)
         snapshot = undefined
       }

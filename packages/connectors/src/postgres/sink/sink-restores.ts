@@ -70,7 +70,7 @@ export class RestoreWatch {
   /** For each new connection. */
   async checkServer(database: Database): Promise<void> {
     const earlier = this.#position ?? ((await this.#options.notes.get(SERVER)) as LogPosition | undefined)
-    const [present] = earlier === undefined ? [] : await this.#ask<LogPosition>(database, LOG_POSITION)
+    const [present] = earlier === undefined ? [] : await this.#queryIfPermitted<LogPosition>(database, LOG_POSITION)
     if (earlier === undefined || present?.system !== earlier.system) return
 
     const hasRestarted = present.startedAt !== earlier.startedAt
@@ -80,7 +80,7 @@ export class RestoreWatch {
 
   /** Before rows are written to the table. */
   async checkTable(database: Database, table: string): Promise<void> {
-    const [facts] = await this.#ask<TableFacts>(database, TABLE_FACTS, [table])
+    const [facts] = await this.#queryIfPermitted<TableFacts>(database, TABLE_FACTS, [table])
     if (facts === undefined || isSame(this.#tables.get(table), facts)) return
 
     const identity = { id: facts.id, file: facts.file }
@@ -104,7 +104,7 @@ export class RestoreWatch {
       this.#unnoted.add(table)
     }
 
-    const [position] = await this.#ask<LogPosition>(database, LOG_POSITION).catch(() => [])
+    const [position] = await this.#queryIfPermitted<LogPosition>(database, LOG_POSITION).catch(() => [])
     this.#position = position ?? this.#position
   }
 
@@ -130,7 +130,7 @@ export class RestoreWatch {
 
   /** Accepts the table as it is, before and after the sink itself replaces its rows. */
   async accept(database: Database, table: string): Promise<void> {
-    const [facts] = await this.#ask<TableFacts>(database, TABLE_FACTS, [table])
+    const [facts] = await this.#queryIfPermitted<TableFacts>(database, TABLE_FACTS, [table])
     if (facts !== undefined) await this.#options.notes.put(table, { id: facts.id, file: facts.file })
     for (const known of [this.#tables, this.#recent, this.#unnoted]) known.delete(table)
   }
@@ -183,7 +183,7 @@ export class RestoreWatch {
   }
 
   /** A managed server may deny access to these functions. */
-  async #ask<T>(database: Database, query: string, values: readonly string[] = []): Promise<T[]> {
+  async #queryIfPermitted<T>(database: Database, query: string, values: readonly string[] = []): Promise<T[]> {
     try {
       return await database.objects<T>(query, values)
     } catch (error) {

@@ -381,7 +381,7 @@ class TableSink implements Sink {
       if (!isRowFault(error)) throw error
     }
     /** Bisects the rows to find the records that cause the errors. */
-    const sift = async (some: readonly FittedRow[]): Promise<void> => {
+    const bisect = async (some: readonly FittedRow[]): Promise<void> => {
       await database.query('SAVEPOINT part')
       try {
         await executeAll(some)
@@ -392,7 +392,7 @@ class TableSink implements Sink {
         if (some.length === 1) {
           faults.set(some[0].record, error)
         } else {
-          for (const half of [some.slice(0, some.length >> 1), some.slice(some.length >> 1)]) await sift(half)
+          for (const half of [some.slice(0, some.length >> 1), some.slice(some.length >> 1)]) await bisect(half)
         }
       }
     }
@@ -400,7 +400,7 @@ class TableSink implements Sink {
       await router?.hold()
       // A deferred constraint would fail at the commit, where the error identifies no row.
       await database.query('SET CONSTRAINTS ALL IMMEDIATE')
-      await sift(rows)
+      await bisect(rows)
       // Records are rejected before the commit: a task that tolerates no errors leaves no rows that its restart would
       // repeat.
       for (const record of records) {

@@ -14,8 +14,8 @@ import {
 import { describeTable } from '../sink-catalog.ts'
 import type { Row } from '../sink-rows.ts'
 import { withExistingAliases } from './alter.ts'
+import { ORIGIN } from './bisect.ts'
 import { createProjection, type Layout } from './layout.ts'
-import { ORIGIN } from './sift.ts'
 import { holdTarget, loadTarget, type Target, updateTarget } from './store.ts'
 import {
   type Change,

@@ -7,10 +7,10 @@
 import { type Database, quoteName, quoteNames, SqlError } from '../../database.ts'
 import { type Columns, describeTable, type TargetColumn, uniqueIndexes } from '../sink-catalog.ts'
 import { type Alteration, addColumn, dropAndRename, isSameKey, replaceKey } from './alter.ts'
+import { applySkippingFaults, type OnSkipped, ORIGIN } from './bisect.ts'
 import { blocked, findForeignKeys, requireNoDependents } from './dependents.ts'
 import { copyFrozen, type Refill } from './frozen-copy.ts'
 import type { Layout } from './layout.ts'
-import { type OnSkipped, ORIGIN, sift } from './sift.ts'
 
 const UNIQUE_VIOLATION = '23505'
 
@@ -127,7 +127,7 @@ async function merge(database: Database, plan: Plan): Promise<boolean> {
       { table: gone, key, statement: remove },
       { table: staging, key, statement: upsert }
     ]
-    await sift(database, works, { onSkipped })
+    await applySkippingFaults(database, works, { onSkipped })
     return true
   }
 
@@ -162,7 +162,10 @@ async function rebuild(database: Database, plan: Plan): Promise<void> {
   if (hasNewKey) await replaceKey(database, plan)
   if (onSkipped !== undefined) {
     const statement = (range: string): string => `${insertAll(refill)} WHERE ${range}`
-    await sift(database, [{ table: plan.staging, key: plan.key, statement }], { onSkipped, isDryRun: true })
+    await applySkippingFaults(database, [{ table: plan.staging, key: plan.key, statement }], {
+      onSkipped,
+      isDryRun: true
+    })
   }
 
   const [[canFreeze]] = await database.query(

@@ -4,7 +4,7 @@
 import { GenerationBarrier, RetriableError, type SinkRecord, type TopicProgress } from '@odradek/connect'
 import { SqlError } from '../../database.ts'
 import { isRowFault } from '../row-faults.ts'
-import type { OnSkipped } from './sift.ts'
+import type { OnSkipped } from './bisect.ts'
 import { findStagedTargets, type Target } from './store.ts'
 import { checkStaging, swap, type TransitionContext } from './transitions.ts'
 

@@ -40,7 +40,7 @@ interface Options {
 }
 
 /** Reports the failing rows, and removes them from their work tables. */
-export async function sift(database: Database, works: readonly Work[], options: Options): Promise<void> {
+export async function applySkippingFaults(database: Database, works: readonly Work[], options: Options): Promise<void> {
   const ranges: Range[] = []
   for (const work of works) {
     await database.query(`ALTER TABLE ${work.table} ADD ${ORDINAL} bigint GENERATED ALWAYS AS IDENTITY UNIQUE`)
@@ -48,14 +48,14 @@ export async function sift(database: Database, works: readonly Work[], options: 
     if (count !== '0') ranges.push({ work, first: 1, last: Number(count) })
   }
 
-  await database.query('SET CONSTRAINTS ALL IMMEDIATE; SAVEPOINT sifting')
+  await database.query('SET CONSTRAINTS ALL IMMEDIATE; SAVEPOINT bisecting')
   let faults = await Array.fromAsync(apply(database, ranges))
   for (let pass = 1, before = Number.POSITIVE_INFINITY; pass < PASSES_MAX && faults.length < before; pass++) {
     before = faults.length
     faults = await Array.fromAsync(apply(database, faults.toReversed()))
   }
-  if (options.isDryRun) await database.query('ROLLBACK TO sifting')
-  await database.query('RELEASE sifting')
+  if (options.isDryRun) await database.query('ROLLBACK TO bisecting')
+  await database.query('RELEASE bisecting')
 
   for (const { work, first, error } of faults) {
     const [[key, position]] = await database.query(
