@@ -347,8 +347,9 @@ postgresTest(
 postgresTest('a snapshot that an accepted loss has cut short removes no row', async (database, context) => {
   const topic = await setUp(database, context)
   await topic.snapshot(generation(1), rows('1|1 2|2 3|3'))
-  await topic.load(generation(2), rows('1|1'))
   await topic.start()
+  await topic.shows('1|1 2|2 3|3')
+  await topic.load(generation(2), rows('1|1'))
   await topic.shows('2', "SELECT state #>> '{stagedLayout,generation}' FROM odradek_generations")
   await topic.set('stop')
   await topic.failsWith(/STOPPED.*"tasks":\[\]/)
