@@ -193,8 +193,13 @@ test('maintenance follows every tenth commit and each that leaves equality delet
   const workedMs = lake.time.clock.monotonicMs() - startMs
   loads[0].reject(new Error('down'))
   assert.deepEqual([await runsAfter(3 * workedMs - 1), await runsAfter(1), warnings.length], [1, 2, 1])
+
+  // Equality deletes wait for at most a second after a slow run.
+  assert.equal(await runsAfter(10_000, 1), 2)
   loads[1].resolve(undefined)
-  assert.equal(await runsAfter(5000), 2)
+  assert.deepEqual([await runsAfter(999), await runsAfter(1)], [2, 3])
+  loads[2].resolve(undefined)
+  assert.equal(await runsAfter(5000), 3)
 })
 
 test('a file that cannot be discarded hides no error, and a foreign one is never discarded', async () => {

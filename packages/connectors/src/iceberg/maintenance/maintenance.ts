@@ -17,6 +17,8 @@ import { removeUnusedSchemas } from './schemas.ts'
 
 /** Maintenance pauses for this multiple of its last running time. */
 const REST_FACTOR = 3
+/** Some readers cannot open an upsert table until maintenance has applied its equality deletes. */
+const UPSERT_REST_MS_MAX = 1000
 const ROUNDS_MAX = 10_000
 
 async function isOvertaken(table: Table, error: unknown): Promise<boolean> {
@@ -68,7 +70,9 @@ export class Maintenance {
       .finally(() => {
         if (this.#environment.context.signal.aborted) this.#setDue(name, { expires: false })
         this.#running = undefined
-        this.#restsUntilMs = startMs + (1 + REST_FACTOR) * (clock.monotonicMs() - startMs)
+        const endMs = clock.monotonicMs()
+        const restMsMax = this.#environment.settings.upserts ? UPSERT_REST_MS_MAX : Number.POSITIVE_INFINITY
+        this.#restsUntilMs = endMs + Math.min(REST_FACTOR * (endMs - startMs), restMsMax)
       })
   }
 
