@@ -179,7 +179,7 @@ export class Envelopes {
       key,
       valueSchema: this.#valueSchema,
       value,
-      headers: isSuperseded && this.#state?.generation ? [...headers, SUPERSEDED] : headers,
+      headers: isSuperseded ? [...headers, SUPERSEDED] : headers,
       partition,
       offset: origin.offset
     }
