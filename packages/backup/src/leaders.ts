@@ -22,7 +22,7 @@ export type LogName = Pick<SavedLog, 'topic' | 'topicId' | 'partition'>
 /** Leaves room for the response header in the pool's largest buffer. */
 const FETCH_BYTES = 4 * 1024 * 1024 - 4096
 
-function atLeader<T>(
+function callLeader<T>(
   cluster: Cluster,
   { topic, partition }: LogName,
   send: (node: number, signal: AbortSignal) => Promise<T>
@@ -48,7 +48,7 @@ function check(errorCode: number, subject: string, reason?: string | null): void
 interface FetchOptions {
   readonly buffers: BufferPool
   /** Receives the function that returns the batches' buffer to the pool. */
-  readonly onBorrowed: (giveBack: () => void) => void
+  readonly onBorrowed: (returnToPool: () => void) => void
   readonly maxBytes?: number
   /** A response without batches is not retried, unless a quota or the high watermark explains it. */
   readonly mayBeEmpty?: boolean
@@ -65,7 +65,7 @@ export function fetchBatches(
   const subject = `Offset ${fetchOffset} of ${topic}-${partition} cannot be read`
   const topics = [{ topic, topicId, partitions: [{ partition, fetchOffset, partitionMaxBytes: maxBytes }] }]
 
-  return atLeader(cluster, log, async (node, signal) => {
+  return callLeader(cluster, log, async (node, signal) => {
     const request = { maxWaitMs: 500, minBytes: 1, maxBytes, topics }
     const response = await cluster.attempt({ node }, FetchRequest, FetchResponse, request, { signal, ...loan })
     const fetched = response.responses.at(0)?.partitions.at(0)
@@ -87,7 +87,7 @@ export function findEndOfEpoch(cluster: Cluster, log: LogName, leaderEpoch: numb
   const { topic, partition } = log
   const request = { topics: [{ topic, partitions: [{ partition, leaderEpoch }] }] }
 
-  return atLeader(cluster, log, async (node, signal) => {
+  return callLeader(cluster, log, async (node, signal) => {
     const { topics } = await cluster.attempt(
       { node },
       OffsetForLeaderEpochRequest,
@@ -110,7 +110,7 @@ export function appendBatches(
 ): Promise<void> {
   const { topic: name, topicId, partition: index } = log
   const topicData = [{ name, topicId, partitionData: [{ index, records }] }]
-  return atLeader(cluster, log, async (node, signal) => {
+  return callLeader(cluster, log, async (node, signal) => {
     const request = { acks, timeoutMs: cluster.requestTimeoutMs, topicData }
     const { responses } = await cluster.attempt({ node }, ProduceRequest, ProduceResponse, request, { signal })
     const [{ errorCode, errorMessage }] = responses[0].partitionResponses

@@ -19,7 +19,7 @@ export function report(reporter: Reporter, findings: readonly Finding[]): void {
 }
 
 /** Each partition has a few chunks in memory. */
-const PARTITIONS_AT_ONCE = 4
+const PARTITION_CONCURRENCY = 4
 
 export type Advance = (offsets: number) => void
 
@@ -31,7 +31,7 @@ export async function runStep<T>(
 ): Promise<void> {
   const total = items.reduce((sum, item) => sum + Math.max(0, size(item)), 0)
   let done = 0
-  await atMost(PARTITIONS_AT_ONCE, items, async (item) => {
+  await atMost(PARTITION_CONCURRENCY, items, async (item) => {
     let left = Math.max(0, size(item))
     const advance: Advance = (offsets) => {
       const counted = Math.min(left, offsets)
@@ -45,7 +45,7 @@ export async function runStep<T>(
 }
 
 /** Suppresses the unhandled rejection of a promise that is awaited only after other work, which may fail first. */
-export function awaitedLater<T>(promise: Promise<T>): Promise<T> {
+export function suppressUnhandledRejection<T>(promise: Promise<T>): Promise<T> {
   promise.catch(() => undefined)
   return promise
 }

@@ -154,7 +154,7 @@ export const saveConnector = (
 
 export const connectorActions = ['pause', 'resume', 'stop', 'restart', 'delete'] as const
 
-export async function steerConnector(clients: Clients, name: string, action: string): Promise<void> {
+export async function runConnectorAction(clients: Clients, name: string, action: string): Promise<void> {
   if (!connectorActions.includes(action as (typeof connectorActions)[number]))
     throw new HttpError(404, `A connector cannot ${action}`)
   if (action === 'delete') await call(clients, 'DELETE', at(name))

@@ -20,8 +20,9 @@ const refusalStatus: Readonly<Record<RefusalCode, number>> = {
   CONFLICT: 409,
   TIMED_OUT: 504
 }
-const notThere = /^(UNKNOWN_TOPIC_OR_PARTITION|GROUP_ID_NOT_FOUND|RESOURCE_NOT_FOUND|TRANSACTIONAL_ID_NOT_FOUND)$/
-const inTheWay = /^(TOPIC_ALREADY_EXISTS|NON_EMPTY_GROUP|UNKNOWN_MEMBER_ID)$/
+const NOT_FOUND_CODES =
+  /^(UNKNOWN_TOPIC_OR_PARTITION|GROUP_ID_NOT_FOUND|RESOURCE_NOT_FOUND|TRANSACTIONAL_ID_NOT_FOUND)$/
+const CONFLICT_CODES = /^(TOPIC_ALREADY_EXISTS|NON_EMPTY_GROUP|UNKNOWN_MEMBER_ID)$/
 
 export function describeFailure(error: unknown): Failure {
   if (error instanceof Refusal) {
@@ -39,8 +40,8 @@ export function describeFailure(error: unknown): Failure {
 
   const { code, message } = cause
   if (code === 'REQUEST_TIMED_OUT') return { status: 504, code, message: `The cluster does not answer: ${message}` }
-  if (notThere.test(code)) return { status: 404, code, message }
-  if (inTheWay.test(code)) return { status: 409, code, message }
+  if (NOT_FOUND_CODES.test(code)) return { status: 404, code, message }
+  if (CONFLICT_CODES.test(code)) return { status: 409, code, message }
   if (code.endsWith('AUTHORIZATION_FAILED')) return { status: 403, code, message }
   return { status: cause.retriable ? 503 : 400, code, message }
 }

@@ -30,7 +30,7 @@ export { HttpError, readHeader }
 const IP_ADDRESS = /^(\d+\.\d+\.\d+\.\d+|\[[\da-f:.]+\])$/i
 
 /** Rejects cross-site requests. Other sites may only link to the console. */
-export function requireOwnPage(request: ConsoleRequest, hostNames: readonly string[]): void {
+export function requireSameOrigin(request: ConsoleRequest, hostNames: readonly string[]): void {
   const servesHost = (name: string) => name === 'localhost' || IP_ADDRESS.test(name) || hostNames.includes(name)
   const { kind, hostName: name } = new OriginGuard({ servesHost }).classify(request)
   if (kind === 'unknown-host')

@@ -5,7 +5,7 @@ import { Shares } from '@odradek/base'
 import { Router } from '@odradek/http'
 import type { Clients, LiveEvent } from '@odradek/operations'
 import { apiRoutes } from './api/api.ts'
-import { readFields, refuseMisspelt, successStatus } from './api/openapi.ts'
+import { readFields, rejectMisspelledParameters, successStatus } from './api/openapi.ts'
 import { describeFailure, failurePage } from './failures.ts'
 import { ICON, SCRIPT, STYLE } from './generated/assets.ts'
 import {
@@ -14,7 +14,7 @@ import {
   type Credentials,
   HttpError,
   readCredentials,
-  requireOwnPage
+  requireSameOrigin
 } from './http.ts'
 import { type Frame, framed } from './pages/frame.ts'
 import type { Page, Redirect } from './pages/page-parts.ts'
@@ -38,7 +38,7 @@ export interface ConsoleOptions extends Pick<Frame, 'name' | 'clusters' | 'isRea
   readonly hostNames?: readonly string[]
 }
 
-const guards = {
+const securityHeaders = {
   'content-security-policy':
     "default-src 'none'; script-src 'self'; style-src 'self' 'unsafe-inline'; img-src 'self'; connect-src 'self'; form-action 'self'; frame-ancestors 'none'; base-uri 'none'",
   'x-content-type-options': 'nosniff',
@@ -48,7 +48,7 @@ const guards = {
 }
 const asset = (type: string, body: string): ConsoleResponse => ({
   status: 200,
-  headers: { ...guards, 'content-type': `${type}; charset=utf-8`, 'cache-control': 'no-cache' },
+  headers: { ...securityHeaders, 'content-type': `${type}; charset=utf-8`, 'cache-control': 'no-cache' },
   body
 })
 const assets: Readonly<Record<string, ConsoleResponse>> = {
@@ -92,7 +92,7 @@ export class Console {
     const isApi = path.startsWith('/api/')
     let clients: Clients | undefined
     try {
-      requireOwnPage(request, this.#options.hostNames ?? [])
+      requireSameOrigin(request, this.#options.hostNames ?? [])
       if (request.exceededBytes !== undefined)
         throw new HttpError(413, `A request has at most ${request.exceededBytes} bytes`)
       if (Object.hasOwn(assets, path)) return assets[path]
@@ -152,12 +152,12 @@ export class Console {
 
 async function serveApi(call: Omit<Call, 'params'>, path: string): Promise<ConsoleResponse> {
   const { route, params } = findRoute(apiRouter, { method: call.request.method, path })
-  refuseMisspelt(route, call.query)
+  rejectMisspelledParameters(route, call.query)
   const { body, events, file } = await route.run({ ...call, params, fields: readFields(route, call.request) })
   if (file !== undefined) {
     const disposition = `attachment; filename="${file.name.replace(/[^\w.-]/g, '_')}"`
     const headers = {
-      ...guards,
+      ...securityHeaders,
       'content-type': file.type,
       'content-disposition': disposition,
       'cache-control': 'no-store'
@@ -168,7 +168,12 @@ async function serveApi(call: Omit<Call, 'params'>, path: string): Promise<Conso
   return {
     status: 200,
     // The last header stops nginx from buffering the events.
-    headers: { ...guards, 'content-type': 'text/event-stream', 'cache-control': 'no-store', 'x-accel-buffering': 'no' },
+    headers: {
+      ...securityHeaders,
+      'content-type': 'text/event-stream',
+      'cache-control': 'no-store',
+      'x-accel-buffering': 'no'
+    },
     body: encodeEvents(events, call.request)
   }
 }
@@ -187,7 +192,7 @@ async function servePage(call: Omit<Call, 'params'>, frame: Frame): Promise<Cons
   const { route, params } = findRoute(pageRouter, { method: call.request.method, path: frame.path })
   const found: Page | Redirect = await route.run({ ...call, params })
   if ('location' in found)
-    return { status: 303, headers: { ...guards, location: (frame.basePath ?? '') + found.location }, body: '' }
+    return { status: 303, headers: { ...securityHeaders, location: (frame.basePath ?? '') + found.location }, body: '' }
   return pageResponse(found.status ?? 200, found, frame)
 }
 
@@ -195,12 +200,12 @@ const parseQuery = ({ url }: ConsoleRequest): URLSearchParams => new URLSearchPa
 
 const json = (status: number, body: unknown): ConsoleResponse => ({
   status,
-  headers: { ...guards, 'content-type': 'application/json', 'cache-control': 'no-store' },
+  headers: { ...securityHeaders, 'content-type': 'application/json', 'cache-control': 'no-store' },
   body: body === undefined ? '' : JSON.stringify(body)
 })
 
 function pageResponse(status: number, page: Page, frame: Frame): ConsoleResponse {
-  const headers = { ...guards, 'content-type': 'text/html; charset=utf-8', 'cache-control': 'no-store' }
+  const headers = { ...securityHeaders, 'content-type': 'text/html; charset=utf-8', 'cache-control': 'no-store' }
   return {
     status,
     headers: page.reloadSeconds === undefined ? headers : { ...headers, refresh: String(page.reloadSeconds) },

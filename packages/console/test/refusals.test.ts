@@ -19,14 +19,14 @@ import {
 import { fieldsAt } from '@odradek/operations/json-paths'
 import { partial } from '@odradek/testkit/partial'
 import { parseRecord, readBoolean } from '../src/api/requests.ts'
-import { connectorSettings, readConnector, steerConnector } from '../src/connect-worker.ts'
-import { requireOwnPage } from '../src/http.ts'
+import { connectorSettings, readConnector, runConnectorAction } from '../src/connect-worker.ts'
+import { requireSameOrigin } from '../src/http.ts'
 import { html } from '../src/pages/html.ts'
 
 test('another site may link to a page, but may not submit a form to it', () => {
   const headers = { host: 'localhost', 'sec-fetch-site': 'cross-site', 'sec-fetch-dest': 'document' }
   const open = (method: string) =>
-    requireOwnPage({ method, url: '/', headers, body: '', signal: new AbortController().signal }, [])
+    requireSameOrigin({ method, url: '/', headers, body: '', signal: new AbortController().signal }, [])
   open('GET')
   assert.throws(() => open('POST'), { status: 403 })
 })
@@ -52,7 +52,7 @@ test('a transaction is aborted in one partition only when its coordinator does n
 test('another host name, another origin and a socket of another site are refused', () => {
   const signal = new AbortController().signal
   const open = (headers: Record<string, string>, isSocket = false) =>
-    requireOwnPage({ method: 'GET', url: '/', headers, isSocket, body: '', signal }, ['kafka.test'])
+    requireSameOrigin({ method: 'GET', url: '/', headers, isSocket, body: '', signal }, ['kafka.test'])
   for (const host of ['localhost:1', '127.0.0.1', '[::1]:1', 'KAFKA.test']) open({ host, origin: `http://${host}` })
   for (const host of ['', 'other.test', 'localhost.other.test', '127.0.0.1.other.test'])
     assert.throws(() => open({ host }), { status: 421 })
@@ -164,7 +164,7 @@ test("a worker's refusal or a foreign page is no success, and shows no login", a
     ['config', 200, '', 404]
   ] as const) {
     const world = { network: { request: async () => ({ status, body }) } }
-    await assert.rejects(steerConnector(partial({ connectUrl, world }), 'c', action), {
+    await assert.rejects(runConnectorAction(partial({ connectUrl, world }), 'c', action), {
       status: shown,
       message: /^(?!.*secret)/
     })

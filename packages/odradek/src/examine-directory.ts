@@ -129,7 +129,12 @@ async function examineDirectory(
   return {
     clusterId,
     unknown,
-    findings: [...damaged(certain), ...unclean(isUnclean, path), ...(await room(disk, path)), ...strays(stray)]
+    findings: [
+      ...damaged(certain),
+      ...uncleanShutdownFindings(isUnclean, path),
+      ...(await freeSpaceFindings(disk, path)),
+      ...strayPartitionFindings(stray)
+    ]
   }
 }
 
@@ -159,7 +164,7 @@ async function checkLog(
 }
 
 async function listSegments(disk: Disk, folder: string, cleanerOffset: number | undefined): Promise<Segment[]> {
-  const files = (await disk.readdir(folder).catch(unlessGone)).filter((name) => SEGMENT.test(name)).sort()
+  const files = (await disk.readdir(folder).catch(ignoreMissingFile)).filter((name) => SEGMENT.test(name)).sort()
   const notes = await readSegmentNotes(disk, folder, cleanerOffset ?? 0)
   return files.map((name, index) => ({
     path: `${folder}/${name}`,
@@ -171,14 +176,14 @@ async function listSegments(disk: Disk, folder: string, cleanerOffset: number | 
 }
 
 /** A running node may delete partitions and segments at any time. */
-function unlessGone(error: { readonly code?: string }): never[] {
+function ignoreMissingFile(error: { readonly code?: string }): never[] {
   if (error.code === 'ENOENT') return []
   throw error
 }
 
 async function checkSegment(disk: Disk, segment: Segment, onRead: (bytes: number) => void): Promise<Damage[]> {
   const { path, baseOffset, endOffset, gaps, isCompacted } = segment
-  const [file] = await disk.open(path, 'read').then((opened) => [opened], unlessGone)
+  const [file] = await disk.open(path, 'read').then((opened) => [opened], ignoreMissingFile)
   if (file === undefined) return []
   try {
     const { size } = await file.stat()
@@ -207,14 +212,14 @@ const damaged = (damages: readonly Damage[]): Finding[] =>
     })
   )
 
-const unclean = (isUnclean: boolean, path: string): Finding[] =>
+const uncleanShutdownFindings = (isUnclean: boolean, path: string): Finding[] =>
   createFinding('directory-not-stopped-cleanly', 'warning', isUnclean ? [path] : [], () => ({
     what: 'The node was not stopped cleanly',
     advice:
       'The next startup will take longer, because it checks the end of every log. If the node was not killed on purpose, check for an out-of-memory kill or a power failure.'
   }))
 
-async function room(disk: Disk, path: string): Promise<Finding[]> {
+async function freeSpaceFindings(disk: Disk, path: string): Promise<Finding[]> {
   const space = await disk.space(path)
   return createFinding(
     'disks-nearly-full',
@@ -227,7 +232,7 @@ async function room(disk: Disk, path: string): Promise<Finding[]> {
   )
 }
 
-const strays = (found: readonly string[]): Finding[] =>
+const strayPartitionFindings = (found: readonly string[]): Finding[] =>
   createFinding('partitions-stray', 'warning', found, () => ({
     what: `${counted(found.length, 'folder has a partition', 'folders have partitions')} that the cluster did not assign to this node, or records that a recovery of the quorum left behind`,
     advice:

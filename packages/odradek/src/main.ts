@@ -3,12 +3,12 @@
 import { closest, OdradekError, VERSION } from '@odradek/base'
 import { type CommandIo, processIo } from './commands/support/io.ts'
 
-interface Part {
+interface Subcommand {
   readonly about: string
   run(args: readonly string[], io: CommandIo): Promise<number>
 }
 
-const parts: Readonly<Record<string, Part>> = {
+const subcommands: Readonly<Record<string, Subcommand>> = {
   start: { about: 'start a broker', run: async (args) => (await import('./start.ts')).start(args) },
   topic: {
     about: 'list, describe, create, alter and delete topics',
@@ -110,7 +110,7 @@ const parts: Readonly<Record<string, Part>> = {
 
 const usage = `usage: odradek [COMMAND] [options]
 
-${Object.entries(parts)
+${Object.entries(subcommands)
   .map(([name, { about }]) => `  ${name.padEnd(12)}${about}`)
   .join('\n')}
 
@@ -120,8 +120,8 @@ Without a command, odradek starts a broker. Run odradek COMMAND --help for a com
 /** Options without a command belong to `start`. */
 async function withCommandFirst(argv: readonly string[]): Promise<readonly string[]> {
   if (argv.length > 0 && !argv[0].startsWith('-')) return argv
-  const words = (await import('./commands/support/arguments.ts')).withWordFirst(argv)
-  return Object.hasOwn(parts, words[0] ?? '') ? words : ['start', ...argv]
+  const words = (await import('./commands/support/arguments.ts')).moveSharedOptionsLast(argv)
+  return Object.hasOwn(subcommands, words[0] ?? '') ? words : ['start', ...argv]
 }
 
 export async function main(argv: readonly string[], io: CommandIo = processIo): Promise<number> {
@@ -137,9 +137,9 @@ export async function main(argv: readonly string[], io: CommandIo = processIo): 
   const [name, ...args] = await withCommandFirst(argv)
   if (name === '__node') return await (await import('./cluster-node.ts')).runNode()
   if (name === '__complete') return await (await import('./commands/completion.ts')).complete(args, io)
-  const part = Object.hasOwn(parts, name) ? parts[name] : undefined
+  const part = Object.hasOwn(subcommands, name) ? subcommands[name] : undefined
   if (part === undefined) {
-    const meant = closest(name, Object.keys(parts))
+    const meant = closest(name, Object.keys(subcommands))
     io.err(`${name} is not a command of odradek${meant === undefined ? '' : `: did you mean ${meant}?`}\n\n${usage}`)
     return 1
   }

@@ -1,6 +1,11 @@
 import assert from 'node:assert/strict'
 import { afterEach, beforeEach, describe, test } from 'node:test'
-import { checkIsNoTime, normalizePosition, parseTime, wholeNumber } from '../src/commands/support/positions.ts'
+import {
+  normalizePosition,
+  parseTime,
+  rejectTimestampAsOffset,
+  wholeNumber
+} from '../src/commands/support/positions.ts'
 
 const at = Date.UTC(2024, 2, 5, 10)
 
@@ -76,7 +81,7 @@ test("start and end have Kafka's names too, and an offset that looks like a time
     'start',
     '7'
   ])
-  const check = (offset: number, ...ends: number[]) => checkIsNoTime(offset, ends, '--to')
+  const check = (offset: number, ...ends: number[]) => rejectTimestampAsOffset(offset, ends, '--to')
   assert.throws(() => check(1_709_632_800_000, 5, 9), {
     code: 'USAGE',
     message: '--to 1709632800000 is beyond all offsets: for a timestamp, use @1709632800000'

@@ -8,7 +8,7 @@ import { crc32 } from 'node:zlib'
 import { errorText, OdradekError } from '@odradek/base'
 import { iterateBatches, type RecordBatch } from '@odradek/protocol'
 import type { World } from '@odradek/world'
-import { type Advance, awaitedLater } from '../steps.ts'
+import { type Advance, suppressUnhandledRejection } from '../steps.ts'
 import { Lease } from './leases.ts'
 import { FORMAT_VERSION, type Manifest, type SavedLog } from './manifest.ts'
 import { type Allocate, type Objects, openObjects } from './objects.ts'
@@ -260,7 +260,7 @@ export class Archive {
 
       // The next chunk is read while the caller works on this one.
       if (chunk.endOffset < log.endOffset)
-        next = awaitedLater(this.readChunk(chunks, chunk.endOffset, buffers.at(turn % 2)))
+        next = suppressUnhandledRejection(this.readChunk(chunks, chunk.endOffset, buffers.at(turn % 2)))
       yield chunk.batches.filter(({ nextOffset }) => offset < nextOffset && nextOffset <= log.endOffset)
       advance?.(chunk.endOffset - offset)
       offset = chunk.endOffset

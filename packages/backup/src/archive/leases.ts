@@ -12,19 +12,19 @@ import { isDiskFull, type Objects } from './objects.ts'
 type Kind = 'write' | 'read'
 
 const RENEW_MS: Record<Kind, number> = { write: 1500, read: 60_000 }
-/** How long a writer trusts its lease after a renewal. Must be well below SILENT_MS. */
+/** How long a writer trusts its lease after a renewal. Must be well below WRITE_LEASE_TIMEOUT_MS. */
 const TRUSTED_MS = 3000
 /** A writer whose lease stays unchanged for this long is considered dead. */
-const SILENT_MS = 6000
+const WRITE_LEASE_TIMEOUT_MS = 6000
 const WATCH_MS = 250
 const WATCHED_MS_MAX = 60_000
 /** This timeout is compared across machines, so it allows for clock skew. */
 const READ_LEASE_MS = 30 * 60_000
-const ENDED_KEPT_MS = 30 * 86_400_000
+const REVOKED_RETENTION_MS = 30 * 86_400_000
 const RELEASE_MS = 3000
 
 const LEASE_NAME = /^(write|read)-(\d+)-[0-9a-f]+(\.ended)?$/
-const takenMs = (name: string): number => Number(LEASE_NAME.exec(name)?.[2])
+const parseLeaseTimeMs = (name: string): number => Number(LEASE_NAME.exec(name)?.[2])
 
 async function listOpenLeases(objects: Objects, kind: Kind): Promise<string[]> {
   const names = new Set(await objects.list('leases'))
@@ -38,7 +38,7 @@ export async function hasReaders({ clock }: World, objects: Objects): Promise<bo
     const content = await objects.get(`leases/${name}`)
     if (content === undefined) continue
 
-    const renewedMs = Number.parseInt(String(content), 10) || takenMs(name)
+    const renewedMs = Number.parseInt(String(content), 10) || parseLeaseTimeMs(name)
     if (clock.now() - renewedMs < READ_LEASE_MS) return true
     await objects.delete(`leases/${name}`)
   }
@@ -63,9 +63,9 @@ export class Lease {
     const lease = new Lease(world, objects, kind)
     try {
       await lease.renew()
-      lease.#renewRegularly()
+      lease.#scheduleRenewal()
       const rivals = kind === 'write' ? await listOpenLeases(objects, 'write') : []
-      for (const rival of rivals.filter((name) => name !== lease.#name)) await lease.#outlast(rival)
+      for (const rival of rivals.filter((name) => name !== lease.#name)) await lease.#waitForRival(rival)
     } catch (error) {
       await lease[Symbol.asyncDispose]()
       throw error
@@ -102,7 +102,7 @@ export class Lease {
   async removeExpired(): Promise<void> {
     const nowMs = this.#world.clock.now()
     for (const name of await this.#objects.list('leases')) {
-      if (!name.endsWith('.ended') || !(nowMs - takenMs(name) > ENDED_KEPT_MS)) continue
+      if (!name.endsWith('.ended') || !(nowMs - parseLeaseTimeMs(name) > REVOKED_RETENTION_MS)) continue
       await this.#objects.delete(`leases/${name.replace('.ended', '')}`)
       await this.#objects.delete(`leases/${name}`)
     }
@@ -157,10 +157,10 @@ export class Lease {
     return `${this.#kind}-${Math.floor(this.#world.clock.now())}-${this.#world.random.bytes(8).toString('hex')}`
   }
 
-  #renewRegularly(): void {
+  #scheduleRenewal(): void {
     if (this.#state === 'ended') return
     // A persistent failure is reported by the next `confirm`.
-    const again = () => this.#renewRegularly()
+    const again = () => this.#scheduleRenewal()
     this.#timer = this.#world.timers.schedule(RENEW_MS[this.#kind], () => void this.renew().then(again, again))
   }
 
@@ -168,12 +168,12 @@ export class Lease {
    * Waits until another writer releases its lease or stops renewing it. If both writers are waiting, the one with the
    * lower lease name wins.
    */
-  async #outlast(rival: string): Promise<void> {
+  async #waitForRival(rival: string): Promise<void> {
     const { clock } = this.#world
     let seen = await this.#read(rival)
     let changedMs = clock.monotonicMs()
     const deadlineMs = changedMs + WATCHED_MS_MAX
-    while (seen !== undefined && clock.monotonicMs() - changedMs < SILENT_MS) {
+    while (seen !== undefined && clock.monotonicMs() - changedMs < WRITE_LEASE_TIMEOUT_MS) {
       await sleep(this.#world, WATCH_MS, this.#objects.signal)
       const content = await this.#read(rival)
       if (content === undefined) return
@@ -181,7 +181,11 @@ export class Lease {
 
       const rivalGoesFirst = content.includes('holding') || rival < this.#name
       if (rivalGoesFirst || clock.monotonicMs() > deadlineMs) {
-        throw backupRefusal({ code: 'LOCATION_BUSY', location: this.#objects.location, sinceMs: takenMs(rival) })
+        throw backupRefusal({
+          code: 'LOCATION_BUSY',
+          location: this.#objects.location,
+          sinceMs: parseLeaseTimeMs(rival)
+        })
       }
       seen = content
       changedMs = clock.monotonicMs()
@@ -190,7 +194,8 @@ export class Lease {
 
     await this.#objects.put(`leases/${rival}.ended`)
     // The rival trusts its last renewal for TRUSTED_MS. It may have renewed just now, or undetectably on a full disk.
-    if (seen === '' || (await this.#read(rival)) !== seen) await sleep(this.#world, SILENT_MS, this.#objects.signal)
+    if (seen === '' || (await this.#read(rival)) !== seen)
+      await sleep(this.#world, WRITE_LEASE_TIMEOUT_MS, this.#objects.signal)
   }
 
   async #read(name: string): Promise<string | undefined> {

@@ -6,7 +6,7 @@ import type { TopicChoice } from '../catalog/coverage.ts'
 import { backupRefusal } from '../findings/backup-refusal.ts'
 import type { BackupJob } from '../job.ts'
 import { runStep } from '../steps.ts'
-import { askOffsets, takeCut, updateListed, withoutFailed } from './cut.ts'
+import { listOffsetsOrFail, takeCut, updateListed, withoutFailed } from './cut.ts'
 import { readGroups } from './groups.ts'
 import { PartitionCopy } from './partition-copy.ts'
 import type { TopicOutcome } from './plan.ts'
@@ -125,7 +125,7 @@ export class ClusterCopy {
       }
     }
 
-    await askOffsets(job, leaderless, 'latest', { timeoutMs: LEADERLESS_MS })
+    await listOffsetsOrFail(job, leaderless, 'latest', { timeoutMs: LEADERLESS_MS })
     await updateListed(job, this.#all, 'start')
     await updateListed(job, this.#all, 'end')
     return found
@@ -139,7 +139,7 @@ export class ClusterCopy {
       if (copy.failure !== undefined) return
       await copy.run(advance)
       // Find all partitions of a dead broker at once, so that they do not time out one after the other.
-      if (copy.failure !== undefined) await askOffsets(this.#job, [...waiting], 'latest')
+      if (copy.failure !== undefined) await listOffsetsOrFail(this.#job, [...waiting], 'latest')
     })
   }
 

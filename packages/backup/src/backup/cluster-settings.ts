@@ -25,11 +25,11 @@ const STATUS_SETTINGS: readonly string[] = [
 const DOCTOR_REQUESTS: readonly string[] = [CommandSetting.GIVE_UP, CommandSetting.SCRUB]
 
 /** Replication throttles, the status of backups and restores, and the doctor's requests do not apply to another cluster. */
-export const isOfThisCluster = (name: string): boolean =>
+export const isClusterSpecific = (name: string): boolean =>
   name.includes('.replication.throttled.') || STATUS_SETTINGS.includes(name) || DOCTOR_REQUESTS.includes(name)
 
 function pick(entries: ConfigEntries, isWanted: (entry: ConfigEntry) => boolean): Configs {
-  const wanted = [...entries.values()].filter((entry) => isWanted(entry) && !isOfThisCluster(entry.name))
+  const wanted = [...entries.values()].filter((entry) => isWanted(entry) && !isClusterSpecific(entry.name))
   return Object.fromEntries(wanted.flatMap(({ name, value }) => (value === null ? [] : [[name, value]])))
 }
 

@@ -20,7 +20,7 @@ const POLL_MS = 50
 export const withoutFailed = (copies: Copies): Copies => copies.filter(({ failure }) => failure === undefined)
 
 /** Returns the offsets of the partitions that respond, and marks the other partitions as failed. */
-export async function askOffsets(
+export async function listOffsetsOrFail(
   { admin }: Job,
   copies: Copies,
   spec: 'earliest' | 'latest',
@@ -47,7 +47,7 @@ export async function askOffsets(
 
 /** Lists one offset for each partition, and stores it in `source.listed`. */
 export async function updateListed(job: Job, copies: Copies, which: 'start' | 'cut' | 'end'): Promise<void> {
-  const offsets = await askOffsets(job, copies, which === 'start' ? 'earliest' : 'latest')
+  const offsets = await listOffsetsOrFail(job, copies, which === 'start' ? 'earliest' : 'latest')
   for (const [{ source }, offset] of offsets) source.listed[which] = offset
 }
 
@@ -81,7 +81,8 @@ async function awaitCommits(job: Job, transactionLogs: Copies, otherLogs: Copies
   const deadlineMs = job.cluster.world.clock.monotonicMs() + UNAVAILABLE_MS
   for (const log of withoutFailed(transactionLogs)) {
     await log.unlessUnavailable(async () => {
-      for (const commit of await followCommits(job, log, deadlineMs)) await failUnmarked(job, commit, otherLogs)
+      for (const commit of await followCommits(job, log, deadlineMs))
+        await failPartitionsWithoutMarker(job, commit, otherLogs)
     })
   }
 }
@@ -106,7 +107,7 @@ async function followCommits({ cluster: { world } }: Job, { source, continued }:
 }
 
 /** Fails the partitions that still have no marker for a commit, because a restore would omit their part of it. */
-async function failUnmarked({ admin }: Job, commit: TransactionLogValue, copies: Copies): Promise<void> {
+async function failPartitionsWithoutMarker({ admin }: Job, commit: TransactionLogValue, copies: Copies): Promise<void> {
   const keys = commit.transactionPartitions?.flatMap((at) => at.partitionIds.map((id) => partitionKey(at.topic, id)))
   const written = withoutFailed(copies).filter(({ source }) => keys?.includes(source.key))
   const partitions = written.map(({ source }) => source.name)
@@ -130,7 +131,7 @@ async function awaitOpenTransactions(job: Job, copies: Copies): Promise<void> {
 
   const deadlineMs = world.clock.monotonicMs() + UNAVAILABLE_MS
   for (let open = copies; world.clock.monotonicMs() < deadlineMs; ) {
-    const stable = await askOffsets(job, open, 'latest', { isolationLevel: 'read_committed' })
+    const stable = await listOffsetsOrFail(job, open, 'latest', { isolationLevel: 'read_committed' })
     open = [...stable].filter(([{ source }, offset]) => offset < source.listed.end).map(([copy]) => copy)
     if (open.length === 0) return
     await sleep(world, POLL_MS)

@@ -7,7 +7,7 @@ import type { Chunk } from '../archive/archive.ts'
 import type { SavedLog, SavedPartition, Tail } from '../archive/manifest.ts'
 import { findMissingRanges, type OffsetRange } from '../archive/ranges.ts'
 import type { BackupJob } from '../job.ts'
-import { type Advance, awaitedLater, hasCode } from '../steps.ts'
+import { type Advance, hasCode, suppressUnhandledRejection } from '../steps.ts'
 import { compare, hasTail, takeTail } from './evidence.ts'
 import { hasGaps, type Piece, recordCount, type SourceLog } from './source-log.ts'
 
@@ -223,7 +223,7 @@ export class Series {
         }
 
         // The next piece is fetched while this one is written.
-        writing = awaitedLater(this.#write(piece))
+        writing = suppressUnhandledRejection(this.#write(piece))
         this.#extend(piece)
         records += recordCount(piece)
         advance(piece.endOffset - piece.startOffset)

@@ -60,8 +60,8 @@ export class SourceLog {
    */
   async *read(range: OffsetRange, options: { maxBytes?: number; mayEndEarly?: boolean } = {}): AsyncGenerator<Piece> {
     let release: Piece['release']
-    const onBorrowed = (giveBack: () => void): void => {
-      release = giveBack
+    const onBorrowed = (returnToPool: () => void): void => {
+      release = returnToPool
     }
     const fetchOptions = {
       maxBytes: options.maxBytes,

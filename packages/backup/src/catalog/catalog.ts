@@ -22,7 +22,7 @@ export interface DamagedBackup extends ListedBackup {
   readonly problem: string
 }
 
-const READS_AT_ONCE = 8
+const READ_CONCURRENCY = 8
 
 /** Reads the manifests, newest first. With `until`, it omits the backups before the newest one that matches. */
 export async function loadCatalog(
@@ -34,7 +34,7 @@ export async function loadCatalog(
   const damaged: DamagedBackup[] = []
   let hasEnough = false
 
-  await atMost(until === undefined ? READS_AT_ONCE : 1, finished.toReversed(), async (listed) => {
+  await atMost(until === undefined ? READ_CONCURRENCY : 1, finished.toReversed(), async (listed) => {
     if (hasEnough) return
     try {
       const manifest = await archive.readManifest(listed)

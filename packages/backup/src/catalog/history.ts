@@ -82,7 +82,7 @@ export class NextBackup {
   }
 
   partitionFields(base: Base | undefined, evidence: LogEvidence) {
-    const lineage = base === undefined ? 'unknown' : judgeLog(base, evidence)
+    const lineage = base === undefined ? 'unknown' : decideLogLineage(base, evidence)
     return {
       provenSince: lineage === 'continues' ? base?.saved.provenSince : this.number,
       divergedAt: lineage === 'diverged' ? this.number : base?.saved.divergedAt,
@@ -97,7 +97,7 @@ export function findEpochToCheck({ saved }: Base, leaderEpoch: number | undefine
 }
 
 /** Uses the records as evidence, and falls back to leader epochs if retention or compaction has removed them. */
-function judgeLog({ saved, hasUniqueEpochs }: Base, evidence: LogEvidence): Lineage {
+function decideLogLineage({ saved, hasUniqueEpochs }: Base, evidence: LogEvidence): Lineage {
   const { records, epochEndOffset, leaderEpoch } = evidence
   if (records === 'diverged' || (epochEndOffset >= 0 && epochEndOffset < saved.endOffset)) return 'diverged'
   if (records === 'continues' || saved.endOffset === 0) return 'continues'

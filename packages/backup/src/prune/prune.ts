@@ -31,7 +31,7 @@ interface PruneResult {
   readonly isDeferred: boolean
 }
 
-const DELETIONS_AT_ONCE = 8
+const DELETE_CONCURRENCY = 8
 
 export async function prune(
   { archive, reporter }: Location,
@@ -159,7 +159,7 @@ async function removeChunks(job: PruneJob, retained: readonly Backup[]): Promise
   for (const parent of await archive.objects.listFolders('topics', /^[0-9a-f]{32}$/)) {
     // The assertion below checks the manifests themselves, independently of the merged ranges.
     const references = Map.groupBy(topics.get(parent)?.flatMap(savedLogs) ?? [], seriesFolder)
-    await atMost(DELETIONS_AT_ONCE, await archive.objects.listFolders(parent, /^\d+-\d+$/), async (folder) => {
+    await atMost(DELETE_CONCURRENCY, await archive.objects.listFolders(parent, /^\d+-\d+$/), async (folder) => {
       const chunks = await archive.listChunksIn(folder)
       for (const chunk of chunks) {
         const wasRecopied = chunk.isDamaged && findMissingRanges(chunks, chunk).length === 0

@@ -293,10 +293,10 @@ export const apiRoutes: readonly ApiRoute[] = [
       // The first event is awaited here, so that a missing topic gives an error response instead of a broken stream.
       const first = await events.next().catch((error) => {
         // A reconnecting browser gives up on any response that is not a stream, but retries when a stream ends.
-        if (readHeader(request, 'last-event-id') === undefined || !isPassing(firstCause(error))) throw error
+        if (readHeader(request, 'last-event-id') === undefined || !isTransient(firstCause(error))) throw error
         return { done: true as const, value: undefined }
       })
-      return { events: first.done === true ? events : joined(first.value, events) }
+      return { events: first.done === true ? events : prependItem(first.value, events) }
     }
   },
   {
@@ -365,7 +365,7 @@ export const apiRoutes: readonly ApiRoute[] = [
       })
       const first = (await pieces.next()).value ?? ''
       const type = EXPORT_TYPES[format] + (format === 'xlsx' ? '' : '; charset=utf-8')
-      return { file: { name: `${params.topic}.${format}`, type, pieces: joined(first, pieces) } }
+      return { file: { name: `${params.topic}.${format}`, type, pieces: prependItem(first, pieces) } }
     }
   },
   {
@@ -603,10 +603,10 @@ export const apiRoutes: readonly ApiRoute[] = [
   ...queueApiRoutes
 ]
 
-const isPassing = ({ code, retriable }: OdradekError): boolean => retriable === true || code === 'REQUEST_TIMED_OUT'
+const isTransient = ({ code, retriable }: OdradekError): boolean => retriable === true || code === 'REQUEST_TIMED_OUT'
 
 /** Also closes the consumer if the reader stops after the first event. */
-async function* joined<T>(first: T, rest: AsyncGenerator<T>): AsyncGenerator<T> {
+async function* prependItem<T>(first: T, rest: AsyncGenerator<T>): AsyncGenerator<T> {
   try {
     yield first
     yield* rest

@@ -85,7 +85,7 @@ export function openApi(operations: readonly Operation[]): object {
  * Rejects misspelled parameters, because a typo in `committed` would silently return different records. Other unknown
  * parameters are ignored, because proxies and browsers add some.
  */
-export function refuseMisspelt({ query: known = {} }: Operation, query: URLSearchParams): void {
+export function rejectMisspelledParameters({ query: known = {} }: Operation, query: URLSearchParams): void {
   for (const name of query.keys()) {
     const meant = Object.hasOwn(known, name) ? undefined : closest(name.toLowerCase(), Object.keys(known))
     if (meant !== undefined) throw new HttpError(400, `This request has no parameter ${name}: did you mean ${meant}?`)

@@ -18,7 +18,7 @@ import {
 import { HttpError } from '../http.ts'
 import type { Route } from '../router.ts'
 import { type Html, html, ROOT } from './html.ts'
-import { action, empty, number, type Page, parseForm, type Redirect, risky, table } from './page-parts.ts'
+import { action, confirmButton, empty, number, type Page, parseForm, type Redirect, table } from './page-parts.ts'
 
 type Form = (name: string) => string
 
@@ -82,7 +82,7 @@ const presetForm = (preset: string, more: Html): Html =>
 const options = (names: readonly string[]): Html[] => names.map((name) => html`<option>${name}</option>`)
 
 const remove = (path: string, thing: string, fields: Readonly<Record<string, string>>): Html =>
-  risky('Remove', { path: `/access/${path}`, question: `Remove ${thing}?`, fields })
+  confirmButton('Remove', { path: `/access/${path}`, question: `Remove ${thing}?`, fields })
 
 function accessPage({ acls, users, quotas }: Access): Page {
   return {

@@ -34,7 +34,7 @@ import { settingsTable } from './settings-table.ts'
 /** The catalog refreshes its listing one second after a page requests it. */
 const RELOAD_SECONDS = 2
 /** Voters fetch several times a second. */
-const AWAY_MS = 3000
+const VOTER_TIMEOUT_MS = 3000
 const TOP_ROWS = 5
 /** Limits the cost of the overview, which reads the offsets of all groups and refreshes automatically. */
 const GROUPS_MAX = 2000
@@ -182,7 +182,7 @@ function quorumPart(quorum: NonNullable<ClusterView['quorum']>): Html {
   const { leaderId, leaderEpoch, highWatermark, voters } = quorum
   const roleBadge = (replicaId: number, seenMs = 0): Html => {
     if (replicaId === leaderId) return html`<span class="tag own">leader</span>`
-    const isAway = (timeOfLeader(quorum) ?? 0) - seenMs > AWAY_MS
+    const isAway = (timeOfLeader(quorum) ?? 0) - seenMs > VOTER_TIMEOUT_MS
     return isAway ? html`<span class="tag error">away</span>` : html`<span class="tag">follower</span>`
   }
   const rows = voters.map(({ replicaId, logEndOffset, lastFetchTimestamp }) => [

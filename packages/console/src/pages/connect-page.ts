@@ -9,13 +9,13 @@ import {
   createConnector,
   listConnectors,
   readConnector,
-  saveConnector,
-  steerConnector
+  runConnectorAction,
+  saveConnector
 } from '../connect-worker.ts'
 import { HttpError } from '../http.ts'
 import type { Call, Route } from '../router.ts'
 import { type Html, html, ROOT, rooted } from './html.ts'
-import { address, counted, type Page, parseForm, type Redirect, risky, stateTag, table } from './page-parts.ts'
+import { address, confirmButton, counted, type Page, parseForm, type Redirect, stateTag, table } from './page-parts.ts'
 
 export const connectRoutes: readonly Route<Page | Redirect>[] = [
   {
@@ -56,7 +56,7 @@ export const connectRoutes: readonly Route<Page | Redirect>[] = [
     method: 'POST',
     path: '/connectors/{name}/{action}',
     run: async ({ clients, params }) => {
-      await steerConnector(clients, params.name, params.action)
+      await runConnectorAction(clients, params.name, params.action)
       return { location: params.action === 'delete' ? '/connectors' : address('connectors', params.name) }
     }
   }
@@ -66,10 +66,10 @@ export const connectRoutes: readonly Route<Page | Redirect>[] = [
 async function save({ clients, params, request }: Call): Promise<Page | Redirect> {
   const isNew = params.name === undefined
   const old = isNew ? {} : (await readConnector(clients, params.name)).config
-  const { [FURTHER]: further = '', ...fields } = Object.fromEntries(parseForm(request.body))
+  const { [EXTRA_SETTINGS_FIELD]: further = '', ...fields } = Object.fromEntries(parseForm(request.body))
   const config: Record<string, string> = {}
   for (const [name, value] of Object.entries(fields)) {
-    if (value === KEPT && Object.hasOwn(old, name)) config[name] = old[name]
+    if (value === PASSWORD_PLACEHOLDER && Object.hasOwn(old, name)) config[name] = old[name]
     else if (value !== '' || old[name] === '') config[name] = value
   }
   for (const line of further.split('\n').filter((one) => one.trim() !== '')) {
@@ -90,16 +90,16 @@ async function save({ clients, params, request }: Call): Promise<Page | Redirect
  * The form field for settings that the class does not describe. It cannot collide, because setting names have no
  * spaces.
  */
-const FURTHER = 'further settings'
+const EXTRA_SETTINGS_FIELD = 'further settings'
 /** The form's placeholder for a stored password, which is never sent to the browser. */
-const KEPT = '(unchanged)'
+const PASSWORD_PLACEHOLDER = '(unchanged)'
 
 const withoutSecrets = (
   settings: readonly ConnectorSetting[],
   stored: Readonly<Record<string, string>>
 ): ConnectorSetting[] =>
   settings.map((one) =>
-    one.isPassword && one.value !== '' && one.value === stored[one.name] ? { ...one, value: KEPT } : one
+    one.isPassword && one.value !== '' && one.value === stored[one.name] ? { ...one, value: PASSWORD_PLACEHOLDER } : one
   )
 
 /** `org.apache.kafka.connect.file.FileStreamSourceConnector` → `FileStreamSourceConnector` */
@@ -162,7 +162,7 @@ function settingsForm({ name, className, isNew }: Subject, settings: readonly Co
 <label><code>name *</code><input name="name" value="${name}" required${!isNew && html` readonly`}></label>
 ${others.filter(isFirst).map(settingField)}
 <details class="wide"><summary>More settings</summary><div class="settings">${others.filter((one) => !isFirst(one)).map(settingField)}
-<label class="wide">Further settings, one name=value a line<textarea name="${FURTHER}" rows="3" placeholder="value.converter.schemas.enable=false"></textarea></label></div></details>
+<label class="wide">Further settings, one name=value a line<textarea name="${EXTRA_SETTINGS_FIELD}" rows="3" placeholder="value.converter.schemas.enable=false"></textarea></label></div></details>
 <button class="main">Save</button></form>`
 }
 
@@ -195,7 +195,7 @@ function statusPart({ name, className, type, state, trace, tasks }: ConnectorRow
       const path = address('connectors', name, action)
       const label = action[0].toUpperCase() + action.slice(1)
       return action === 'delete'
-        ? risky(label, { path, question: `Delete the connector ${name}?` })
+        ? confirmButton(label, { path, question: `Delete the connector ${name}?` })
         : html`<form method="post" action="${rooted(path)}"><button>${label}</button></form>`
     })
   const rows = tasks.map((task) => [task.id, stateTag(task.state), task.workerId])

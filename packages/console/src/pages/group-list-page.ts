@@ -8,6 +8,7 @@ import { type Html, html, type Part, ROOT, rooted } from './html.ts'
 import {
   address,
   asOf,
+  confirmationPage,
   counted,
   duration,
   kept,
@@ -15,7 +16,6 @@ import {
   type Page,
   pager,
   parseForm,
-  questionPage,
   type Redirect,
   searchForm,
   selectBox,
@@ -120,5 +120,13 @@ async function deleteSelected({ clients, request }: Call): Promise<Page | Redire
     ['Group', '#Lag'],
     groups.map((group) => [groupLink(group), lagCell(group)])
   )
-  return questionPage({ title: label, effect, more, label, path: '/selected-groups', fields: form, cancel: '/groups' })
+  return confirmationPage({
+    title: label,
+    effect,
+    more,
+    label,
+    path: '/selected-groups',
+    fields: form,
+    cancel: '/groups'
+  })
 }

@@ -25,12 +25,12 @@ import {
   action,
   address,
   asOf,
+  confirmButton,
   counted,
   heading,
   number,
   type Page,
   type Redirect,
-  risky,
   table,
   tiles,
   timeAt
@@ -146,11 +146,11 @@ function groupPage(
 <datalist id="places"><option>start</option><option>end</option></datalist><button class="main">Preview</button>
 <p class="hint">Write <code>start</code>, <code>end</code>, an offset, or a time such as <code>2026-11-21 10:00</code>.</p></form>`
   const forgets = type === 'share' ? ' It forgets which records it has finished.' : ''
-  const remove = risky('Delete this group', {
+  const remove = confirmButton('Delete this group', {
     path: address('groups', name, 'delete'),
     question: `Delete ${name} and its offsets in ${counted(partitions.length, 'partition')}?${forgets}`
   })
-  const [tone, reason] = standstill(members.length, hasOnlyMarkers && lag !== undefined ? 0 : lag, { partitions, late })
+  const [tone, reason] = explainLag(members.length, hasOnlyMarkers && lag !== undefined ? 0 : lag, { partitions, late })
   const why = tone === 'warning' && html` <a href="${rooted(address('groups', name, 'checkup'))}">Find the reason</a>`
   const figures = {
     Kind: html`${kind.replace(/ group.*/, '')} <small>${/\((.*)\)/.exec(kind)?.[1]}</small>`,
@@ -196,7 +196,7 @@ const showAssignment = (partitions: readonly Partition[]): Part =>
       )
 
 /** Explains the lag, as far as the offsets and members reveal its cause. */
-function standstill(
+function explainLag(
   members: number,
   lag: number | undefined,
   { partitions, late }: Pick<GroupDetails, 'partitions' | 'late'>

@@ -15,7 +15,7 @@ import {
 import { HttpError } from '../http.ts'
 import type { Call, Route } from '../router.ts'
 import { html, ROOT } from './html.ts'
-import { action, byteSize, type Page, parseForm, type Redirect, risky, table } from './page-parts.ts'
+import { action, byteSize, confirmButton, type Page, parseForm, type Redirect, table } from './page-parts.ts'
 
 type Planner = (clients: Clients, fields: URLSearchParams) => Promise<readonly [title: string, task: Task]>
 
@@ -179,7 +179,7 @@ function taskPage({ clients }: Call): Page | Redirect {
     main: html`<h1>${title}</h1><p>${step}</p>
 ${share !== undefined && html`<p><progress aria-label="Copied" max="1" value="${share}"></progress> ${progressText(share, leftMs)}</p>`}
 ${obstacle !== undefined && html`<p class="note warning">${obstacle}</p>`}
-${risky('Cancel', { path: '/nodes/cancel', question: 'Cancel the running moves? Those that have finished stay.' })}
+${confirmButton('Cancel', { path: '/nodes/cancel', question: 'Cancel the running moves? Those that have finished stay.' })}
 <p class="hint">Keep this page open: a console without visitors starts no further moves after some minutes.</p>`
   }
 }

@@ -73,7 +73,7 @@ export function table(
 export const selectBox = (name: string): Html =>
   html`<input type="checkbox" form="selection" name="selected" value="${name}" aria-label="Select ${name}">`
 
-interface Question {
+interface Confirmation {
   readonly title: string
   /** Describes the consequences, with counts. */
   readonly effect: Part
@@ -85,7 +85,7 @@ interface Question {
 }
 
 /** A confirmation page for a destructive form. It describes the effect, and resubmits the fields with `confirmed`. */
-export const questionPage = ({ title, effect, label, path, fields, cancel, more }: Question): Page => ({
+export const confirmationPage = ({ title, effect, label, path, fields, cancel, more }: Confirmation): Page => ({
   title,
   main: html`<h1>${title}</h1><p class="note warning">Nothing has changed yet. ${effect}</p>${more}
 <form method="post" action="${rooted(path)}">${Array.from(fields, ([name, value]) => html`<input type="hidden" name="${name}" value="${value}">`)}
@@ -99,12 +99,12 @@ export const action = (label: string, form: Html, tone?: 'bad'): Html =>
   html`<details class="action"><summary class="${tone}">${label}</summary>${form}</details>`
 
 /** A button for an irreversible action. The browser asks for confirmation first. */
-export const risky = (label: string, { path, question, fields = {} }: RiskyStep): Html =>
+export const confirmButton = (label: string, { path, question, fields = {} }: ConfirmOptions): Html =>
   html`<form method="post" action="${rooted(path)}" data-confirm="${question}">${Object.entries(fields).map(
     ([name, value]) => html`<input type="hidden" name="${name}" value="${value}">`
   )}<button class="bad">${label}</button></form>`
 
-interface RiskyStep {
+interface ConfirmOptions {
   readonly path: string
   readonly question: string
   readonly fields?: Readonly<Record<string, string>>

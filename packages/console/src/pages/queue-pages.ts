@@ -18,6 +18,7 @@ import { type Html, html, type Part, rooted } from './html.ts'
 import {
   address,
   asOf,
+  confirmButton,
   counted,
   empty,
   number,
@@ -25,7 +26,6 @@ import {
   pager,
   parseForm,
   type Redirect,
-  risky,
   table,
   tiles,
   timeAt
@@ -154,7 +154,7 @@ function jobTable({ name, failed }: QueueRow, state: string, jobs: readonly JobR
     return table(['Id', 'Added', 'Key', 'Value'], rows)
   }
 
-  const retryAll = risky('Run all again', {
+  const retryAll = confirmButton('Run all again', {
     path: address('queues', name, 'retry'),
     fields: { all: 'true' },
     question: `Run all failed jobs of ${name} again? It has ${number(failed)} now.`
@@ -173,7 +173,7 @@ function jobButtons(queue: string, { id = '' }: JobRow): Html {
   const question = `Delete the failed job ${id}? It will never run.`
   return html`<div class="buttons"><form method="post" action="${rooted(address('queues', queue, 'retry'))}">
 <input type="hidden" name="id" value="${id}"><button>Run again</button></form>
-${risky('Discard', { path: address('queues', queue, 'remove'), fields: { id }, question })}</div>`
+${confirmButton('Discard', { path: address('queues', queue, 'remove'), fields: { id }, question })}</div>`
 }
 
 async function resolve(

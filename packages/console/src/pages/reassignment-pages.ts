@@ -19,12 +19,12 @@ import {
   address,
   asOf,
   byteSize,
+  confirmationPage,
+  confirmButton,
   counted,
   type Page,
   parseForm,
-  questionPage,
   type Redirect,
-  risky,
   table
 } from './page-parts.ts'
 
@@ -47,7 +47,7 @@ export const reassignmentRoutes: readonly Route<Page | Redirect>[] = [
       })
       const losses = form.has('confirmed') || form.has('cancel') ? [] : await lostReplicas(clients, moves)
       if (losses.length > 0)
-        return questionPage({
+        return confirmationPage({
           title: 'Keep fewer replicas',
           effect: `${losses.join(' ')} The other copies are deleted, so fewer brokers may fail before records are lost.`,
           label: 'Move, and drop replicas',
@@ -88,7 +88,7 @@ async function reassignmentsPage({ clients, query }: Call): Promise<Page> {
     from.join(', '),
     to.join(', '),
     html`${bytes !== undefined && html`<progress aria-label="Copied" max="${Math.max(1, bytes)}" value="${copiedBytes ?? 0}"></progress> `}${byteSize(copiedBytes)} of ${byteSize(bytes)}`,
-    risky('Cancel', {
+    confirmButton('Cancel', {
       path: '/reassignments',
       question: `Leave ${topic}-${partition} on brokers ${from.join(', ')}?`,
       fields: { topic, partition: String(partition), cancel: 'true' }

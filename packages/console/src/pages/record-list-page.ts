@@ -19,13 +19,13 @@ import { type Html, html, rooted } from './html.ts'
 import {
   action,
   address,
+  confirmationPage,
   counted,
   heading,
   kept,
   number,
   type Page,
   parseForm,
-  questionPage,
   type Redirect,
   withQuery
 } from './page-parts.ts'
@@ -174,7 +174,7 @@ async function replayPage({ clients, params: { topic }, request }: Call): Promis
   const stay = others > 0 && ` ${counted(others, 'other record')} will not be sent.`
   if (isDryRun && letters > 0) {
     const effect = html`${counted(letters, 'dead letter')} would return to ${topics.join(', ')}, where every group reads them again. Those that this button has sent back before are left out.${stay}`
-    return questionPage({
+    return confirmationPage({
       title,
       effect,
       label: `Send ${number(letters)} back`,

@@ -20,7 +20,7 @@ import { HttpError } from '../http.ts'
 import type { Call, Route } from '../router.ts'
 import { type Html, html, rooted } from './html.ts'
 import { action, address, counted, type Page, parseForm, type Redirect, table, timeAt } from './page-parts.ts'
-import { blankMark, shown, showReason } from './record-row.ts'
+import { blankLabel, shown, showReason } from './record-row.ts'
 
 /** The page contains only the beginning of a longer key or value. The browser script shows the rest. */
 const SHOWN_BYTES_MAX = 64 * 1024
@@ -179,7 +179,7 @@ ${headers}</textarea></label><button class="main">Send</button></form>`
  * A form normalizes line breaks. Unedited text keeps its original line breaks, and edited text keeps CRLF if the
  * original used only CRLF.
  */
-function withLineEnds(typed: string, original = ''): string {
+function restoreLineBreaks(typed: string, original = ''): string {
   if (typed === original.replace(/\r\n?/g, '\n')) return original
   return original.includes('\r\n') && !/(?<!\r)\n/.test(original) ? typed.replaceAll('\n', '\r\n') : typed
 }
@@ -190,7 +190,7 @@ function parseRecordForm(form: URLSearchParams, original?: RecordView): RecordTo
   const lines = (form.get('headers') ?? '').split('\n').filter((line) => line.trim() !== '')
   return {
     key: form.get('key') || (original?.key?.text === '' ? '' : null),
-    value: form.has('tombstone') ? null : withLineEnds(form.get('value') ?? '', original?.value?.text),
+    value: form.has('tombstone') ? null : restoreLineBreaks(form.get('value') ?? '', original?.value?.text),
     message: form.get('message')?.trim() || undefined,
     usesSchemas: !form.has('plain'),
     partition: wholeNumber(form.get('partition'), 'partition'),
@@ -247,7 +247,7 @@ function contentPart(name: string, content: Content | null): Html {
     return html`<h2>${name} <small>${counted(size, 'byte')}, of which this is the beginning</small></h2><pre data-content="${name}">${beginning}</pre>`
   }
 
-  const mark = text === undefined ? undefined : blankMark(text)
+  const mark = text === undefined ? undefined : blankLabel(text)
   const bytes =
     base64 === undefined && decoded === undefined
       ? undefined

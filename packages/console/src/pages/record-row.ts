@@ -19,7 +19,7 @@ const LINE_LENGTH_MAX = 400
 const HEADER_LENGTH_MAX = 100
 
 /** A label for a string that is empty or only whitespace. */
-export function blankMark(text: string): string | undefined {
+export function blankLabel(text: string): string | undefined {
   if (text.trim() !== '') return undefined
   return text === '' ? 'empty' : `white space: ${JSON.stringify(text.slice(0, 20))}${text.length > 20 ? '…' : ''}`
 }
@@ -41,7 +41,7 @@ export function shown(
 ): Html {
   if (content === null) return html`<em>null</em>`
   const { decoded, text, base64, isCut } = content
-  const mark = decoded === undefined && text !== undefined ? blankMark(text) : undefined
+  const mark = decoded === undefined && text !== undefined ? blankLabel(text) : undefined
   if (mark !== undefined) return html`<em>${mark}</em>`
   const format = decoded?.format ?? (base64 === undefined ? undefined : 'base64')
   const line = excerpt(decoded?.text ?? text ?? base64 ?? '', isCut && decoded === undefined, search)

@@ -20,6 +20,7 @@ import type { Call, Route } from '../router.ts'
 import { type Html, html, ROOT, rooted } from './html.ts'
 import {
   address,
+  confirmButton,
   counted,
   findingList,
   heading,
@@ -27,7 +28,6 @@ import {
   type Page,
   parseForm,
   type Redirect,
-  risky,
   table,
   timeAt
 } from './page-parts.ts'
@@ -108,15 +108,15 @@ function obstacleCard(group: string, obstacle: Obstacle, canSkip: boolean): Html
     const { transactionalId: id, openSince = -1, partitions } = transaction
     const question = `Abort ${id}? Its records in ${counted(partitions.length, 'partition')} are dropped, and its producer is fenced.`
     return html`<div class="note warning">${head}, waits for the transaction <a href="${ROOT}/transactions">${id}</a>, open since ${timeAt(openSince)}.
-${risky('Abort the transaction', { path: address('transactions', id, 'abort'), question })}</div>`
+${confirmButton('Abort the transaction', { path: address('transactions', id, 'abort'), question })}</div>`
   }
   const { offset } = record
   const path = address('groups', group, 'skip')
   const fields = { topic, partition: String(partition), offset: String(offset) }
   const skip = `Move ${group} past this one record, at offset ${offset} of ${topicPartitionKey(obstacle)}?`
   const hiddenPartition = html`<input type="hidden" name="topic" value="${topic}"><input type="hidden" name="partition" value="${partition}">`
-  const buttons = html`<div class="buttons">${risky('Skip it', { path, fields, question: skip })}
-${risky('Send it to dead letters', { path, fields: { ...fields, deadLetterTopic: `${topic}.dlq` }, question: `${skip} A copy goes to ${topic}.dlq.` })}
+  const buttons = html`<div class="buttons">${confirmButton('Skip it', { path, fields, question: skip })}
+${confirmButton('Send it to dead letters', { path, fields: { ...fields, deadLetterTopic: `${topic}.dlq` }, question: `${skip} A copy goes to ${topic}.dlq.` })}
 <form class="changing" action="${rooted(address('groups', group, 'reset'))}">${hiddenPartition}<button name="to" value="end">Reset this partition to its end…</button></form></div>`
   const link = html`<a href="${rooted(address('topics', topic, 'records', partition, offset))}">offset ${number(offset)}</a>`
   return html`<div class="note">${head}. Its next record is at ${link}, from ${timeAt(record.timestamp)}.

@@ -11,7 +11,7 @@ import { HttpError } from '../http.ts'
 import type { Call } from '../router.ts'
 import { coloured } from './colours.ts'
 import { type Html, html, type Part, ROOT } from './html.ts'
-import { address, counted, type Page, parseForm, questionPage, type Redirect } from './page-parts.ts'
+import { address, confirmationPage, counted, type Page, parseForm, type Redirect } from './page-parts.ts'
 
 export const FORMATS: Readonly<Record<string, string>> = { AVRO: 'Avro', PROTOBUF: 'Protobuf', JSON: 'JSON Schema' }
 const EXAMPLE = '{"type": "record", "name": "Order", "fields": [{"name": "id", "type": "long"}]}'
@@ -109,7 +109,7 @@ export async function deleteSchema(
   const version = wholeNumber(form.get('version'), 'version')
   const [cancel, { length }] = [address('schemas', subject), await registry.versions(subject)]
   if (!form.has('confirmed'))
-    return questionPage({
+    return confirmationPage({
       title:
         version === undefined
           ? `Delete ${subject} with ${counted(length, 'version')}`

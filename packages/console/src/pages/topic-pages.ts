@@ -32,6 +32,7 @@ import {
   action,
   address,
   byteSize,
+  confirmationPage,
   counted,
   empty,
   heading,
@@ -41,7 +42,6 @@ import {
   type Page,
   pager,
   parseForm,
-  questionPage,
   type Redirect,
   searchForm,
   selectBox,
@@ -102,7 +102,7 @@ export const topicRoutes: readonly Route<Page | Redirect>[] = [
     path: '/topics/{topic}/partitions',
     run: async (call) => {
       const { clients, params, request } = call
-      const question = await askForOwner(call, 'partitions')
+      const question = await confirmOwnedTopicChange(call, 'partitions')
       if (question !== undefined) return question
       await growTopic(clients, params.topic, parseForm(request.body).get('count') ?? '')
       return { location: address('topics', params.topic) }
@@ -118,7 +118,7 @@ export const topicRoutes: readonly Route<Page | Redirect>[] = [
       const { clients, params, request } = call
       if (parseForm(request.body).get('name') !== params.topic)
         throw new HttpError(400, `Nothing was deleted: type the name of the topic, ${params.topic}`)
-      const question = await askForOwner(call, 'delete')
+      const question = await confirmOwnedTopicChange(call, 'delete')
       if (question !== undefined) return question
       await deleteTopic(clients, params.topic)
       return { location: '/topics' }
@@ -131,7 +131,7 @@ const ownerNote = (topic: string, content: string | undefined): Part =>
   html`<p class="note warning">${topic} probably holds ${content}. That program can fail or lose its state if the topic loses records or gets more partitions.</p>`
 
 /** Asks for confirmation before changing a topic that another program seems to own. Undefined if none is needed. */
-async function askForOwner(
+async function confirmOwnedTopicChange(
   { clients, params: { topic }, request }: Call,
   change: 'partitions' | 'delete'
 ): Promise<Page | undefined> {
@@ -146,7 +146,7 @@ async function askForOwner(
       : [`Add partitions to ${topic}`, 'Partitions cannot be removed again.']
   const cancel = address('topics', topic)
   const more = ownerNote(topic, content)
-  return questionPage({ title: label, effect, more, label, path: `${cancel}/${change}`, fields, cancel })
+  return confirmationPage({ title: label, effect, more, label, path: `${cancel}/${change}`, fields, cancel })
 }
 
 async function saveSetting({ clients, params: { topic }, request }: Call): Promise<Page | Redirect> {
@@ -165,7 +165,7 @@ async function saveSetting({ clients, params: { topic }, request }: Call): Promi
     const effect = html`With ${change.name} at <strong>${change.value ?? 'its default'}${unit}</strong>,
 ${deleted !== 0 && `${deleted === undefined ? 'an unknown number of records' : `up to ${counted(deleted, 'record')}`} will be deleted within minutes. `}
 ${compacted > 0 && `compaction will keep only the last record of each key among ${counted(compacted, 'record')}. `}This cannot be undone.`
-    return questionPage({
+    return confirmationPage({
       title: `Change ${change.name} of ${topic}`,
       effect,
       more: ownerNote(topic, await likelyContent(clients, await readTopic(clients, topic), request.signal)),
@@ -181,7 +181,7 @@ ${compacted > 0 && `compaction will keep only the last record of each key among 
     : await listMinIsrWarnings(clients.admin, { type: 'TOPIC', name: topic }, { [change.name]: change.value })
   if (effect !== undefined) {
     const title = `Change ${change.name} of ${topic}`
-    return questionPage({ title, effect, label: 'Save anyway', path, fields: form, cancel: path })
+    return confirmationPage({ title, effect, label: 'Save anyway', path, fields: form, cancel: path })
   }
   await changeSetting(clients, change)
   return { location: path }
@@ -211,7 +211,7 @@ async function emptyPage({ clients, params: { topic }, request }: Call): Promise
   const fields = view.partitions.map(({ end }) => ['end', String(end)] as const)
   const lost = mayDelay(view.configs) ? 'all records but the delayed ones' : recordsText(count)
   const effect = `${lost[0].toUpperCase()}${lost.slice(1)} would be deleted. The topic keeps its settings, and its offsets go on.`
-  return questionPage({
+  return confirmationPage({
     title: `Empty ${topic}`,
     effect,
     more: ownerNote(topic, await likelyContent(clients, view, request.signal)),
@@ -237,7 +237,7 @@ async function deleteSelected({ clients, request }: Call): Promise<Page | Redire
     counts.push(recordCount(view))
     notes.push(ownerNote(name, await likelyContent(clients, view, request.signal)))
   }
-  return questionPage({
+  return confirmationPage({
     title: `Delete ${counted(names.length, 'topic')}`,
     effect: `These topics would be deleted with ${recordsText(sumKnown(counts))}.`,
     more: html`${notes}${table(

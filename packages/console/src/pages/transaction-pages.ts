@@ -11,13 +11,13 @@ import type { Route } from '../router.ts'
 import { html } from './html.ts'
 import {
   address,
+  confirmButton,
   counted,
   duration,
   heading,
   number,
   type Page,
   type Redirect,
-  risky,
   stateTag,
   table,
   timeAt
@@ -60,7 +60,7 @@ function transactionsPage({ transactions, total }: TransactionList, nowMs: numbe
     openSince !== undefined && html`<span>${duration(nowMs - openSince)}<br><small>${timeAt(openSince)}</small></span>`,
     partitions.join(', '),
     openSince !== undefined &&
-      risky('Abort', {
+      confirmButton('Abort', {
         path: address('transactions', transactionalId, 'abort'),
         question: `Abort the transaction of ${transactionalId} and fence its producer?`
       })
@@ -83,7 +83,7 @@ function producersPage(topic: string, producers: readonly ProducerRow[]): Page {
       timeAt(lastTimestamp),
       offset !== undefined && `from offset ${number(offset)}`,
       offset !== undefined &&
-        risky('Abort if it hangs', {
+        confirmButton('Abort if it hangs', {
           path: address('topics', topic, 'transactions', partition, offset, 'abort'),
           question: `Abort the transaction of producer ${producerId} in partition ${partition}?`
         })

@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { resolve } from 'node:path'
 import { inheritsLogin, registryOptions } from '@odradek/cli/registry-access'
 import { type Arguments, type CommandSpec, readArguments, usageError } from './support/arguments.ts'
-import { connectionSettings, createLogger, lookedUp } from './support/connect.ts'
+import { connectionSettings, createLogger, resolveConfigProviders } from './support/connect.ts'
 import type { CommandIo } from './support/io.ts'
 
 export const spec: CommandSpec = {
@@ -93,7 +93,7 @@ export async function console(argv: readonly string[], io: CommandIo): Promise<n
 }
 
 async function visitOptions(args: Arguments, io: CommandIo, profile: string | undefined) {
-  const { brokers, settings } = await lookedUp(await connectionSettings(args, io, profile), io)
+  const { brokers, settings } = await resolveConfigProviders(await connectionSettings(args, io, profile), io)
   const hasLogin = args.has('login')
   if (hasLogin && !/^SASL_/i.test(settings['security.protocol']?.trim() ?? ''))
     throw usageError(

@@ -7,7 +7,7 @@ import { withKafka } from './support/connect.ts'
 import type { CommandIo } from './support/io.ts'
 import { chosenForm, type Form } from './support/json-forms.ts'
 import { noSuchTopic } from './support/missing-topic.ts'
-import { checkIsNoTime, normalizePosition, parseTime, warnTo, wholeNumber } from './support/positions.ts'
+import { normalizePosition, parseTime, rejectTimestampAsOffset, warnTo, wholeNumber } from './support/positions.ts'
 import { type Format, formatHelp, parseFormat } from './support/record-format.ts'
 import { decodeOptions, type RecordDecoder, recordDecoder } from './support/schema-codecs.ts'
 
@@ -44,7 +44,7 @@ export const spec: CommandSpec = {
 type Ends = Map<string, { readonly one: TopicPartition; readonly end: number }>
 
 const POLL_MS = 500
-const PIECE_BYTES = 64 * 1024
+const CHUNK_BYTES = 64 * 1024
 
 export async function consume(argv: readonly string[], io: CommandIo): Promise<number> {
   const args = readArguments(spec, argv, io)
@@ -154,7 +154,7 @@ async function seek(
   }
   const count = where.startsWith('-') ? -wholeNumber(where.slice(1)) : wholeNumber(where)
   if (Number.isNaN(count)) throw usageError(`--offset must be start, end, a number or @TIME, not ${where}`)
-  checkIsNoTime(count, ends.values(), '--offset')
+  rejectTimestampAsOffset(count, ends.values(), '--offset')
   const starts = await consumer.beginningOffsets(partitions)
   for (const one of partitions) {
     const start = starts.get(topicPartitionKey(one)) ?? 0
@@ -186,7 +186,7 @@ async function printAll(
       pieces.push(format(decoder === undefined ? record : await decoder.decode(record)))
       count++
       bytes += pieces[pieces.length - 1].length
-      if (bytes < PIECE_BYTES) continue
+      if (bytes < CHUNK_BYTES) continue
       io.out(Buffer.concat(pieces.splice(0)))
       bytes = 0
       if (!(await io.drained())) return

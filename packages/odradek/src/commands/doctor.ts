@@ -39,7 +39,7 @@ export const spec: CommandSpec = {
 }
 
 const INCOMPLETE = 1
-const WRONG = 2
+const PROBLEMS_FOUND = 2
 const POLL_MS = 500
 
 export async function doctor(argv: readonly string[], io: CommandIo): Promise<number> {
@@ -49,7 +49,7 @@ export async function doctor(argv: readonly string[], io: CommandIo): Promise<nu
   const form = chosen === 'json' || chosen === 'yaml' ? chosen : 'text'
   if (args.rest.length > 0 && (args.has('scrub') || args.has('give-up')))
     throw new OdradekError('USAGE', '--scrub and --give-up need a running cluster, and take no DIR')
-  const all = args.rest.length === 0 ? await examineTheCluster(args, io) : await examineFolders(args.rest, io)
+  const all = args.rest.length === 0 ? await runClusterCheckup(args, io) : await examineFolders(args.rest, io)
 
   const ignored = new Set(args.texts('ignore').flatMap((names) => names.split(',')))
   const isShown = ({ check }: Pick<Finding, 'check'>) => !ignored.has(check)
@@ -65,13 +65,13 @@ export async function doctor(argv: readonly string[], io: CommandIo): Promise<nu
     for (const { part, why } of found.unknown) io.err(`Not checked: ${part} (${why})\n`)
   }
 
-  if (found.findings.length > 0) return WRONG
+  if (found.findings.length > 0) return PROBLEMS_FOUND
   if (ignored.has('incomplete')) return 0
   // For a directory, the only possible unknown is whether the last shutdown was clean, which is not a failure.
   return found.unknown.length > 0 && args.rest.length === 0 ? INCOMPLETE : 0
 }
 
-async function examineTheCluster(args: Arguments, io: CommandIo): Promise<Checkup> {
+async function runClusterCheckup(args: Arguments, io: CommandIo): Promise<Checkup> {
   const { clientsOf } = await import('@odradek/server/clients')
   const { describeLastBackup, examineCluster, giveUpRecords, scrubCluster, untilRejoined } = await import(
     '@odradek/operations/checkup'

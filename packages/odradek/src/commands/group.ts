@@ -16,7 +16,7 @@ import { type Arguments, outputOption, parsePattern, runVerb, usageError, type V
 import { adminSettings, withKafka } from './support/connect.ts'
 import type { CommandIo } from './support/io.ts'
 import { outputForm, print, show } from './support/output.ts'
-import { checkIsNoTime, normalizePosition, parseTime, warnTo, wholeNumber } from './support/positions.ts'
+import { normalizePosition, parseTime, rejectTimestampAsOffset, warnTo, wholeNumber } from './support/positions.ts'
 
 export const group = (args: readonly string[], io: CommandIo): Promise<number> => runVerb('group', verbs, args, io)
 
@@ -116,7 +116,7 @@ async function targets(
   const wanted = wholeNumber(to)
   if (Number.isNaN(wanted)) throw usageError(`--to must be start, end, a number or @TIME, not ${to}`)
   const found = await resetTargets(admin, partitions, { offset: wanted })
-  for (const { end } of found) checkIsNoTime(wanted, [end], '--to')
+  for (const { end } of found) rejectTimestampAsOffset(wanted, [end], '--to')
   for (const one of found) {
     if (one.offset !== wanted) {
       io.err(`${topicPartitionKey(one)} has no offset ${wanted}: ${one.offset} is the nearest\n`)
@@ -139,7 +139,7 @@ const remove: Verb = {
       await requireNoQueueGroups(admin, args.rest)
       const isDry = args.has('dry-run')
       const { values, errors } = isDry
-        ? await emptyOnes(admin, args.rest)
+        ? await simulateDeletion(admin, args.rest)
         : await admin.deleteConsumerGroups(args.rest).outcomes()
       for (const name of values.keys()) io.out(`${isDry ? 'would delete' : 'deleted'} ${name}\n`)
       for (const [name, error] of errors) io.err(`${name}: ${error.message} (${error.code})\n`)
@@ -148,7 +148,7 @@ const remove: Verb = {
 }
 
 /** Simulates the deletion for a dry run, and returns the same errors as a real deletion. */
-async function emptyOnes(admin: Admin, groupIds: readonly string[]) {
+async function simulateDeletion(admin: Admin, groupIds: readonly string[]) {
   const [values, errors] = [new Map<string, unknown>(), new Map<string, { message: string; code: string }>()]
   for (const groupId of groupIds) {
     try {

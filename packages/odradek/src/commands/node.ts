@@ -14,7 +14,7 @@ import { outputOption, runVerb, usageError, type Verb } from './support/argument
 import type { CommandIo } from './support/io.ts'
 import { show } from './support/output.ts'
 import { wholeNumber } from './support/positions.ts'
-import { carryOut, withClients } from './support/run-task.ts'
+import { planAndRunTask, withClients } from './support/run-task.ts'
 
 export const node = (args: readonly string[], io: CommandIo): Promise<number> => runVerb('node', verbs, args, io)
 
@@ -77,7 +77,7 @@ const demote: Verb = {
     options: { 'dry-run': moveOptions['dry-run'], output: moveOptions.output },
     ...ONE
   },
-  run: (args, io) => carryOut(args, io, (clients) => planDemotion(clients, parseId(args.rest[0])))
+  run: (args, io) => planAndRunTask(args, io, (clients) => planDemotion(clients, parseId(args.rest[0])))
 }
 
 const remove: Verb = {
@@ -90,7 +90,7 @@ const remove: Verb = {
   },
   run(args, io) {
     const [id, successor] = args.rest.map(parseId)
-    return carryOut(args, io, (clients) => planRemoval(clients, { id, successor }))
+    return planAndRunTask(args, io, (clients) => planRemoval(clients, { id, successor }))
   }
 }
 

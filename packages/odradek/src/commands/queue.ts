@@ -90,18 +90,18 @@ const jobs: Verb = {
         found.push(...some)
       }
       return {
-        rows: isTable ? found.map(forPeople) : found.map(forPrograms),
+        rows: isTable ? found.map(toTableRow) : found.map(toJsonRow),
         columns: ['id', 'state', 'time', 'key', 'value', 'error']
       }
     })
   })
 }
 
-function forPrograms({ value, ...job }: JobRow) {
+function toJsonRow({ value, ...job }: JobRow) {
   return { ...job, ...(value?.base64 === undefined ? { value: value?.text ?? null } : { valueBase64: value.base64 }) }
 }
 
-function forPeople({ time, key, value, error, cause, stack, ...job }: JobRow) {
+function toTableRow({ time, key, value, error, cause, stack, ...job }: JobRow) {
   return {
     ...job,
     time: new Date(time).toJSON(),

@@ -15,8 +15,8 @@ async function run(args: Arguments, io: CommandIo): Promise<number> {
   const topics = args.rest.length > 1 ? args.rest.slice(0, -1) : undefined
   const change = { topics, factor: wholeNumber(args.rest[args.rest.length - 1]), minIsr: args.number('min-isr', 1) }
   const { planReplicationFactor } = await import('@odradek/operations/tasks')
-  const { carryOut } = await import('./support/run-task.ts')
-  return await carryOut(args, io, (clients) => planReplicationFactor(clients, change))
+  const { planAndRunTask } = await import('./support/run-task.ts')
+  return await planAndRunTask(args, io, (clients) => planReplicationFactor(clients, change))
 }
 
 export const topicReplicas: Verb = {

@@ -7,8 +7,8 @@ import type { CommandIo } from './support/io.ts'
 
 export const streams = (args: readonly string[], io: CommandIo): Promise<number> => runVerb('streams', verbs, args, io)
 
-interface Drawn {
-  readonly build?: () => Drawn
+interface TopologySource {
+  readonly build?: () => TopologySource
   readonly describe?: () => TopologyDescription
 }
 
@@ -56,7 +56,7 @@ const describe: Verb = {
     const [file, name = 'default'] = args.rest
     const module = (await import(pathToFileURL(resolve(file)).href)) as Record<
       string,
-      Drawn | (() => Drawn | Promise<Drawn>) | undefined
+      TopologySource | (() => TopologySource | Promise<TopologySource>) | undefined
     >
     const found = module[name]
     const made = typeof found === 'function' ? await found() : found

@@ -115,10 +115,10 @@ export function mergeDeclarations(parts: readonly Declarations[]): Declarations 
   const all = <K extends keyof Declarations>(kind: K) => parts.flatMap<Declarations[K][number]>((part) => part[kind])
 
   const merged = {
-    topics: deduplicate('topic', withoutBare(all('topics')), problems),
+    topics: deduplicate('topic', withoutNameOnlyTopics(all('topics')), problems),
     queues: deduplicate('queue', all('queues'), problems),
     users: deduplicate('user', all('users'), problems),
-    subjects: deduplicate('subject', withSharedTexts(withSharedLevels(all('subjects'))), problems),
+    subjects: deduplicate('subject', unifySchemaSources(withSharedLevels(all('subjects'))), problems),
     connectors: deduplicate('connector', all('connectors'), problems),
     skipped: all('skipped')
   }
@@ -132,7 +132,7 @@ export const isBare = ({ partitions, replicas, configs, isDeleted }: DeclaredTop
   partitions === undefined && replicas === undefined && Object.keys(configs).length === 0 && !isDeleted
 
 /** A `topic()` that has only types leaves the partitions and settings to another declaration. */
-function withoutBare(topics: readonly DeclaredTopic[]): DeclaredTopic[] {
+function withoutNameOnlyTopics(topics: readonly DeclaredTopic[]): DeclaredTopic[] {
   const shaped = new Set(topics.filter((topic) => !isBare(topic) && !topic.isDeleted).map(({ name }) => name))
   const defined = new Set(topics.filter((topic) => !topic.isReference && !topic.isDeleted).map(({ name }) => name))
   return topics.filter((topic) => !isBare(topic) || !(topic.isReference ? defined : shaped).has(topic.name))
@@ -186,7 +186,7 @@ function withSharedLevels(subjects: readonly DeclaredSubject[]): DeclaredSubject
 }
 
 /** Gives equivalent schemas the same source text, because serdes and files format the same schema differently. */
-function withSharedTexts(subjects: readonly DeclaredSubject[]): DeclaredSubject[] {
+function unifySchemaSources(subjects: readonly DeclaredSubject[]): DeclaredSubject[] {
   return [...Map.groupBy(subjects, ({ name }) => name).values()].flatMap(([first, ...others]) => {
     const isSame = ({ schema }: DeclaredSubject) => isDeepStrictEqual(schemaLines(schema), schemaLines(first.schema))
     const text = first.schema.schema

@@ -34,7 +34,7 @@ export interface Export {
   readonly omissions: readonly string[]
 }
 
-interface Exporting extends ExportOptions {
+interface ExportContext extends ExportOptions {
   readonly clients: Omit<ApplyClients, 'openQueue'>
   readonly omissions: string[]
   select(names: Iterable<string>): string[]
@@ -50,12 +50,12 @@ const SCRAM_ITERATIONS = 4096
 const KUBERNETES_NAME = /^(?=.{1,253}$)[a-z0-9]([a-z0-9-]*[a-z0-9])?(\.[a-z0-9]([a-z0-9-]*[a-z0-9])?)*$/
 
 export async function exportCluster(
-  clients: Exporting['clients'],
+  clients: ExportContext['clients'],
   kinds: readonly ExportKind[],
   { pattern }: ExportOptions = {}
 ): Promise<Export> {
   const select = (names: Iterable<string>) => [...new Set(names)].filter((name) => pattern?.test(name) ?? true).sort()
-  const exporting: Exporting = { clients, pattern, select, omissions: [] }
+  const exporting: ExportContext = { clients, pattern, select, omissions: [] }
 
   const resources: object[] = []
   for (const kind of new Set(kinds)) {
@@ -106,7 +106,7 @@ function toConfig(settings: readonly (readonly [string, string])[]): object | un
   return unlessEmpty(Object.fromEntries(sorted.map(([name, value]) => [name, toScalar(value)])))
 }
 
-async function exportTopics({ clients: { admin }, pattern, select, omissions }: Exporting): Promise<object[]> {
+async function exportTopics({ clients: { admin }, pattern, select, omissions }: ExportContext): Promise<object[]> {
   const listed = pattern === undefined ? await listAllTopics(admin) : [...(await admin.listTopics()).keys()]
   const gap = pattern && (await findTopicGap(admin, listed))
   if (gap?.hidden.length === 0) omissions.push('any matching topics that ACLs hide from this user')
@@ -208,7 +208,7 @@ function toKubernetesName(name: string): string {
   return [...words, createHash('sha256').update(name).digest('hex').slice(0, 8)].join('-')
 }
 
-async function exportUsers({ clients: { admin }, select, omissions }: Exporting): Promise<object[]> {
+async function exportUsers({ clients: { admin }, select, omissions }: ExportContext): Promise<object[]> {
   const [acls = [], allQuotas, credentials] = await Promise.all([
     admin.describeAcls().catch((error) => void ignoring('SECURITY_DISABLED')(error)),
     admin.describeClientQuotas(),
@@ -274,7 +274,7 @@ function toRules(acls: readonly Required<AclBinding>[]): object[] {
   })
 }
 
-async function exportSubjects({ clients, pattern, select, omissions }: Exporting): Promise<object[]> {
+async function exportSubjects({ clients, pattern, select, omissions }: ExportContext): Promise<object[]> {
   const { admin, registry } = clients
   if (registry === undefined) throw new Refusal('USAGE', 'Schemas need a schema registry: specify one with --registry')
 
@@ -342,7 +342,11 @@ async function findOutdatedReference(
   return undefined
 }
 
-async function exportConnectors({ clients: { connectUrl, world }, select, omissions }: Exporting): Promise<object[]> {
+async function exportConnectors({
+  clients: { connectUrl, world },
+  select,
+  omissions
+}: ExportContext): Promise<object[]> {
   if (connectUrl === undefined) throw new Refusal('USAGE', 'Connectors need a worker: specify one with --connect')
   const worker = new Worker(connectUrl, world)
 

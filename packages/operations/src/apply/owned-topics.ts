@@ -3,7 +3,7 @@
 
 import { counted } from '@odradek/base'
 import { findQueues } from '@odradek/client'
-import { findNeeds, type Needs } from '../cluster/topic-owners.ts'
+import { findOwnerRequirements, type OwnerRequirements } from '../cluster/topic-owners.ts'
 import { type DeclaredTopic, fieldPlace, type Problem } from './declarations.ts'
 
 export interface Obstacle {
@@ -13,7 +13,10 @@ export interface Obstacle {
 }
 
 /** `wanted` contains only the values that a run would write. */
-export function findUnmetNeeds(needs: Needs, wanted: Pick<DeclaredTopic, 'partitions' | 'configs'>): Obstacle[] {
+export function findUnmetRequirements(
+  needs: OwnerRequirements,
+  wanted: Pick<DeclaredTopic, 'partitions' | 'configs'>
+): Obstacle[] {
   const belongs = `${needs.isGuess ? 'may belong' : 'belongs'} to ${needs.owner}, which needs`
   const unmet = Object.entries(needs.configs)
     .filter(([name, value]) => Object.hasOwn(wanted.configs, name) && wanted.configs[name] !== value)
@@ -30,14 +33,16 @@ export function completeNewTopics(topics: readonly DeclaredTopic[], names: Itera
 
   return topics.map((topic): { topic: DeclaredTopic; problems: Problem[]; warnings: string[] } => {
     const queue = /^(.+)\.jobs(\.failed)?$/.exec(topic.name)?.[1]
-    const needs = findNeeds(topic.name, { queue: queue !== undefined && queues.has(queue) ? queue : undefined })
+    const needs = findOwnerRequirements(topic.name, {
+      queue: queue !== undefined && queues.has(queue) ? queue : undefined
+    })
     if (needs === undefined) return { topic, problems: [], warnings: [] }
 
     if (needs.isGuess) {
-      const unmet = findUnmetNeeds(needs, { ...topic, configs: { 'cleanup.policy': null, ...topic.configs } })
+      const unmet = findUnmetRequirements(needs, { ...topic, configs: { 'cleanup.policy': null, ...topic.configs } })
       return { topic, problems: [], warnings: unmet.map(({ cause }) => `the topic ${cause}`) }
     }
-    const problems = findUnmetNeeds(needs, topic).map(({ field, cause }) => {
+    const problems = findUnmetRequirements(needs, topic).map(({ field, cause }) => {
       return { place: fieldPlace(topic, field), text: `the topic ${topic.name} ${cause}` }
     })
     const partitions = topic.partitions ?? needs.partitions

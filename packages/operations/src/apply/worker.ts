@@ -69,7 +69,7 @@ export class Worker {
   }
 
   /** The tasks of a stopped connector are shut down in the next rebalance. */
-  async untilTasksEnd(name: string): Promise<void> {
+  async waitForTasksToStop(name: string): Promise<void> {
     for (let attempt = 1; (await this.read(name))?.hasLiveTask; attempt++) {
       if (attempt === ATTEMPTS_MAX) throw new Refusal('TIMED_OUT', 'its tasks have not stopped')
       await sleep(this.#world, PAUSE_MS)

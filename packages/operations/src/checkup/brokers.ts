@@ -26,7 +26,7 @@ export async function unreachableBrokers({ world }: Pick<Clients, 'world'>, node
   return nodes.filter((_, index) => tried[index].status === 'rejected').map(({ id }) => id)
 }
 
-export function silentFindings(brokers: readonly (number | string)[], nodes: readonly Node[]): Finding[] {
+export function unreachableBrokerFindings(brokers: readonly (number | string)[], nodes: readonly Node[]): Finding[] {
   const ids = brokers.map(String)
   const addresses = nodes.filter(({ id }) => ids.includes(String(id))).map(formatAddress)
   return createFinding('brokers-silent', 'error', ids, () => ({
@@ -73,9 +73,9 @@ export async function brokerFindings(
   return [
     ...createFinding('brokers-away', 'warning', away, () => ({
       what: `${counted(away.length, 'broker is', 'brokers are')} registered but down`,
-      advice: awayAdvice(nodes)
+      advice: fencedBrokerAdvice(nodes)
     })),
-    ...silentFindings([...errors.keys()], nodes),
+    ...unreachableBrokerFindings([...errors.keys()], nodes),
     ...createFinding('log-directories-offline', 'error', offline, () => ({
       what: `${counted(offline.length, 'log directory is', 'log directories are')} offline: its replicas are not served`,
       advice:
@@ -111,7 +111,7 @@ async function describeLargestTopics(admin: Clients['admin'], brokerIds: readonl
 }
 
 /** Does not advise removing a node if only some of its per-core brokers are down. */
-function awayAdvice(brokers: ClusterDescription['nodes']): string {
+function fencedBrokerAdvice(brokers: ClusterDescription['nodes']): string {
   const nodes = [...Map.groupBy(brokers, ({ id }) => machineId(id))]
   const dead = nodes.find(([, cores]) => cores.every(({ isFenced }) => isFenced))
   const reduced = nodes.find(

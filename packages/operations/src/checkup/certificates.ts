@@ -3,7 +3,7 @@ import { ClusterMetric, type ExpiringCertificate } from '@odradek/protocol'
 import { readClusterMetric } from '../cluster/broker-metrics.ts'
 import type { Clients } from '../cluster/clients.ts'
 import { createFinding, type Finding } from './finding.ts'
-import { askingEveryBroker, type OnUnchecked } from './unchecked.ts'
+import { type OnUnchecked, reportBrokerFailures } from './unchecked.ts'
 
 const AUTHORITY_ADVICE =
   'Trust a new certificate authority on all nodes and clients, reissue the certificates, and then remove the old one. ' +
@@ -15,7 +15,7 @@ export async function certificateFindings(
   reachable: readonly number[],
   onUnchecked: OnUnchecked
 ): Promise<Finding[]> {
-  const options = askingEveryBroker(onUnchecked)
+  const options = reportBrokerFailures(onUnchecked)
   const reports = await readClusterMetric<ExpiringCertificate[]>(admin, reachable, ClusterMetric.CERTIFICATES, options)
   const expiring = [...reports]
     .flatMap(([brokerId, certificates = []]) => certificates.map((certificate) => ({ ...certificate, brokerId })))

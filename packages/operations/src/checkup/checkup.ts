@@ -6,17 +6,17 @@ import { describeGroup, firstCause } from '../cluster/groups.ts'
 import { findGroupGap, findTopicGap, type ListGap } from '../cluster/whole-lists.ts'
 import { addressFindings } from './addresses.ts'
 import { backupFindings, heldBackupFindings, restoreFindings } from './backups.ts'
-import { brokerFindings, silentFindings, unreachableBrokers } from './brokers.ts'
+import { brokerFindings, unreachableBrokerFindings, unreachableBrokers } from './brokers.ts'
 import { certificateFindings } from './certificates.ts'
 import { damageFindings } from './damage.ts'
 import type { Finding, Notice } from './finding.ts'
 import { groupFindings } from './groups.ts'
 import { majorityFindings } from './majority.ts'
-import { partitionFindings, silentLeaderFindings } from './partitions.ts'
+import { partitionFindings, unreachableLeaderFindings } from './partitions.ts'
 import { queueNotices } from './queues.ts'
 import { quorumFindings } from './quorum.ts'
-import { secondClusterFindings } from './second-cluster.ts'
 import { settingFindings } from './settings.ts'
+import { splitBrainFindings } from './split-brain.ts'
 import { spreadFindings } from './spread.ts'
 import { tierFindings } from './tiers.ts'
 import { transactionFindings } from './transactions.ts'
@@ -41,15 +41,15 @@ export async function examineCluster(clients: Clients, bootstrapAddresses: reado
   const reachable = nodes.filter(({ id, isFenced }) => !isFenced && !unreachable.includes(id)).map(({ id }) => id)
 
   // After a split brain, any further request could reach either cluster.
-  const secondCluster = await secondClusterFindings(clients, { clusterId, nodes, reachable, bootstrapAddresses })
-  if (secondCluster.length > 0) {
-    return { findings: secondCluster, unknown: [{ part: 'everything else', why: 'two clusters respond' }] }
+  const splitBrain = await splitBrainFindings(clients, { clusterId, nodes, reachable, bootstrapAddresses })
+  if (splitBrain.length > 0) {
+    return { findings: splitBrain, unknown: [{ part: 'everything else', why: 'two clusters respond' }] }
   }
 
   // Without a controller the metadata is frozen, and every other finding would be a consequence or outdated.
   const lostMajority = await majorityFindings(clients, reachable)
   if (lostMajority.length > 0) {
-    const findings = [...lostMajority, ...silentFindings(unreachable, nodes)]
+    const findings = [...lostMajority, ...unreachableBrokerFindings(unreachable, nodes)]
     return { findings, unknown: [{ part: 'everything else', why: 'no controller is active' }] }
   }
 
@@ -62,7 +62,10 @@ export async function examineCluster(clients: Clients, bootstrapAddresses: reado
   const responding = { brokerIds: scope, unserved }
 
   const checkup = await runChecks({
-    connections: async () => [...silentFindings(unreachable, nodes), ...silentLeaderFindings(partitions, unreachable)],
+    connections: async () => [
+      ...unreachableBrokerFindings(unreachable, nodes),
+      ...unreachableLeaderFindings(partitions, unreachable)
+    ],
     addresses: () => addressFindings(clients, serving, reachable),
     brokers: () => brokerFindings(clients, nodes, unreachable),
     settings: (onUnchecked) => settingFindings(clients, reachable, onUnchecked),

@@ -10,7 +10,7 @@ import type { Clients } from '../cluster/clients.ts'
 import { readTroubledPartitions } from '../cluster/tiers.ts'
 import { Refusal } from '../refusal.ts'
 import { counted, createFinding, type Finding } from './finding.ts'
-import { askingEveryBroker, type OnUnchecked } from './unchecked.ts'
+import { type OnUnchecked, reportBrokerFailures } from './unchecked.ts'
 
 interface DamagedRecords {
   readonly topic: string
@@ -36,20 +36,20 @@ const REJOIN_POLLS_MAX = 20
 const rangeName = ({ topic, partition, startOffset, endOffset }: DamagedRecords): string =>
   `${topic}-${partition}:${startOffset}-${endOffset - 1}`
 
-async function readDamage(admin: Admin, brokers: readonly number[], asking: MetricOptions) {
-  const reports = await readClusterMetric<DamageReport>(admin, brokers, 'damage', asking)
+async function readDamage(admin: Admin, brokers: readonly number[], metricOptions: MetricOptions) {
+  const reports = await readClusterMetric<DamageReport>(admin, brokers, 'damage', metricOptions)
   return [...reports].flatMap(([id, report]) => report?.damaged.map((range) => ({ id, ...range })) ?? [])
 }
 
 /** Includes the offsets that tiered storage has lost. */
 async function readUnreadable(admin: Admin, brokers: readonly number[]): Promise<DamagedRecords[]> {
-  const asking = askingEveryBroker((why) => {
+  const metricOptions = reportBrokerFailures((why) => {
     throw new Refusal('CONFLICT', `Cannot give up records until every broker has reported its damaged ranges: ${why}`)
   })
-  const remote = (await readTroubledPartitions(admin, brokers, asking)).flatMap(({ topic, partition, lost = [] }) =>
-    lost.map((span) => ({ topic, partition, ...span, hasNoCopy: true }))
+  const remote = (await readTroubledPartitions(admin, brokers, metricOptions)).flatMap(
+    ({ topic, partition, lost = [] }) => lost.map((span) => ({ topic, partition, ...span, hasNoCopy: true }))
   )
-  return [...(await readDamage(admin, brokers, asking)), ...remote]
+  return [...(await readDamage(admin, brokers, metricOptions)), ...remote]
 }
 
 export async function damageFindings(
@@ -57,7 +57,7 @@ export async function damageFindings(
   brokers: readonly number[],
   onUnchecked: OnUnchecked
 ): Promise<Finding[]> {
-  const damaged = await readDamage(admin, brokers, askingEveryBroker(onUnchecked))
+  const damaged = await readDamage(admin, brokers, reportBrokerFailures(onUnchecked))
   const lost = damaged.filter(({ hasNoCopy }) => hasNoCopy)
   const waiting = damaged.filter(({ hasNoCopy }) => !hasNoCopy)
   const examples = (some: typeof damaged) => some.map((range) => `${rangeName(range)} on broker ${range.id}`)

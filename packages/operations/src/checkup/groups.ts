@@ -10,7 +10,7 @@ import type { RespondingPart } from './brokers.ts'
 import { counted, createFinding, type Finding } from './finding.ts'
 import type { OnUnchecked } from './unchecked.ts'
 
-const AT_ONCE = 16
+const CONCURRENCY = 16
 const PROBES_MAX = 50
 /** Records that have waited for less than this do not indicate a problem. */
 const WAITING_MS = 5 * 60_000
@@ -19,7 +19,7 @@ const COMMIT_MS = 6000
 const POLL_MS = 500
 const POLLS_MAX = 10
 
-interface Waiting extends GroupPartition {
+interface LaggingPartition extends GroupPartition {
   readonly group: string
   /** The group's next offset, or the log start offset. */
   readonly from: number
@@ -27,10 +27,10 @@ interface Waiting extends GroupPartition {
   readonly committedEnd: number
 }
 
-interface Standing {
+interface GroupStatus {
   readonly listing: GroupListing
   readonly group: Group
-  readonly waiting: readonly Waiting[]
+  readonly waiting: readonly LaggingPartition[]
 }
 
 /** Checks all groups, or only the one with the given id. */
@@ -44,16 +44,16 @@ export async function groupFindings(
     only === undefined ? isChecked(one) : one.groupId === only
   )
   const groups = (
-    await inBatches(listings, (listing) => describeStanding(clients, listing, skipped, onUnchecked))
+    await inBatches(listings, (listing) => readGroupStatus(clients, listing, skipped, onUnchecked))
   ).filter((one) => one !== undefined)
   const behind = await withRecords(clients, groups)
   const unread = behind.filter(({ group }) => group.members.length === 0)
-  const isRebalancing = ({ group }: Standing): boolean => /Rebalance|Assigning|Reconciling/.test(group.state)
+  const isRebalancing = ({ group }: GroupStatus): boolean => /Rebalance|Assigning|Reconciling/.test(group.state)
   const unassigned = behind.filter(
     (one) =>
       one.group.members.length > 0 && !isRebalancing(one) && one.waiting.some(({ member }) => member === undefined)
   )
-  const stopped = await withoutProgress(
+  const stopped = await findStalledPartitions(
     clients,
     behind.filter(
       ({ group, waiting }) => group.members.length > 0 && waiting.some(({ member }) => member !== undefined)
@@ -61,7 +61,7 @@ export async function groupFindings(
   )
   const blocked = stopped.filter(isBlocked)
   const stuck = stopped.filter((one) => !isBlocked(one))
-  const groupName = ({ listing }: Standing): string => listing.groupId
+  const groupName = ({ listing }: GroupStatus): string => listing.groupId
   return [
     ...createFinding('groups-without-members', 'warning', unread.map(describe), () => ({
       what: `Records are waiting for ${counted(unread.length, 'group', 'groups')} without a running consumer`,
@@ -72,18 +72,18 @@ export async function groupFindings(
       advice:
         'Check that the members subscribe to that topic and are allowed to read it: odradek group describe ID shows their partitions.'
     })),
-    ...createFinding('groups-behind-transaction', 'error', blocked.map(places), () => ({
+    ...createFinding('groups-behind-transaction', 'error', blocked.map(formatPosition), () => ({
       what: `${counted(blocked.length, 'partition waits', 'partitions wait')} for an open transaction: read_committed consumers are blocked`,
       advice:
         'The transaction ends with its producer or its time limit; kafka-transactions find-hanging --topic TOPIC finds transactions that never will.'
     })),
-    ...createFinding('groups-stuck', 'warning', stuck.map(places), () => ({
+    ...createFinding('groups-stuck', 'warning', stuck.map(formatPosition), () => ({
       what: `${counted(stuck.length, 'partition does', 'partitions do')} not make progress, although ${stuck.length === 1 ? 'it is assigned to a member' : 'they are assigned to members'} and records have waited for more than 5 minutes`,
       advice: `Look at the log of that member, and at the record where it stopped: ${stuck[0] && recordCommand(stuck[0])}`
     })),
     ...(only === undefined
       ? []
-      : passingFindings(
+      : transientFindings(
           behind.filter(isRebalancing),
           behind.flatMap(({ waiting }) => waiting).filter((one) => !blocked.includes(one))
         ))
@@ -91,7 +91,7 @@ export async function groupFindings(
 }
 
 /** Healthy groups pass through these states briefly, so they are reported only when a single group is checked. */
-function passingFindings(rebalancing: readonly Standing[], waiting: readonly Waiting[]): Finding[] {
+function transientFindings(rebalancing: readonly GroupStatus[], waiting: readonly LaggingPartition[]): Finding[] {
   const states = rebalancing.map(({ group }) => group.state)
   return [
     ...createFinding('groups-rebalancing', 'warning', states, () => ({
@@ -99,14 +99,14 @@ function passingFindings(rebalancing: readonly Standing[], waiting: readonly Wai
       advice:
         'A rebalance waits for the slowest member, up to its max.poll.interval.ms. The list of rebalances shows the causes.'
     })),
-    ...createFinding('groups-at-transaction', 'warning', waiting.filter(isBlocked).map(places), () => ({
+    ...createFinding('groups-at-transaction', 'warning', waiting.filter(isBlocked).map(formatPosition), () => ({
       what: 'The next record belongs to an open transaction: read_committed consumers are blocked until it ends',
       advice: 'If this lasts, look for the oldest open transaction in that partition.'
     })),
     ...createFinding(
       'groups-records-deleted',
       'warning',
-      waiting.filter(({ offset = 0, from }) => offset < from).map(places),
+      waiting.filter(({ offset = 0, from }) => offset < from).map(formatPosition),
       () => ({
         what: 'Records were deleted before the group had read them',
         advice:
@@ -125,32 +125,33 @@ const isChecked = ({ groupId, protocol, type = 'classic', isSimpleConsumerGroup 
   !isSimpleConsumerGroup &&
   !/^console-(consumer-\d+|share-consumer)$/.test(groupId)
 
-const describe = ({ listing, waiting }: Standing): string =>
+const describe = ({ listing, waiting }: GroupStatus): string =>
   `${listing.groupId} (${counted(
     waiting.reduce((sum, { from, end = from, lag = 0 }) => sum + Math.min(lag, end - from), 0),
     'record',
     'records'
   )})`
-const places = (one: Waiting): string =>
+const formatPosition = (one: LaggingPartition): string =>
   `${one.group}: ${topicPartitionKey(one)} at offset ${one.from}, ${one.member ?? 'no member'}`
-const isBlocked = ({ from, committedEnd, end = 0 }: Waiting): boolean => committedEnd <= from && committedEnd < end
-const recordCommand = ({ topic, partition, from }: Waiting): string =>
+const isBlocked = ({ from, committedEnd, end = 0 }: LaggingPartition): boolean =>
+  committedEnd <= from && committedEnd < end
+const recordCommand = ({ topic, partition, from }: LaggingPartition): string =>
   `odradek consume ${topic} -p ${partition} --offset ${from} -n 1`
 
 async function inBatches<T, R>(items: readonly T[], run: (item: T) => Promise<R>): Promise<R[]> {
   const results: R[] = []
-  for (let at = 0; at < items.length; at += AT_ONCE)
-    results.push(...(await Promise.all(items.slice(at, at + AT_ONCE).map(run))))
+  for (let at = 0; at < items.length; at += CONCURRENCY)
+    results.push(...(await Promise.all(items.slice(at, at + CONCURRENCY).map(run))))
   return results
 }
 
 /** Undefined for a group that has read everything, or that no longer exists. */
-async function describeStanding(
+async function readGroupStatus(
   { admin }: Clients,
   listing: GroupListing,
   skipped: ReadonlySet<string>,
   onUnchecked: OnUnchecked | undefined
-): Promise<Standing | undefined> {
+): Promise<GroupStatus | undefined> {
   const group = await describeGroup(admin, listing.groupId).catch((error) => {
     const { code, message } = firstCause(error)
     if (code === 'GROUP_AUTHORIZATION_FAILED')
@@ -183,12 +184,12 @@ async function describeStanding(
 }
 
 /** Removes partitions whose remaining offsets belong to transaction markers or aborted records. */
-async function withRecords(clients: Clients, groups: readonly Standing[]): Promise<Standing[]> {
+async function withRecords(clients: Clients, groups: readonly GroupStatus[]): Promise<GroupStatus[]> {
   // Only a small lag can consist entirely of markers, so partitions with a larger lag are not probed.
   const unsure = groups
     .flatMap(({ waiting }) => waiting)
     .filter((one) => !isBlocked(one) && (one.end ?? 0) - one.from <= 100)
-  const empty = new Set<Waiting>()
+  const empty = new Set<LaggingPartition>()
   for (const one of unsure.slice(0, PROBES_MAX)) {
     if ((await readFirstTimestamp(clients, one)) === undefined) empty.add(one)
   }
@@ -200,7 +201,7 @@ async function withRecords(clients: Clients, groups: readonly Standing[]): Promi
 /** The timestamp of the first committed record that the group has not read. */
 async function readFirstTimestamp(
   { openConsumer }: Clients,
-  { topic, partition, from, committedEnd }: Waiting
+  { topic, partition, from, committedEnd }: LaggingPartition
 ): Promise<number | undefined> {
   await using consumer = openConsumer({ 'isolation.level': 'read_committed', 'max.partition.fetch.bytes': 65_536 })
   const one: Partition = { topic, partition }
@@ -234,7 +235,7 @@ export async function longWaiting<T extends Partition & { readonly from: number 
 }
 
 /** Partitions whose first unread record is old, and whose committed offset does not change. */
-async function withoutProgress(clients: Clients, groups: readonly Standing[]): Promise<Waiting[]> {
+async function findStalledPartitions(clients: Clients, groups: readonly GroupStatus[]): Promise<LaggingPartition[]> {
   const { admin, world } = clients
   const old = await longWaiting(
     clients,

@@ -19,7 +19,7 @@ interface QuorumContact {
 const SUSPECT_MS = 1000
 /** Longer than an election takes. */
 const LOST_MS = 10_000
-const LOOK_MS = 1000
+const POLL_MS = 1000
 const TIMEOUT_MS = 5000
 
 /** Empty if any broker knows a leader or is an Apache Kafka broker. Waits for an election in progress. */
@@ -27,14 +27,14 @@ export async function majorityFindings(
   { admin, world }: QuorumClients,
   brokers: readonly number[]
 ): Promise<Finding[]> {
-  for (let waitedMs = 0; waitedMs <= LOST_MS; waitedMs += LOOK_MS) {
+  for (let waitedMs = 0; waitedMs <= LOST_MS; waitedMs += POLL_MS) {
     const byBroker = await readClusterMetric<QuorumContact>(admin, brokers, 'quorum', { timeoutMs: TIMEOUT_MS })
     const contacts = [...byBroker.values()]
     const leaderlessMs = Math.min(...contacts.map((contact) => contact?.leaderlessMs ?? 0))
 
     if (contacts.length === 0 || leaderlessMs < SUSPECT_MS) break
     if (leaderlessMs >= LOST_MS) return describeLoss({ leaderlessMs, voters: contacts[0]?.voters ?? [] }, brokers)
-    await sleep(world, LOOK_MS)
+    await sleep(world, POLL_MS)
   }
   return []
 }

@@ -74,7 +74,10 @@ function leaderAdvice(offline: readonly PartitionInfo[]): string {
 }
 
 /** The metadata still lists a killed broker as the leader of its partitions. */
-export function silentLeaderFindings(partitions: readonly PartitionInfo[], unreachable: readonly number[]): Finding[] {
+export function unreachableLeaderFindings(
+  partitions: readonly PartitionInfo[],
+  unreachable: readonly number[]
+): Finding[] {
   const found = partitions.filter(({ leader }) => leader !== undefined && unreachable.includes(leader.id))
   return createFinding('partitions-leader-silent', 'error', names(found), () => ({
     what: `${counted(found.length, 'partition has', 'partitions have')} a leader that does not answer`,
@@ -91,14 +94,14 @@ export async function partitionFindings({ admin }: Clients, partitions: readonly
   const copying = new Map([...(moves ?? [])].map(([key, { addingReplicas }]) => [key, addingReplicas]))
   return [
     ...replicaFindings(partitions, copying),
-    ...(await belowMinimum(admin, reduced)),
-    ...(await fewerThanMinimum(admin, partitions)),
-    ...aloneInternal(partitions),
-    ...(await grownInternal(admin, partitions))
+    ...(await underMinIsrFindings(admin, reduced)),
+    ...(await replicasBelowMinIsrFindings(admin, partitions)),
+    ...unreplicatedInternalTopicFindings(partitions),
+    ...(await resizedInternalTopicFindings(admin, partitions))
   ]
 }
 
-async function belowMinimum(admin: Clients['admin'], reduced: readonly PartitionInfo[]): Promise<Finding[]> {
+async function underMinIsrFindings(admin: Clients['admin'], reduced: readonly PartitionInfo[]): Promise<Finding[]> {
   const topics = [...new Set(reduced.map(({ topic }) => topic))].slice(0, TOPICS_MAX)
   const { values } = await admin.describeConfigs(topics.map((name) => ({ type: 'TOPIC', name }))).outcomes()
   const found = reduced.filter(({ topic, inSyncReplicas, replicas }) => {
@@ -116,7 +119,10 @@ async function belowMinimum(admin: Clients['admin'], reduced: readonly Partition
 }
 
 /** The effective minimum ISR is capped at the replica count, so such a topic is less safe than its setting suggests. */
-async function fewerThanMinimum(admin: Clients['admin'], partitions: readonly PartitionInfo[]): Promise<Finding[]> {
+async function replicasBelowMinIsrFindings(
+  admin: Clients['admin'],
+  partitions: readonly PartitionInfo[]
+): Promise<Finding[]> {
   const machines = countMachines(partitions.flatMap(({ replicas }) => replicas))
   const narrow = partitions.filter(({ topic, replicas }) => replicas.length < machines && !INTERNAL_TOPICS.has(topic))
   if (narrow.length === 0) return []
@@ -136,7 +142,7 @@ async function fewerThanMinimum(admin: Clients['admin'], partitions: readonly Pa
 /**
  * In a cluster of several brokers, internal topics with one replica lose groups or transactions when a broker fails.
  */
-function aloneInternal(partitions: readonly PartitionInfo[]): Finding[] {
+function unreplicatedInternalTopicFindings(partitions: readonly PartitionInfo[]): Finding[] {
   const machines = countMachines(partitions.flatMap(({ replicas }) => replicas))
   const alone = partitions.filter(({ topic, replicas }) => INTERNAL_TOPICS.has(topic) && replicas.length === 1)
   const topics = machines < 2 ? [] : [...new Set(alone.map(({ topic }) => topic))]
@@ -153,7 +159,10 @@ const PARTITION_SETTINGS = {
 }
 
 /** Apache Kafka allows adding partitions to these topics, which maps most groups to a partition without their state. */
-async function grownInternal(admin: Clients['admin'], partitions: readonly PartitionInfo[]): Promise<Finding[]> {
+async function resizedInternalTopicFindings(
+  admin: Clients['admin'],
+  partitions: readonly PartitionInfo[]
+): Promise<Finding[]> {
   const broker = partitions.find(({ topic, leader }) => INTERNAL_TOPICS.has(topic) && leader !== undefined)?.leader
   if (broker === undefined) return []
   const options = { names: Object.values(PARTITION_SETTINGS), ...BRIEFLY }

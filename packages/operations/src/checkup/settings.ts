@@ -5,23 +5,23 @@ import { BrokerConfig, brokerConfigSynonyms, LONG_MAX, safetySettings } from '@o
 import { readClusterMetric } from '../cluster/broker-metrics.ts'
 import type { Clients } from '../cluster/clients.ts'
 import { counted, createFinding, type Finding, listed } from './finding.ts'
-import { askingEveryBroker, type OnUnchecked } from './unchecked.ts'
+import { type OnUnchecked, reportBrokerFailures } from './unchecked.ts'
 
 export async function settingFindings(
   { admin }: Clients,
   brokers: readonly number[],
   onUnchecked: OnUnchecked
 ): Promise<Finding[]> {
-  const asking = askingEveryBroker(onUnchecked)
+  const metricOptions = reportBrokerFailures(onUnchecked)
   const resources = brokers.map((id) => ({ type: 'BROKER' as const, name: String(id) }))
   const names = safetySettings.flatMap(brokerConfigSynonyms)
   const [{ values, errors }, inherited] = await Promise.all([
-    admin.describeConfigs(resources, { names, timeoutMs: asking.timeoutMs }).outcomes(),
-    readClusterMetric<{ obstacle?: string }>(admin, brokers, 'inherited', asking)
+    admin.describeConfigs(resources, { names, timeoutMs: metricOptions.timeoutMs }).outcomes(),
+    readClusterMetric<{ obstacle?: string }>(admin, brokers, 'inherited', metricOptions)
   ])
   for (const id of brokers) {
     const error = errors.get(`BROKER:${id}`)
-    if (error !== undefined) asking.onFailure(id, error)
+    if (error !== undefined) metricOptions.onFailure(id, error)
   }
 
   const differences = findDifferences([...values.values()])

@@ -2,14 +2,14 @@ import type { Clients } from '../cluster/clients.ts'
 import { readStores, readTroubledPartitions, type TieredPartition } from '../cluster/tiers.ts'
 import { sizeText } from './brokers.ts'
 import { counted, createFinding, type Finding } from './finding.ts'
-import { askingEveryBroker, type OnUnchecked } from './unchecked.ts'
+import { type OnUnchecked, reportBrokerFailures } from './unchecked.ts'
 
 export async function tierFindings(
   { admin }: Clients,
   brokers: readonly number[],
   onUnchecked: OnUnchecked
 ): Promise<Finding[]> {
-  const asking = askingEveryBroker(onUnchecked)
+  const asking = reportBrokerFailures(onUnchecked)
   const [stores, troubled] = await Promise.all([
     readStores(admin, brokers, asking),
     readTroubledPartitions(admin, brokers, asking)

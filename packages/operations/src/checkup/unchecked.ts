@@ -8,7 +8,7 @@ const BROKER_TIMEOUT_MS = 10_000
 /**
  * Options for a DescribeConfigs request to several brokers that report each failure, so no broker is skipped silently.
  */
-export const askingEveryBroker = (onUnchecked: OnUnchecked): Required<MetricOptions> => ({
+export const reportBrokerFailures = (onUnchecked: OnUnchecked): Required<MetricOptions> => ({
   timeoutMs: BROKER_TIMEOUT_MS,
   onFailure(brokerId, { code, message }) {
     const isForbidden = code === 'CLUSTER_AUTHORIZATION_FAILED'

@@ -40,7 +40,7 @@ interface Cluster {
 /** Together, these attempts outlast the session timeout of a killed broker. */
 const BRIEF_ATTEMPTS = 3
 
-export const isEmptied = ({ without }: BalanceOptions, brokerId: number): boolean =>
+export const isDrained = ({ without }: BalanceOptions, brokerId: number): boolean =>
   without !== undefined && (without.has(brokerId) || without.has(machineId(brokerId)))
 
 export async function planMoves(cluster: Cluster, options: BalanceOptions): Promise<BalancePlan> {
@@ -63,15 +63,15 @@ export async function planMoves(cluster: Cluster, options: BalanceOptions): Prom
   for (const id of without) {
     if (!alive.has(id) && !holders.has(id)) await checkRegistered(admin, id)
   }
-  const away = [...holders].find((id) => !alive.has(id) && !isEmptied(options, id))
+  const away = [...holders].find((id) => !alive.has(id) && !isDrained(options, id))
   if (away !== undefined)
     throw new Refusal('USAGE', `Broker ${away} is down and has replicas`, {
       command: `start it, or move them to the others with --without ${away}`,
       page: 'start it, or remove its node on the Nodes page'
     })
 
-  const staying = nodes.filter(({ id }) => !isEmptied(options, id))
-  const brokers = staying.map(({ id, rack }) => ({ id, rack: rack ?? undefined, ...describeRoom(directories(id)) }))
+  const staying = nodes.filter(({ id }) => !isDrained(options, id))
+  const brokers = staying.map(({ id, rack }) => ({ id, rack: rack ?? undefined, ...describeCapacity(directories(id)) }))
   const pause = world.scheduler.slices('balance')
   const moves = await runInSlices(balanceSteps(partitions, brokers), pause)
 
@@ -101,7 +101,7 @@ function toDisk({ path, totalBytes = 0, usableBytes = 0, isCordoned }: LogDirDes
 }
 
 /** A request cannot choose the directory of a new replica, so assume the directory with the least free space. */
-function describeRoom(directories: readonly LogDirDescription[]): Omit<BalancedBroker, 'id'> {
+function describeCapacity(directories: readonly LogDirDescription[]): Omit<BalancedBroker, 'id'> {
   const all = directories.map(toDisk).sort((a, b) => a.freeBytes - b.freeBytes)
   const open = all.filter(({ isClosed }) => !isClosed)
   if (open.length === 0) return { disks: all, isClosed: all.length > 0 }

@@ -39,14 +39,14 @@ export interface SummaryQuery {
 /** Smaller clusters are listed for every request. */
 const LARGE_PARTITIONS = 5000
 const AGE_MS_MAX = 5 * 60_000
-const RENEWAL_AGE_MS = 30_000
+const REFRESH_AGE_MS = 30_000
 /** Delays the refresh until the page has been sent, because both run on one thread. */
-const RENEWAL_DELAY_MS = 1000
+const REFRESH_DELAY_MS = 1000
 
 export class Catalog {
   readonly #clients: Pick<Clients, 'metadata' | 'world'>
   #last: (Summary & { readonly listedAtMs: number }) | undefined
-  #isRenewing = false
+  #isRefreshing = false
   #changes = 0
 
   constructor(clients: Pick<Clients, 'metadata' | 'world'>) {
@@ -71,12 +71,12 @@ export class Catalog {
     const last = this.#last
     const isOutdated = last !== undefined && clock.now() - last.listedAtMs > AGE_MS_MAX
     if (isFresh || last === undefined || (isOutdated && !mayBeOutdated)) return (await this.list()).summary
-    if (!this.#isRenewing && clock.now() - last.listedAtMs > RENEWAL_AGE_MS) {
-      this.#isRenewing = true
-      timers.schedule(RENEWAL_DELAY_MS, async () => {
+    if (!this.#isRefreshing && clock.now() - last.listedAtMs > REFRESH_AGE_MS) {
+      this.#isRefreshing = true
+      timers.schedule(REFRESH_DELAY_MS, async () => {
         // After a failure the next page lists the cluster itself, and shows the error.
         await this.list().catch(() => this.forget())
-        this.#isRenewing = false
+        this.#isRefreshing = false
       })
     }
     return isOutdated ? { ...last, isOutdated } : last

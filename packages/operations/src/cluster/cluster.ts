@@ -1,7 +1,7 @@
 // The overview of the cluster: its brokers, and its current problems with advice.
 
 import type { QuorumInfo } from '@odradek/client'
-import { silentFindings, unreachableBrokers } from '../checkup/brokers.ts'
+import { unreachableBrokerFindings, unreachableBrokers } from '../checkup/brokers.ts'
 import { counted, createFinding, type Finding } from '../checkup/finding.ts'
 import { voterFindings } from '../checkup/quorum.ts'
 import { Refusal } from '../refusal.ts'
@@ -94,7 +94,7 @@ export async function readCluster(clients: Clients, options: SummaryQuery): Prom
     hiddenTopics: isWhole ? await describeHiddenTopics(clients, summary.topics) : undefined,
     groups: groups?.length,
     problems: [
-      ...silentFindings(unreachable, cluster.nodes),
+      ...unreachableBrokerFindings(unreachable, cluster.nodes),
       ...(isOutdated ? [] : problems),
       ...(quorum === undefined ? [] : voterFindings(quorum)),
       ...(isWhole && groups === undefined ? [UNLISTED_GROUPS] : []),

@@ -17,13 +17,13 @@ export interface BrokerExtensions {
 
 const REPORT_ENTRY = METRIC_ENTRY_PREFIX + ClusterMetric.EXTENSIONS
 /** Identifies releases before 0.5.0, which return this entry but not REPORT_ENTRY. Apache Kafka returns neither. */
-const MARK_ENTRY = METRIC_ENTRY_PREFIX + ClusterMetric.DAMAGE
+const LEGACY_PROBE_ENTRY = METRIC_ENTRY_PREFIX + ClusterMetric.DAMAGE
 
 /** The entry names that `parseExtensions` needs in a broker's DescribeConfigs response. */
-export const EXTENSION_ENTRIES = [REPORT_ENTRY, MARK_ENTRY]
+export const EXTENSION_ENTRIES = [REPORT_ENTRY, LEGACY_PROBE_ENTRY]
 
 /** The extensions of releases before 0.5.0. This list never changes. */
-const BEFORE_REPORTS: readonly Extension[] = [
+const LEGACY_EXTENSIONS: readonly Extension[] = [
   'tag:LOG_ENDS',
   'tag:USED_DIRECTORIES',
   'tag:CONTROLLER_NOTE',
@@ -74,6 +74,6 @@ export function parseExtensions({ entries }: Pick<ResourceConfig, 'entries'>): B
 function findReport(entries: ResourceConfig['entries']): ExtensionsReport {
   const text = entries.get(REPORT_ENTRY)?.value
   if (typeof text === 'string') return JSON.parse(text)
-  if (entries.has(MARK_ENTRY)) return { version: 'before 0.5.0', extensions: BEFORE_REPORTS }
+  if (entries.has(LEGACY_PROBE_ENTRY)) return { version: 'before 0.5.0', extensions: LEGACY_EXTENSIONS }
   return { version: 'Apache Kafka', extensions: [] }
 }

@@ -97,7 +97,7 @@ export async function busiestTopics(
 }
 
 /** False when a broker keeps no metrics, or does not know the lag of a group. */
-export async function hasWholeHistory({ admin }: Clients): Promise<boolean> {
+export async function hasCompleteHistory({ admin }: Clients): Promise<boolean> {
   const brokers = (await admin.describeCluster()).nodes.map(({ id }) => id)
   const byBroker = await readClusterMetric<Points>(admin, brokers, 'lag')
   return byBroker.size > 0 && byBroker.values().every((points) => typeof points?.values.at(-1) === 'number')

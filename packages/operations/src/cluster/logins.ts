@@ -25,7 +25,7 @@ export interface LoginOptions<Clients> {
   readonly takesTokens?: boolean
 }
 
-interface Visit<Clients> {
+interface Session<Clients> {
   readonly kafka: Kafka
   readonly clients: Clients
   checkedAtMs: number
@@ -55,8 +55,8 @@ const silent = { isEnabled: () => false, log: () => {} }
 export class Logins<Clients extends object> implements AsyncDisposable {
   readonly #options: LoginOptions<Clients>
   /** Ordered from least to most recently used. */
-  readonly #visits = new Map<string, Visit<Clients>>()
-  readonly #checks = new Map<string, Promise<Visit<Clients> | undefined>>()
+  readonly #sessions = new Map<string, Session<Clients>>()
+  readonly #checks = new Map<string, Promise<Session<Clients> | undefined>>()
   readonly #shares = new Shares(CHECKS_MAX, CHECKS_PER_ADDRESS_MAX)
   readonly #userShares = new Shares(CHECKS_MAX, CHECKS_PER_USER_MAX)
   /** The logins that are waiting for a slot, in order. Each function tries to acquire a slot. */
@@ -77,10 +77,10 @@ export class Logins<Clients extends object> implements AsyncDisposable {
   /** Undefined if the cluster rejects the password. */
   async clientsFor(credentials: Credentials, visitor: Visitor = {}): Promise<Clients | undefined> {
     const key = createHash('sha256').update(JSON.stringify(credentials)).digest('hex')
-    const known = this.#visits.get(key)
+    const known = this.#sessions.get(key)
     if (known !== undefined) {
-      this.#visits.delete(key)
-      this.#visits.set(key, known)
+      this.#sessions.delete(key)
+      this.#sessions.set(key, known)
       if (Math.abs(this.#clock.now() - known.checkedAtMs) < TRUST_MS) return known.clients
     }
     if (!this.#checks.has(key)) {
@@ -88,7 +88,7 @@ export class Logins<Clients extends object> implements AsyncDisposable {
       const take = () => this.#takeShare(credentials, visitor.address ?? '')
       const release = known === undefined ? (take() ?? (await this.#awaitShare(take, visitor))) : () => {}
       // Another request with these credentials may have acquired a slot first.
-      if (known === undefined && (this.#checks.has(key) || this.#visits.has(key))) {
+      if (known === undefined && (this.#checks.has(key) || this.#sessions.has(key))) {
         release()
         return await this.clientsFor(credentials, visitor)
       }
@@ -108,7 +108,7 @@ export class Logins<Clients extends object> implements AsyncDisposable {
     this.#isClosed = true
     for (const retry of this.#waiting) retry()
     await Promise.allSettled(this.#checks.values())
-    await Promise.all([...this.#visits.keys()].map((key) => this.#end(key)))
+    await Promise.all([...this.#sessions.keys()].map((key) => this.#closeSession(key)))
   }
 
   #takeShare({ username }: Credentials, address: string): Release | undefined {
@@ -141,7 +141,7 @@ export class Logins<Clients extends object> implements AsyncDisposable {
     })
   }
 
-  async #open(key: string, credentials: Credentials): Promise<Visit<Clients> | undefined> {
+  async #open(key: string, credentials: Credentials): Promise<Session<Clients> | undefined> {
     const { brokers, client, settings, clientsOf, takesTokens } = this.#options
     for (const mechanism of takesTokens ? (['OAUTHBEARER'] as const) : MECHANISMS) {
       if (Math.abs(this.#clock.now() - (this.#unsupportedAtMs.get(mechanism) ?? -Infinity)) < TRUST_MS) continue
@@ -154,30 +154,30 @@ export class Logins<Clients extends object> implements AsyncDisposable {
         ...(client?.world === undefined && { logger: silent }),
         sasl
       })
-      const refusal = await this.#refusal(kafka)
+      const refusal = await this.#findAuthenticationError(kafka)
       if (refusal === 'UNSUPPORTED_SASL_MECHANISM') this.#unsupportedAtMs.set(mechanism, this.#clock.now())
       if (refusal !== undefined) continue
-      const visit = {
+      const session = {
         kafka,
         clients: { ...clientsOf(kafka, credentials, sasl), user: credentials.username },
         checkedAtMs: this.#clock.now()
       }
-      this.#visits.set(key, visit)
-      const [oldest] = this.#visits.keys()
-      if (this.#visits.size > (this.#options.visitsMax ?? VISITS_MAX)) await this.#end(oldest)
-      return visit
+      this.#sessions.set(key, session)
+      const [oldest] = this.#sessions.keys()
+      if (this.#sessions.size > (this.#options.visitsMax ?? VISITS_MAX)) await this.#closeSession(oldest)
+      return session
     }
     return undefined
   }
 
-  async #renew(key: string, visit: Visit<Clients>): Promise<Visit<Clients> | undefined> {
-    if ((await this.#refusal(visit.kafka)) === undefined) visit.checkedAtMs = this.#clock.now()
-    else await this.#end(key)
-    return this.#visits.get(key)
+  async #renew(key: string, session: Session<Clients>): Promise<Session<Clients> | undefined> {
+    if ((await this.#findAuthenticationError(session.kafka)) === undefined) session.checkedAtMs = this.#clock.now()
+    else await this.#closeSession(key)
+    return this.#sessions.get(key)
   }
 
   /** Uses a new connection, because a broker keeps existing connections open after a password change. */
-  async #refusal(kafka: Kafka): Promise<string | undefined> {
+  async #findAuthenticationError(kafka: Kafka): Promise<string | undefined> {
     await using admin = kafka.admin()
     try {
       await admin.describeCluster()
@@ -189,9 +189,9 @@ export class Logins<Clients extends object> implements AsyncDisposable {
     }
   }
 
-  async #end(key: string): Promise<void> {
-    const visit = this.#visits.get(key)
-    this.#visits.delete(key)
-    await visit?.kafka.close()
+  async #closeSession(key: string): Promise<void> {
+    const session = this.#sessions.get(key)
+    this.#sessions.delete(key)
+    await session?.kafka.close()
   }
 }

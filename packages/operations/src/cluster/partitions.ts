@@ -26,7 +26,11 @@ export const noPartition = ({ topic, partition }: Partition, count: number): Ref
   new Refusal('NOT_FOUND', `${topic} has ${count} partition(s), and no partition ${partition}`)
 
 /** Waits until a topic change is visible, so that the next page shows it. */
-export async function untilShown(clients: Clients, topic: string, isShown: (count: number) => boolean): Promise<void> {
+export async function waitForTopicChange(
+  clients: Clients,
+  topic: string,
+  isShown: (count: number) => boolean
+): Promise<void> {
   await untilPropagated(clients, async () => isShown((await describe(clients.admin, topic)).length))
   clients.catalog.forget()
 }

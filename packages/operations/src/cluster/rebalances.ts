@@ -98,7 +98,7 @@ class Timeline {
   readonly #before = new Map<string, Member | undefined>()
   #last: EpochValue | undefined
   /** False while the group may have members whose records were not read. */
-  #isWhole = false
+  #hasAllMembers = false
 
   replay({ name, key, value }: CoordinatorRecord, timestamp: number): void {
     if (name.endsWith('GroupMemberMetadata'))
@@ -109,7 +109,7 @@ class Timeline {
     else {
       const next = value as EpochValue
       const isSame = next.metadataHash === this.#last?.metadataHash
-      this.#turnTo(
+      this.#advanceEpoch(
         next,
         timestamp,
         isSame ? 'The settings of the group or of a member changed' : 'Subscribed topics or their partitions changed'
@@ -127,12 +127,12 @@ class Timeline {
           subscribedTopicNames: protocolType === 'consumer' ? subscribedTopics(one.subscription) : []
         })
       )
-    this.#turnTo(
+    this.#advanceEpoch(
       { epoch: generation },
       timestamp,
       'A member joined again: for new partitions, to hand partitions over, or on request'
     )
-    this.#isWhole = true
+    this.#hasAllMembers = true
   }
 
   #put(id: string, member: Member | undefined): void {
@@ -141,10 +141,10 @@ class Timeline {
     else this.#members.set(id, member)
   }
 
-  #turnTo(next: EpochValue, timestamp: number, otherwise: string): void {
+  #advanceEpoch(next: EpochValue, timestamp: number, otherwise: string): void {
     const { epoch } = next
-    if (epoch <= FIRST_EPOCH_MAX) this.#isWhole = true
-    const isKnown = this.#isWhole || this.#last !== undefined
+    if (epoch <= FIRST_EPOCH_MAX) this.#hasAllMembers = true
+    const isKnown = this.#hasAllMembers || this.#last !== undefined
     const causes = isKnown ? this.#causes() : ['Unknown: the earlier records are compacted or too old']
     if (causes.length === 0) causes.push(otherwise)
     if (causes.length > CAUSES_MAX) causes.push(`and ${causes.splice(CAUSES_MAX).length} more`)
@@ -164,10 +164,10 @@ class Timeline {
       changes.set(identity, { before: before ?? known?.before, now: now ?? known?.now })
     }
     return [...changes].flatMap(([id, { before, now }]) => {
-      if (before === undefined && now === undefined && this.#isWhole) return []
+      if (before === undefined && now === undefined && this.#hasAllMembers) return []
       if (now === undefined) return [`${before?.name ?? id} left or timed out`]
       if (before === undefined)
-        return [`${now.name} ${this.#isWhole ? 'joined' : 'joined or changed its subscription'}`]
+        return [`${now.name} ${this.#hasAllMembers ? 'joined' : 'joined or changed its subscription'}`]
       return before.topics === now.topics ? [] : [`${now.name} subscribed to ${now.topics || 'nothing'}`]
     })
   }

@@ -5,7 +5,7 @@ import { DaySeries, MINUTE_MS, type MinuteMetrics, topicPartitionKey } from '@od
 import type { TimerHandle } from '@odradek/world'
 import type { Clients, Partition } from './clients.ts'
 import { listGroupOffsets } from './groups.ts'
-import { hasWholeHistory, type Points, type SampleKind } from './history.ts'
+import { hasCompleteHistory, type Points, type SampleKind } from './history.ts'
 
 /** The shortest pause between two samples, as a multiple of their duration. */
 const PAUSES_MIN = 50
@@ -76,7 +76,7 @@ export class Samples {
   }
 
   async #sampleIfNeeded(): Promise<void> {
-    if (!(await hasWholeHistory(this.#clients))) await this.sample()
+    if (!(await hasCompleteHistory(this.#clients))) await this.sample()
     else if (this.isRunning) this.#state = 'idle'
   }
 

@@ -8,7 +8,7 @@ import { type Extent, readExtents } from '../records/extents.ts'
 import { Refusal } from '../refusal.ts'
 import { parseSettingValue, wholeNumber } from '../typed-values.ts'
 import { BRIEFLY, type Clients } from './clients.ts'
-import { readPartitions, untilShown } from './partitions.ts'
+import { readPartitions, waitForTopicChange } from './partitions.ts'
 import { untilPropagated } from './propagation.ts'
 import { sumKnown, type TopicPartitionRow } from './topics.ts'
 
@@ -31,7 +31,7 @@ function refuseInternal(topic: string, change: string): void {
 export async function deleteTopic(clients: Clients, name: string): Promise<void> {
   refuseInternal(name, 'is deleted')
   await clients.admin.deleteTopics([name])
-  await untilShown(clients, name, (partitions) => partitions === 0)
+  await waitForTopicChange(clients, name, (partitions) => partitions === 0)
 }
 
 export async function growTopic(clients: Clients, name: string, count: string): Promise<void> {
@@ -39,7 +39,7 @@ export async function growTopic(clients: Clients, name: string, count: string): 
   const totalCount = wholeNumber(count, 'count', { least: 1 })
   if (totalCount === undefined) throw new Refusal('USAGE', 'Give the new number of partitions as count')
   await clients.admin.createPartitions({ [name]: { totalCount } })
-  await untilShown(clients, name, (partitions) => partitions >= totalCount)
+  await waitForTopicChange(clients, name, (partitions) => partitions >= totalCount)
 }
 
 /** Deletes the topic's current records. Its settings and the committed offsets are kept. */
@@ -75,7 +75,7 @@ export async function changeSetting(clients: Clients, { topic, name, value }: Se
   await admin.incrementalAlterConfigs([{ type: 'TOPIC', name: topic, ops: [op] }])
   await untilPropagated(clients, async () => {
     const [described] = (await admin.describeConfigs([{ type: 'TOPIC', name: topic }])).values()
-    return !(name in findOwnDifferences({ [name]: op.value ?? null }, ownSettings(described)))
+    return !(name in findOverrideDifferences({ [name]: op.value ?? null }, ownSettings(described)))
   })
 }
 
@@ -88,7 +88,7 @@ export async function refuseIgnoredReset(
   if (changes[REMOTE_STORAGE] !== null) return
 
   const [{ entries }] = (await admin.describeConfigs([{ type: 'TOPIC', name: topic }])).values()
-  const cause = findWhyTierStays(entries, changes)
+  const cause = explainIgnoredTieringReset(entries, changes)
   if (cause !== undefined) throw new Refusal('CONFLICT', `${topic} ${cause}`)
 }
 
@@ -96,7 +96,7 @@ export async function refuseIgnoredReset(
  * Returns the part of the message that follows the topic name. Apache Kafka rejects such a reset, but a controller with
  * odradek.remote.new.topics.enable accepts and ignores it.
  */
-export function findWhyTierStays(
+export function explainIgnoredTieringReset(
   entries: ReadonlyMap<string, ConfigEntry>,
   changes: Readonly<Record<string, string | null>>
 ): string | undefined {
@@ -106,7 +106,7 @@ export function findWhyTierStays(
 }
 
 /** The wanted settings that differ from the topic's overrides. The controller stores a reset of DELAYS as `false`. */
-export function findOwnDifferences(
+export function findOverrideDifferences(
   wanted: Readonly<Record<string, string | null>>,
   own: ReadonlyMap<string, ConfigEntry>
 ): Record<string, string | null> {

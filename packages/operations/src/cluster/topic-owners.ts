@@ -29,7 +29,7 @@ const KEY_BYTES_MAX = 1024
 export const contentByName = (topic: string): string | undefined => NAMES.find(([name]) => name.test(topic))?.[1]
 
 /** The partition count and settings that a topic's owner requires. */
-export interface Needs {
+export interface OwnerRequirements {
   readonly owner: string
   readonly partitions?: number | undefined
   readonly configs: Readonly<Record<string, string>>
@@ -41,10 +41,13 @@ export interface Needs {
 
 const COMPACT = { 'cleanup.policy': 'compact' }
 /** The names in the examples of Apache Kafka, Strimzi and Confluent. */
-const USUAL_OF_CONNECT = /^_*(docker-)?connect-(cluster-)?(configs?|offsets|status)$/
+const COMMON_CONNECT_TOPICS = /^_*(docker-)?connect-(cluster-)?(configs?|offsets|status)$/
 
 /** `queue` is the queue that owns the topic, which cannot be determined from the name alone. */
-export function findNeeds(topic: string, { queue }: { readonly queue?: string | undefined }): Needs | undefined {
+export function findOwnerRequirements(
+  topic: string,
+  { queue }: { readonly queue?: string | undefined }
+): OwnerRequirements | undefined {
   if (queue !== undefined) {
     const owner = `the queue ${queue}`
     if (topic === `${queue}.jobs`) return { owner, configs: KEEP_RECORDS }
@@ -57,7 +60,7 @@ export function findNeeds(topic: string, { queue }: { readonly queue?: string | 
   if (contentByName(topic) !== CONNECT) return undefined
 
   const partitions = /configs?$/.test(topic) ? 1 : undefined
-  return { owner: 'Kafka Connect', partitions, configs: COMPACT, isGuess: !USUAL_OF_CONNECT.test(topic) }
+  return { owner: 'Kafka Connect', partitions, configs: COMPACT, isGuess: !COMMON_CONNECT_TOPICS.test(topic) }
 }
 
 /** Describes the state that another program probably keeps in the topic. Undefined if there is no sign of any. */

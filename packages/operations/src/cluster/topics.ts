@@ -6,7 +6,7 @@ import { readClusterMetric } from './broker-metrics.ts'
 import type { TopicSummary } from './catalog.ts'
 import { BRIEFLY, type Clients, type Partition } from './clients.ts'
 import { listGroupOffsets } from './groups.ts'
-import { readPartitions, untilShown } from './partitions.ts'
+import { readPartitions, waitForTopicChange } from './partitions.ts'
 import { type Setting, toSettings } from './settings.ts'
 import { readTieredPartitions } from './tiers.ts'
 
@@ -181,7 +181,7 @@ export async function readRetentions({ admin }: Clients, topics: readonly string
 
 export async function createTopic(clients: Clients, topic: NewTopic): Promise<void> {
   await clients.admin.createTopics([topic])
-  await untilShown(clients, topic.name, (partitions) => partitions > 0)
+  await waitForTopicChange(clients, topic.name, (partitions) => partitions > 0)
 }
 
 export interface Reader {

@@ -32,7 +32,7 @@ const CONDITION = new RegExp(`^${FIELD}\\s*${OPERATOR}\\s*(.*)$`, 's')
 /** `=>` and `<>` would otherwise be read as `=` and `<` with a strange value. */
 const WRONG_OPERATOR = new RegExp(`^${FIELD}\\s*(?!${OPERATOR}\\s)([=!<>~]+)\\s`)
 /** The first two alternatives skip a quoted value, so that an `and` inside it is not treated as an operator. */
-const JOINT = /[=<>~]\s*"[^"]*"|[=<>~]\s*'[^']*'|\s(and|or|&&|\|\|)\s/gi
+const LOGICAL_OPERATOR = /[=<>~]\s*"[^"]*"|[=<>~]\s*'[^']*'|\s(and|or|&&|\|\|)\s/gi
 const NUMBER = /^[-+]?(\d+(\.\d*)?|\.\d+)(e[-+]?\d+)?$/i
 /** A double keeps 15 digits. */
 const LONG_NUMBER = /\d[\d.]{15}/
@@ -86,7 +86,7 @@ function parserOfLast(): Parse {
 function parseAlternatives(search: string): string[][] {
   const choices: string[][] = [[]]
   let start = 0
-  for (const { 0: whole, 1: joint, index } of search.matchAll(JOINT)) {
+  for (const { 0: whole, 1: joint, index } of search.matchAll(LOGICAL_OPERATOR)) {
     if (joint === undefined) continue
     choices.at(-1)?.push(search.slice(start, index).trim())
     if (/or|\|/i.test(joint)) choices.push([])

@@ -59,7 +59,7 @@ const fieldNames = [
 const contentNames = ['key', 'keyBase64', 'value', 'valueBase64', 'payload', 'headers']
 
 /** kcat calls the value `payload` and the timestamp `ts`, and lists header names and values in one flat array. */
-function withOwnNames(line: Fields): Fields {
+function fromKcatFields(line: Fields): Fields {
   if (!('payload' in line && 'offset' in line) || 'value' in line) return line
   const { payload: value, ts: timestamp, tstype: _type, broker: _broker, headers, ...rest } = line
   const pairs = (flat: readonly unknown[]) =>
@@ -82,11 +82,11 @@ export function createJsonReader(
 ): (line: Buffer, lineNumber: number) => InputRecord {
   const reported = new Set(fieldNames)
   return (line, lineNumber) => {
-    const wrong = (why: string): OdradekError => new OdradekError('INPUT_INVALID', `Line ${lineNumber}: ${why}`)
+    const invalid = (why: string): OdradekError => new OdradekError('INPUT_INVALID', `Line ${lineNumber}: ${why}`)
     if (!isUtf8(line))
-      throw wrong('it is not UTF-8 (it may be Windows-1252): save the file as UTF-8, or pipe it through iconv')
+      throw invalid('it is not UTF-8 (it may be Windows-1252): save the file as UTF-8, or pipe it through iconv')
     const text = line.toString('utf8')
-    const plain = withOwnNames(parseObject(text, wrong))
+    const plain = fromKcatFields(parseObject(text, invalid))
     if (
       !Object.keys(plain).some(
         (name) => contentNames.includes(name) || (fieldNames.includes(name.toLowerCase()) && name !== 'timestamp')
@@ -103,8 +103,8 @@ export function createJsonReader(
       report(`${problem}, which is ignored${hint}`)
     }
     return {
-      ...toInputRecord(plain, hasTextsOnly(plain) ? plain : withOwnNames(parseExactly(text) as Fields), wrong),
-      timestamp: readTimestamp(plain, parseTime, wrong)
+      ...toInputRecord(plain, hasOnlyStrings(plain) ? plain : fromKcatFields(parseExactly(text) as Fields), invalid),
+      timestamp: readTimestamp(plain, parseTime, invalid)
     }
   }
 }
@@ -116,100 +116,100 @@ export function printedForm(line: Buffer): 'logical' | 'raw' | undefined {
   return 'offset' in fields && 'value' in fields && isText(fields.value) ? 'raw' : undefined
 }
 
-type Wrong = (why: string) => OdradekError
+type CreateError = (why: string) => OdradekError
 
-function parseObject(text: string, wrong: Wrong): Fields {
+function parseObject(text: string, invalid: CreateError): Fields {
   let line: unknown
   const array = text.trimStart().startsWith('[') ? "; jq -c '.[]' makes lines of an array" : ''
   try {
     line = JSON.parse(text)
   } catch (error) {
-    throw wrong(`not JSON: ${(error as Error).message}; a record is one line${array}`)
+    throw invalid(`not JSON: ${(error as Error).message}; a record is one line${array}`)
   }
   if (typeof line !== 'object' || line === null || Array.isArray(line))
-    throw wrong(`expected an object, with one line for each record${array}`)
+    throw invalid(`expected an object, with one line for each record${array}`)
   return line as Fields
 }
 
 const isText = (value: unknown): boolean => value === undefined || value === null || typeof value === 'string'
 
 /** Keys and values are strings, so JavaScript cannot change numbers in them. */
-function hasTextsOnly({ key, value, headers }: Fields): boolean {
+function hasOnlyStrings({ key, value, headers }: Fields): boolean {
   if (!isText(key) || !isText(value)) return false
   if (Array.isArray(headers)) return headers.every((header: Fields | null) => isText(header?.value))
   return typeof headers !== 'object' || headers === null || Object.values(headers).every(isText)
 }
 
-function toInputRecord(plain: Fields, exact: Fields, wrong: Wrong): InputRecord {
-  const value = readBytes(exact, 'value', wrong)
+function toInputRecord(plain: Fields, exact: Fields, invalid: CreateError): InputRecord {
+  const value = readBytes(exact, 'value', invalid)
   if (value === undefined)
-    throw wrong('it has no value; a tombstone is "value": null, and -i objects sends each line as it is')
+    throw invalid('it has no value; a tombstone is "value": null, and -i objects sends each line as it is')
   const { topic, headers } = exact
-  if (!isText(topic)) throw wrong('topic must be a string')
+  if (!isText(topic)) throw invalid('topic must be a string')
   return {
     topic: (topic as string | null) ?? undefined,
-    key: readBytes(exact, 'key', wrong) ?? null,
+    key: readBytes(exact, 'key', invalid) ?? null,
     value,
-    headers: headers === undefined || headers === null ? undefined : readHeaders(headers, wrong),
-    partition: readPartition(plain, wrong)
+    headers: headers === undefined || headers === null ? undefined : readHeaders(headers, invalid),
+    partition: readPartition(plain, invalid)
   }
 }
 
 /** The text of `name`, or the bytes of `nameBase64`. A value that is JSON itself remains JSON. */
-function readBytes(from: Fields, name: string, wrong: Wrong): Buffer | string | null | undefined {
+function readBytes(from: Fields, name: string, invalid: CreateError): Buffer | string | null | undefined {
   const plain = from[name]
   const encoded = from[`${name}Base64`]
   if (encoded !== undefined) {
-    if (plain !== undefined) throw wrong(`it has both ${name} and ${name}Base64`)
+    if (plain !== undefined) throw invalid(`it has both ${name} and ${name}Base64`)
     const text = typeof encoded === 'string' ? encoded.replace(/\s+/g, '').replace(/={1,2}$/, '') : '?'
-    if (!/^[\w+/-]*$/.test(text) || text.length % 4 === 1) throw wrong(`${name}Base64 is not base64`)
+    if (!/^[\w+/-]*$/.test(text) || text.length % 4 === 1) throw invalid(`${name}Base64 is not base64`)
     return Buffer.from(text, 'base64')
   }
   if (typeof plain === 'string' && !plain.isWellFormed())
-    throw wrong(`${name} has an unpaired UTF-16 surrogate (\\ud800 to \\udfff)`)
+    throw invalid(`${name} has an unpaired UTF-16 surrogate (\\ud800 to \\udfff)`)
   return isText(plain) ? (plain as string | null | undefined) : JSON.stringify(plain)
 }
 
 function readTimestamp(
   { timestamp, offset }: Fields,
   parseTime: (text: string, name: string) => number,
-  wrong: Wrong
+  invalid: CreateError
 ): number | undefined {
   // Kafka writes -1 for a missing timestamp
   if (timestamp === undefined || timestamp === null || timestamp === -1) return undefined
   const isNumber = typeof timestamp === 'number' && Number.isSafeInteger(timestamp) && timestamp >= 0
   if (!isNumber && typeof timestamp !== 'string')
-    throw wrong(`timestamp must be a whole number of ms or ISO 8601, not ${JSON.stringify(timestamp)}`)
+    throw invalid(`timestamp must be a whole number of ms or ISO 8601, not ${JSON.stringify(timestamp)}`)
   // A line written by `consume` contains the offset, and its timestamp is exact.
   if (offset === undefined && /^\d{10}$/.test(String(timestamp)))
-    throw wrong(
+    throw invalid(
       `timestamp ${timestamp} is in January 1970: timestamps are in milliseconds, so multiply by 1000 if this value is in seconds`
     )
   if (isNumber) return timestamp
   try {
     return parseTime(timestamp as string, 'timestamp')
   } catch (error) {
-    throw wrong((error as Error).message)
+    throw invalid((error as Error).message)
   }
 }
 
-function readPartition({ partition }: Fields, wrong: Wrong): number | undefined {
+function readPartition({ partition }: Fields, invalid: CreateError): number | undefined {
   if (partition === undefined || partition === null) return undefined
   const number = typeof partition === 'string' && /^\d+$/.test(partition) ? Number(partition) : partition
   if (typeof number !== 'number' || number !== (number | 0) || number < 0)
-    throw wrong(`partition must be a whole number of at least 0, not ${JSON.stringify(partition)}`)
+    throw invalid(`partition must be a whole number of at least 0, not ${JSON.stringify(partition)}`)
   return number
 }
 
-function readHeaders(given: unknown, wrong: Wrong): Header[] {
+function readHeaders(given: unknown, invalid: CreateError): Header[] {
   if (Array.isArray(given))
     return given.map((header: Fields | null) => {
-      if (typeof header?.key !== 'string') throw wrong('headers must be a list of {"key", "value"}, or an object')
-      return { key: header.key, value: readBytes(header, 'value', wrong) ?? null }
+      if (typeof header?.key !== 'string') throw invalid('headers must be a list of {"key", "value"}, or an object')
+      return { key: header.key, value: readBytes(header, 'value', invalid) ?? null }
     })
-  if (typeof given !== 'object') throw wrong('headers must be a list of {"key", "value"}, or an object')
+  if (typeof given !== 'object') throw invalid('headers must be a list of {"key", "value"}, or an object')
   return Object.entries(given as object).map(([key, value]) => ({
     key,
-    value: readBytes({ value }, 'value', wrong) ?? null
+    value: readBytes({ value }, 'value', invalid) ?? null
   }))
 }

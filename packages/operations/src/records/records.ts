@@ -37,8 +37,8 @@ export interface FoundRecords {
 }
 
 /** The number of offsets that the first pass reads across all partitions. Later passes grow while they stay fast. */
-const ROUND_OFFSETS = 20_000
-const QUICK_ROUND_MS = 150
+const FIRST_PASS_OFFSETS = 20_000
+const FAST_PASS_MS = 150
 /** A search starts no new pass after this time. */
 const SEARCH_MS = 1000
 const PAGE_MS = 10_000
@@ -54,7 +54,7 @@ interface Window extends Range {
   readonly found: RecordView[]
 }
 
-interface Reading {
+interface ReadContext {
   readonly clients: Clients
   readonly consumer: Consumer
   readonly query: RecordQuery
@@ -83,7 +83,7 @@ export async function readRecords(clients: Clients, query: RecordQuery, signal: 
   let scanned = 0
   let depth = Math.max(
     1,
-    Math.min(Math.floor(ROUND_OFFSETS / all.length), query.search === undefined ? query.limit : ROUND_OFFSETS)
+    Math.min(Math.floor(FIRST_PASS_OFFSETS / all.length), query.search === undefined ? query.limit : FIRST_PASS_OFFSETS)
   )
   // Transaction markers and compaction leave offsets without records, so even a page without a search may need several
   // passes.
@@ -101,7 +101,7 @@ export async function readRecords(clients: Clients, query: RecordQuery, signal: 
     records.push(...takeInOrder(windows, { ...query, limit: query.limit - records.length }))
     for (const window of windows) next.set(window.one.partition, nextOffset(window, isNewest))
     if (clock.monotonicMs() >= endMs) break
-    if (clock.monotonicMs() - startMs < QUICK_ROUND_MS) depth *= 4
+    if (clock.monotonicMs() - startMs < FAST_PASS_MS) depth *= 4
   }
   const remaining = left()
   return {
@@ -122,7 +122,10 @@ function nextOffset({ start, end, found }: Window, isNewest: boolean): number {
 }
 
 /** Reads the windows, and returns the number of records in them. Each keeps one record more than a page can take. */
-async function fill({ clients, consumer, query, find, signal }: Reading, windows: readonly Window[]): Promise<number> {
+async function fill(
+  { clients, consumer, query, find, signal }: ReadContext,
+  windows: readonly Window[]
+): Promise<number> {
   const { clock, timers } = clients.world
   const byPartition = new Map(windows.map((window) => [window.one.partition, window]))
   let scanned = 0

@@ -16,7 +16,7 @@ import { type Row, WORKBOOK_TYPE, writeWorkbook } from './workbook.ts'
  * quotes, and starts a new cell after each semicolon, tab and line break.
  */
 const FORMULA_START = /^(?=\s*[=+\-@]|[\t\r])|(?<=[;\t\r\n])(?="* *[=+\-@])/g
-const PIECE_LENGTH = 65_536
+const CHUNK_LENGTH = 65_536
 
 const COLUMN_WIDTHS = { time: 26, partition: 10, offset: 12, key: 24, value: 80, headers: 30 }
 
@@ -48,14 +48,14 @@ export async function* exportRecords(
   const isCsv = format === 'csv'
   // Excel reads UTF-8 only after a byte order mark.
   yield isCsv ? `\ufeff${Object.keys(COLUMN_WIDTHS)}\r\n` : ''
-  let piece = ''
+  let chunk = ''
   for await (const line of selected(async (record) => (isCsv ? csvLine(await row(record)) : `${toJson(record)}\n`))) {
-    piece += line
-    if (piece.length < PIECE_LENGTH) continue
-    yield piece
-    piece = ''
+    chunk += line
+    if (chunk.length < CHUNK_LENGTH) continue
+    yield chunk
+    chunk = ''
   }
-  yield piece
+  yield chunk
 }
 
 function toRow({ timestamp, partition, offset, key, value, headers }: RecordView): Row {

@@ -7,7 +7,7 @@ export type Row = readonly (string | number)[]
 const ROWS_MAX = 1_048_576
 const CELL_LENGTH_MAX = 32_767
 const BYTES_MAX = 2 ** 31
-const PIECE_LENGTH = 65_536
+const CHUNK_LENGTH = 65_536
 const TRUNCATED = '… (truncated: export as JSON lines for the full value)'
 const FULL = 'The sheet is full, and further records are left out: export them as CSV or JSON lines.'
 
@@ -72,7 +72,7 @@ export async function* writeWorkbook(
     const isFull = ++count === ROWS_MAX || sheet.size > BYTES_MAX
     piece += rowXml(isFull ? [FULL] : row)
     if (isFull) break
-    if (piece.length < PIECE_LENGTH) continue
+    if (piece.length < CHUNK_LENGTH) continue
     sheet.push(Buffer.from(piece))
     piece = ''
     yield* written.splice(0)

@@ -1,11 +1,11 @@
 // A one-time rebalance: first between brokers, and then between each broker's disks.
 import { counted, topicPartitionKey } from '@odradek/base'
 import { sleep } from '@odradek/world'
-import { type BalanceOptions, type BalancePlan, isEmptied, planMoves } from '../cluster/balance.ts'
+import { type BalanceOptions, type BalancePlan, isDrained, planMoves } from '../cluster/balance.ts'
 import { Refusal } from '../refusal.ts'
 import { liftCordonCommand, planCordon } from './cordon.ts'
 import { type Layout, readLayout, withoutDeleted } from './layout.ts'
-import { LOOK_MS, moveSteps, weigh, withRunningMoves } from './move-step.ts'
+import { moveSteps, POLL_MS, weigh, withRunningMoves } from './move-step.ts'
 import { applyMoves, findCrowdedMoves, sharingWarnings, type Target } from './sharing.ts'
 import { type Move, type Step, type Task, type TaskClients, type TaskOptions, timeLeftMs } from './task.ts'
 import { Throttle } from './throttle.ts'
@@ -29,7 +29,7 @@ export async function planBalancing(
   const replan = async (): Promise<readonly Move[]> => {
     if (!hasWaited && !options.without?.size) return []
     const next = (await planMoves(clients, options)).moves
-    if (!hasWaited && !next.some(({ from }) => from.some((id) => isEmptied(options, id)))) return []
+    if (!hasWaited && !next.some(({ from }) => from.some((id) => isDrained(options, id)))) return []
     hasWaited = false
     for (const move of next) moved.set(topicPartitionKey(move), move)
     return next
@@ -45,7 +45,7 @@ export async function planBalancing(
   const targets = applyMoves(layout.partitions, moves)
   const { warnings, result } = describeOutcome(layout, targets, steps.length === 0)
 
-  const isLeaving = (id: number) => isEmptied(options, id)
+  const isLeaving = (id: number) => isDrained(options, id)
   const cordon = options.without?.size ? await planCordon(clients, { isLeaving, targets, isLasting: true }) : undefined
   if (cordon !== undefined) {
     steps.unshift({ text: `Keep new replicas off broker ${cordon.brokerIds.join(', ')}`, run: cordon.set })
@@ -117,7 +117,7 @@ async function moveOnDisks(clients: TaskClients, moves: readonly DiskMove[], opt
         running.set(move.brokerId, move)
         await send(move, move.to)
       }
-      await sleep(world, LOOK_MS, signal)
+      await sleep(world, POLL_MS, signal)
       let copiedBytes = 0
       for (const move of running.values()) {
         const bytes = await readCopiedBytes(clients, move)

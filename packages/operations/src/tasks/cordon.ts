@@ -2,7 +2,7 @@
 // any such broker, and healing would refill a broker that is the last one in its rack or machine.
 import { BRIEFLY } from '../cluster/clients.ts'
 import { Refusal } from '../refusal.ts'
-import { ownValue, readBrokers, setOrDelete, withoutSilent } from './layout.ts'
+import { brokerOverrideValue, readBrokers, setOrDelete, withoutTimedOut } from './layout.ts'
 import { findCrowdedMoves, type Target } from './sharing.ts'
 import { ignoring, type TaskClients } from './task.ts'
 
@@ -20,7 +20,7 @@ const SPREADS = 'odradek.heal.spread.enable'
 /** metadata.version 4.3-IV0 */
 const CORDONS_LEVEL = 30
 
-interface Emptying {
+interface DrainOptions {
   isLeaving(brokerId: number): boolean
   /** All partitions after the task, because healing also spreads partitions that the task does not move. */
   readonly targets: readonly Target[]
@@ -36,7 +36,7 @@ export const liftCordonCommand = (brokerId: number | string): string =>
 /** Undefined when the controller would leave the brokers empty after the moves. */
 export async function planCordon(
   { admin }: TaskClients,
-  { isLeaving, targets, isLasting }: Emptying
+  { isLeaving, targets, isLasting }: DrainOptions
 ): Promise<Cordon | undefined> {
   const findRunning = async () => (await admin.describeCluster()).nodes.map(({ id }) => id)
   const [brokers, running] = await Promise.all([readBrokers(admin), findRunning()])
@@ -49,13 +49,13 @@ export async function planCordon(
   const described = admin.describeConfigs(asked, { names: [CORDONED, BALANCES, HEALS_AFTER, SPREADS], ...BRIEFLY })
 
   const earlier = new Map<number, string>()
-  for (const { name, entries } of withoutSilent(await described.outcomes())) {
+  for (const { name, entries } of withoutTimedOut(await described.outcomes())) {
     const balances = entries.get(BALANCES)?.value === 'true'
     const heals = Number(entries.get(HEALS_AFTER)?.value ?? -1) >= 0
     const spreads = heals && entries.get(SPREADS)?.value !== 'false'
     if (!balances && !(spreads && crowdsReplicas)) continue
 
-    if (isLeaving(Number(name))) earlier.set(Number(name), ownValue(entries.get(CORDONED)))
+    if (isLeaving(Number(name))) earlier.set(Number(name), brokerOverrideValue(entries.get(CORDONED)))
     for (const id of leaving) earlier.set(id, earlier.get(id) ?? '')
   }
   if (earlier.size === 0) return undefined

@@ -41,8 +41,8 @@ export interface Admission {
   readonly brokerSettings: ReadonlyMap<string, ConfigEntry>
 }
 
-const LOOKS_MAX = 15
-const LOOK_MS = 1000
+const POLLS_MAX = 15
+const POLL_MS = 1000
 const CLAIMS_MAX = 100
 const claimTopic = (id: number): string => `__odradek_joining_${id}`
 
@@ -51,8 +51,8 @@ export async function planJoin(clients: TaskClients, request: JoinRequest): Prom
   let membership = await readMembership(clients)
   // A node that has only just stopped is still listed as running.
   const isReplacedRunning = () => request.isReplacing && membership.nodes.find(({ id }) => id === request.id)?.isRunning
-  for (let looks = 0; looks < LOOKS_MAX && isReplacedRunning(); looks++) {
-    await sleep(clients.world, LOOK_MS)
+  for (let polls = 0; polls < POLLS_MAX && isReplacedRunning(); polls++) {
+    await sleep(clients.world, POLL_MS)
     membership = await readMembership(clients)
   }
 

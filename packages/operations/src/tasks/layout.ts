@@ -130,7 +130,7 @@ export async function readBrokerSettings(admin: Admin, id: number): Promise<Read
 }
 
 /** A broker that has just died must not stop a task. */
-export const withoutSilent: typeof withoutDeleted = ({ values, errors }) => {
+export const withoutTimedOut: typeof withoutDeleted = ({ values, errors }) => {
   for (const error of errors.values()) {
     if (error.code !== 'REQUEST_TIMED_OUT') throw error
   }
@@ -138,7 +138,7 @@ export const withoutSilent: typeof withoutDeleted = ({ values, errors }) => {
 }
 
 /** Empty unless the value is a per-broker dynamic setting. */
-export const ownValue = (entry: ConfigEntry | undefined): string =>
+export const brokerOverrideValue = (entry: ConfigEntry | undefined): string =>
   entry?.source === 'DYNAMIC_BROKER_CONFIG' ? (entry.value ?? '') : ''
 
 export const setOrDelete = (name: string, value = '') =>

@@ -12,7 +12,7 @@ import { Throttle } from './throttle.ts'
 
 const RUNNING_MAX = 20
 const ROUNDS_MAX = 10
-export const LOOK_MS = 500
+export const POLL_MS = 500
 const STALL_MS = 30_000
 /** A nominal size per move for progress estimates, because even an empty partition takes time. */
 const MOVE_BYTES = 1024
@@ -112,7 +112,7 @@ class Mover {
       const obstacle = await this.#findObstacle(nowMs - best.atMs >= STALL_MS)
       const leftMs = obstacle === undefined ? timeLeftMs(share, nowMs - startMs) : undefined
       onProgress({ step: this.#step, share, leftMs, obstacle })
-      if (this.#running.length >= (waiting.length > 0 ? RUNNING_MAX : 1)) await sleep(world, LOOK_MS, signal)
+      if (this.#running.length >= (waiting.length > 0 ? RUNNING_MAX : 1)) await sleep(world, POLL_MS, signal)
     }
   }
 

@@ -26,7 +26,7 @@ export interface Removal {
   readonly successor?: number | undefined
 }
 
-const STOP_LOOK_MS = 2000
+const STOP_POLL_MS = 2000
 
 export async function planRemoval(clients: TaskClients, removal: Removal): Promise<Task> {
   const { id } = removal
@@ -36,7 +36,7 @@ export async function planRemoval(clients: TaskClients, removal: Removal): Promi
   // A broker that was unregistered too early is known only by its replicas.
   const node = membership.nodes.find((one) => one.id === id)
   const canDropVote = node?.vote !== undefined && (await checkVote(clients, membership, node))
-  const moves = await planEmptying(clients, removal)
+  const moves = await planNodeDrain(clients, removal)
   if (node === undefined && moves.length === 0) throw unknownNodeError(membership, id)
 
   const steps = orderSteps(clients, removal, { node, moves, canDropVote })
@@ -66,7 +66,7 @@ function orderSteps(
   removal: Removal,
   { node, moves, canDropVote }: { node: ClusterNode | undefined; moves: readonly Move[]; canDropVote: boolean }
 ): Step[] {
-  const copies = moveSteps(clients, moves, () => planEmptying(clients, removal))
+  const copies = moveSteps(clients, moves, () => planNodeDrain(clients, removal))
   if (node === undefined) return copies
 
   const { id } = node
@@ -139,7 +139,7 @@ export async function removeVote(clients: TaskClients, id: number): Promise<void
   await clients.admin.removeRaftVoter(id, vote.directoryId).catch(ignoring('VOTER_NOT_FOUND'))
 }
 
-async function planEmptying({ admin }: TaskClients, { id, successor }: Removal): Promise<Move[]> {
+async function planNodeDrain({ admin }: TaskClients, { id, successor }: Removal): Promise<Move[]> {
   const { partitions, brokers, usable } = await readLayout(admin)
   const isLeaving = (broker: number): boolean => machineId(broker) === id
   const held = partitions.filter(({ holders }) => holders.some(isLeaving))
@@ -183,11 +183,11 @@ function stopStep(clients: TaskClients, removal: Removal): Step {
   const run = async (options: TaskOptions): Promise<void> => {
     for (;;) {
       const node = (await readMembership(clients)).nodes.find(({ id }) => id === removal.id)
-      const [more] = moveSteps(clients, await planEmptying(clients, removal))
+      const [more] = moveSteps(clients, await planNodeDrain(clients, removal))
       if (more !== undefined) await more.run(options)
       else if (!node?.isRunning) return
       else options.onProgress({ step: text, obstacle: `Node ${removal.id} has no replicas left: stop it now.` })
-      await sleep(clients.world, STOP_LOOK_MS, options.signal)
+      await sleep(clients.world, STOP_POLL_MS, options.signal)
     }
   }
   return { text, run }

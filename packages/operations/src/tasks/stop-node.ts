@@ -17,10 +17,10 @@ export interface StopObstacle {
   readonly isPassing: boolean
 }
 
-const LOOK_MS = 1000
+const POLL_MS = 1000
 /** Every node fetches metadata twice a second, and gets three seconds to do so. */
-const FETCH_LOOK_MS = 250
-const FETCH_LOOKS_MAX = 13
+const FETCH_POLL_MS = 250
+const FETCH_POLLS_MAX = 13
 
 /** Empty if the node can safely stop. Waits only for transient obstacles. */
 export async function findStopObstacles(
@@ -32,7 +32,7 @@ export async function findStopObstacles(
   for (;;) {
     const found = await readObstacles(clients, id)
     if (!found.some(({ isPassing }) => isPassing) || world.clock.monotonicMs() >= deadlineMs) return found
-    await sleep(world, LOOK_MS)
+    await sleep(world, POLL_MS)
     if (signal?.aborted) return found
   }
 }
@@ -64,12 +64,12 @@ async function findAlive({ admin, world }: TaskClients, { nodes, quorum }: Membe
     .filter(({ id, isRunning }) => isRunning && id !== stoppingId)
     .flatMap(({ id, brokers }) => [id, ...brokers])
 
-  for (let looks = 1; ; looks++) {
+  for (let polls = 1; ; polls++) {
     const { voters, observers } = await admin.describeMetadataQuorum()
     const brokers = new Set(heard([...voters, ...observers]))
-    if (looks === FETCH_LOOKS_MAX || expected.every((id) => brokers.has(id)))
+    if (polls === FETCH_POLLS_MAX || expected.every((id) => brokers.has(id)))
       return { brokers, voters: new Set(heard(voters)) }
-    await sleep(world, FETCH_LOOK_MS)
+    await sleep(world, FETCH_POLL_MS)
   }
 }
 

@@ -8,7 +8,7 @@ import type { Admin } from '@odradek/client'
 import { CommandSetting } from '@odradek/protocol'
 import { BRIEFLY } from '../cluster/clients.ts'
 import { EXTENSION_ENTRIES, parseExtensions } from '../cluster/extensions.ts'
-import { ownValue, setOrDelete, withoutDeleted, withoutSilent } from './layout.ts'
+import { brokerOverrideValue, setOrDelete, withoutDeleted, withoutTimedOut } from './layout.ts'
 import type { Move } from './task.ts'
 
 const RATES = ['leader.replication.throttled.rate', 'follower.replication.throttled.rate']
@@ -86,10 +86,11 @@ export class Throttle {
   /** A rate that an operator changes during the task is kept until the task finishes. A removed rate is set again. */
   async #setRates(rate: string): Promise<void> {
     const lacking = (await this.#readBrokers()).filter(
-      ({ name, entries }) => !this.#earlierRates.has(name) || ownValue(entries.get(RATES[0])) === ''
+      ({ name, entries }) => !this.#earlierRates.has(name) || brokerOverrideValue(entries.get(RATES[0])) === ''
     )
     const changes = lacking.map(({ name, entries }) => {
-      const earlier = entries.get(EARLIER_RATES)?.value ?? RATES.map((one) => ownValue(entries.get(one))).join()
+      const earlier =
+        entries.get(EARLIER_RATES)?.value ?? RATES.map((one) => brokerOverrideValue(entries.get(one))).join()
       this.#earlierRates.set(name, earlier)
       const kept = parseExtensions({ entries }).has(EARLIER_RATES) ? [setOrDelete(EARLIER_RATES, earlier)] : []
       return { name, ops: [...RATES.map((one) => setOrDelete(one, rate)), ...kept] }
@@ -101,11 +102,11 @@ export class Throttle {
     const { nodes } = await this.#admin.describeCluster()
     const resources = nodes.map(({ id }) => ({ type: 'BROKER' as const, name: String(id) }))
     const options = { names: [...RATES, EARLIER_RATES, ...EXTENSION_ENTRIES], ...BRIEFLY }
-    return withoutSilent(await this.#admin.describeConfigs(resources, options).outcomes())
+    return withoutTimedOut(await this.#admin.describeConfigs(resources, options).outcomes())
   }
 
   async #alterBrokers(changes: readonly { name: string; ops: ReturnType<typeof setOrDelete>[] }[]): Promise<void> {
     const resources = changes.map((change) => ({ type: 'BROKER' as const, ...change }))
-    withoutSilent(await this.#admin.incrementalAlterConfigs(resources, BRIEFLY).outcomes())
+    withoutTimedOut(await this.#admin.incrementalAlterConfigs(resources, BRIEFLY).outcomes())
   }
 }

@@ -16,14 +16,14 @@ import { isDenied, readTopics } from '../read/cluster.ts'
 import { readPieces } from '../read/pieces.ts'
 import { commitOffsets } from './offsets.ts'
 import { restorePartition } from './partition.ts'
-import { renewDelayedRecords, renewParkedJobs } from './pending-jobs.ts'
+import { rewriteDelayedRecords, rewriteParkedJobs } from './pending-jobs.ts'
 import {
   addConfigs,
   addQuotas,
   createTopics,
+  finalizeTopicConfigs,
   listRegistryTopic,
   planInternalReplicas,
-  releaseTopics,
   toNewTopic
 } from './requests.ts'
 import { addSchemas } from './schemas.ts'
@@ -49,7 +49,7 @@ export async function execute(job: Job, { topics, schemas, isNewCluster, setting
   for (const [, error] of await createTopics(job, topics.map(toNewTopic))) throw error
   const topicIds = await checkOwnership(job, topics)
   await writeRecords(job, topics, topicIds)
-  await renewParkedJobs(job, topics, topicIds)
+  await rewriteParkedJobs(job, topics, topicIds)
   await commitOffsets(job, topics, topicIds)
 
   if (settings !== undefined) {
@@ -60,10 +60,10 @@ export async function execute(job: Job, { topics, schemas, isNewCluster, setting
 
   await checkOwnership(job, topics, topicIds)
   if (registry !== undefined) {
-    await releaseTopics(job, [registry])
+    await finalizeTopicConfigs(job, [registry])
     await writeSchemas(job, schemas)
   }
-  await releaseTopics(
+  await finalizeTopicConfigs(
     job,
     topics.filter((topic) => topic !== registry)
   )
@@ -135,7 +135,7 @@ async function writeRecords(job: Job, topics: readonly PlannedTopic[], topicIds:
     const chunks = readPieces(archive, pieces, { fromOffset, advance, borrows: true })
     const append = (records: Buffer) => appendBatches(cluster, log, records)
     await restorePartition({ chunks, selection: { keptBelow }, fromOffset, endOffset, append })
-    if (rebuildsDelays) await renewDelayedRecords(job, { ...log, selection }, source.asOfMs)
+    if (rebuildsDelays) await rewriteDelayedRecords(job, { ...log, selection }, source.asOfMs)
   })
 
   const starts = items.map(({ at, selection }) => ({ ...at, beforeOffset: selection.log.startOffset }))

@@ -10,7 +10,7 @@ import {
 } from '@odradek/protocol'
 import type { Job } from '../../job.ts'
 import { report } from '../../steps.ts'
-import { type GroupPosition, hasDeliveries, isBystander, isShared } from '../plan/groups.ts'
+import { type GroupPosition, hasDeliveries, isShared, readsOriginalTopic } from '../plan/groups.ts'
 import type { PlannedTopic } from '../plan/plan.ts'
 import { readGroups } from '../read/cluster.ts'
 
@@ -28,7 +28,7 @@ export async function commitOffsets(job: Job, topics: readonly PlannedTopic[], t
       for (const at of own.filter(hasDeliveries)) await writeDeliveries(job, at, topicIds.get(at.topic)!)
     } catch (cause) {
       // When restoring a copy with --as, a consumer of the original topic may have started since planning.
-      if (isBystander(group, topics[0]) && (await readGroups(job)).byName.get(group)?.hasMembers) {
+      if (readsOriginalTopic(group, topics[0]) && (await readGroups(job)).byName.get(group)?.hasMembers) {
         report(job.reporter, [{ code: 'SKIPPED', subject: `group ${group}`, cause: 'active' }])
         continue
       }

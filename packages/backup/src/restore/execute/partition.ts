@@ -16,7 +16,7 @@ import {
   RecordBatchBuilder,
   updateCrc
 } from '@odradek/protocol'
-import { awaitedLater } from '../../steps.ts'
+import { suppressUnhandledRejection } from '../../steps.ts'
 import type { Selection } from '../plan/selection.ts'
 
 const REQUEST_BYTES = 1024 * 1024
@@ -63,13 +63,13 @@ export async function restorePartition(partition: PartitionRestore): Promise<voi
     const records = joinBatches(pending.splice(0))
     pendingBytes = 0
     await sending
-    sending = awaitedLater(partition.append(records))
+    sending = suppressUnhandledRejection(partition.append(records))
   }
 
   let control: RecordBatch | undefined
   for await (const batches of chunks) {
     for (const batch of batches) {
-      const kept = plainBatch(batch, selection.keptBelow(batch))
+      const kept = stripProducer(batch, selection.keptBelow(batch))
       if (control !== undefined && relink(control, { next: batch, kept })) add(control)
       control = kept?.isControl ? kept : undefined
       if (kept?.isControl === false) add(kept)
@@ -83,7 +83,7 @@ export async function restorePartition(partition: PartitionRestore): Promise<voi
   }
 
   if (control !== undefined) add(control)
-  if (offset < endOffset) add(lastMarker({ baseOffset: endOffset - 1, timestamp }))
+  if (offset < endOffset) add(createFinalMarker({ baseOffset: endOffset - 1, timestamp }))
   await send()
   await sending
 }
@@ -115,13 +115,13 @@ function relink(control: RecordBatch, { next, kept }: { next: RecordBatch; kept:
 }
 
 /** A Kafka log never ends with an empty batch, but often ends with a marker, so clients know how to skip a marker. */
-function lastMarker(at: { baseOffset: number; timestamp: number }): RecordBatch {
+function createFinalMarker(at: { baseOffset: number; timestamp: number }): RecordBatch {
   const producer = { producerId: ExtensionValue.RESTORE_PRODUCER_ID, producerEpoch: 0, coordinatorEpoch: 0 }
   return new RecordBatch(encodeEndTransactionMarker({ type: 'COMMIT', ...producer, ...at }), 0)
 }
 
 /** Strips the producer from the records below `endOffset`. A complete batch is patched in place, not decompressed. */
-function plainBatch(batch: RecordBatch, endOffset: number): RecordBatch | undefined {
+function stripProducer(batch: RecordBatch, endOffset: number): RecordBatch | undefined {
   const { buffer, position, magic } = batch
   if (magic >= 2 && batch.baseOffset >= endOffset) return undefined
   if (magic < 2 || batch.nextOffset > endOffset) return encodeAgain(batch, endOffset)

@@ -21,7 +21,7 @@ const DELIVERED_OFFSETS = 10
  * A parked job stores the ids of the jobs topic and of the parking topic, and workers discard the job if only the jobs
  * topic's id differs. A restore changes both ids, so it writes each job again with the new ids.
  */
-export async function renewParkedJobs(job: Job, topics: readonly PlannedTopic[], newIds: ReadonlyMap<string, Uuid>) {
+export async function rewriteParkedJobs(job: Job, topics: readonly PlannedTopic[], newIds: ReadonlyMap<string, Uuid>) {
   for (const { name, source, selections } of topics) {
     const jobsName = findJobsTopic(name)
     if (jobsName === undefined || name !== source.topic.name) continue
@@ -58,7 +58,7 @@ export async function renewParkedJobs(job: Job, topics: readonly PlannedTopic[],
  * Before a broker deletes the start of a log, it moves the delayed records to the end. If no backup has the deleted
  * range, the only copy of such a record may therefore be after the requested time.
  */
-export async function renewDelayedRecords(job: Job, at: LogName & { selection: Selection }, asOfMs: number) {
+export async function rewriteDelayedRecords(job: Job, at: LogName & { selection: Selection }, asOfMs: number) {
   const { selection } = at
   const pending = new Map<number, string>()
   let linked: number[] = []

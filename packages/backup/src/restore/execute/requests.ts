@@ -18,7 +18,7 @@ interface NewTopic {
 }
 
 /** A controller rejects a request that produces more than 10,000 records. */
-const RECORDS_AT_ONCE = 2_000
+const RECORDS_PER_REQUEST_MAX = 2_000
 
 export function toNewTopic({ name, source, replicationFactor, configs, interim }: Target): NewTopic {
   return { name, numPartitions: source.topic.partitions.length, replicationFactor, configs: { ...configs, ...interim } }
@@ -33,7 +33,7 @@ export function listRegistryTopic({ replicationFactor }: Actions['schemas']): Ne
 /** Returns the errors by topic. A topic may exist from an earlier run; its sentinel identifies that run. */
 export async function createTopics({ admin }: Job, topics: readonly NewTopic[], { validateOnly = false } = {}) {
   const failures: [string, KafkaError][] = []
-  for (const portion of inPortions(topics, (topic) => topic.numPartitions + Object.keys(topic.configs).length)) {
+  for (const portion of splitIntoBatches(topics, (topic) => topic.numPartitions + Object.keys(topic.configs).length)) {
     const { errors } = await admin.createTopics(portion, { validateOnly }).outcomes()
     failures.push(...[...errors].filter(([, { errorCode }]) => errorCode !== ErrorCode.TOPIC_ALREADY_EXISTS))
   }
@@ -41,7 +41,7 @@ export async function createTopics({ admin }: Job, topics: readonly NewTopic[], 
 }
 
 /** Replaces the interim settings, including the sentinel and an interrupted run's --config, with the final ones. */
-export async function releaseTopics(job: Job, targets: readonly Target[], { validateOnly = false } = {}) {
+export async function finalizeTopicConfigs(job: Job, targets: readonly Target[], { validateOnly = false } = {}) {
   const existing = await readTopics(
     job,
     targets.map(({ name }) => name)
@@ -56,16 +56,16 @@ export async function releaseTopics(job: Job, targets: readonly Target[], { vali
     )
     return { type: 'TOPIC' as const, name, ops }
   })
-  for (const portion of inPortions(changes, ({ ops }) => ops.length)) {
+  for (const portion of splitIntoBatches(changes, ({ ops }) => ops.length)) {
     await job.admin.incrementalAlterConfigs(portion, { validateOnly })
   }
 }
 
-function inPortions<T>(items: readonly T[], countRecords: (item: T) => number): Iterable<T[]> {
+function splitIntoBatches<T>(items: readonly T[], countRecords: (item: T) => number): Iterable<T[]> {
   let records = 0
   return Map.groupBy(items, (item) => {
     records += 1 + countRecords(item)
-    return Math.floor(records / RECORDS_AT_ONCE)
+    return Math.floor(records / RECORDS_PER_REQUEST_MAX)
   }).values()
 }
 

@@ -26,9 +26,9 @@ import {
   addConfigs,
   addQuotas,
   createTopics,
+  finalizeTopicConfigs,
   listRegistryTopic,
   planInternalReplicas,
-  releaseTopics,
   toNewTopic
 } from './requests.ts'
 
@@ -65,7 +65,7 @@ export async function validate(job: Job, actions: Actions, cluster: ClusterSnaps
       findings.push({ code: 'REQUEST_REJECTED', subject, problem: errorText(error) })
     })
   const resumed = topics.filter(({ name, sentinel }) => cluster.topics.get(name)?.sentinel === sentinel)
-  await check('the topic settings', releaseTopics(job, resumed, VALIDATE))
+  await check('the topic settings', finalizeTopicConfigs(job, resumed, VALIDATE))
   await check("the settings of the queues' groups", addConfigs(job, queueGroups, VALIDATE))
   if (settings !== undefined) {
     await check('the saved settings', addConfigs(job, [...settings.overrides, ...settings.configs], VALIDATE))

@@ -32,7 +32,7 @@ export const hasDeliveries = ({ deliveries }: GroupPosition): boolean => Boolean
  * Whether the topic is restored as a copy and the group reads the original, so the group does not depend on the
  * restore.
  */
-export const isBystander = (group: string, target: Target): boolean =>
+export const readsOriginalTopic = (group: string, target: Target): boolean =>
   target.name !== target.source.topic.name && !(isQueue(target) && group === target.name)
 
 /** The position to commit, if any. */
@@ -48,7 +48,8 @@ export function planPosition(
   // A coordinator accepts offsets from a non-member only for an empty group of the same type.
   const current = groups.byName.get(group)
   if (current !== undefined && (current.hasMembers || current.isShared !== isShared(saved))) {
-    if (isBystander(group, target)) findings.push({ code: 'SKIPPED', subject: `group ${group}`, cause: 'active' })
+    if (readsOriginalTopic(group, target))
+      findings.push({ code: 'SKIPPED', subject: `group ${group}`, cause: 'active' })
     else findings.push({ code: 'GROUP_IN_USE', group, cause: current.hasMembers ? 'members' : 'type' })
     return undefined
   }
@@ -56,7 +57,8 @@ export function planPosition(
   // An exactly-once application would produce duplicates of results that are also restored.
   const isForbidden = hasDeliveries(saved) && !groups.mayWriteDeliveries
   const cause = saved.doubt ?? (isForbidden ? 'permission' : undefined)
-  if (cause && saved.isTransactional && !isBystander(group, target)) findings.push({ code: 'OFFSETS_MISSING', group })
+  if (cause && saved.isTransactional && !readsOriginalTopic(group, target))
+    findings.push({ code: 'OFFSETS_MISSING', group })
   else if (cause) findings.push({ code: 'GROUP_REPEATS', group, topic, cause })
 
   // An offset outside of the restored log would make the group skip records.

@@ -85,7 +85,7 @@ export function rollForward(copies: Copies, evidence: Evidence): LogToRestore {
   if (earlier !== undefined && divergedMs !== undefined && divergedMs > asOfMs) {
     const findings = [{ ...missing, startOffset: earlier.endOffset, cause: 'truncated' } as const]
     const log = { ...wholeLog(earlier), certainOffset: earlier.cutOffset, findings, endsEarly: true }
-    return judgeDeletion(log, copies, evidence)
+    return classifyDeletion(log, copies, evidence)
   }
 
   // If in doubt, avoid the earlier copy: it could resurrect erased keys or a different history.
@@ -129,14 +129,14 @@ export function rollForward(copies: Copies, evidence: Evidence): LogToRestore {
   if (!isOneHistory) findings.push({ ...missing, startOffset: base.startOffset, cause: 'unproven' })
   const laterOffset = Math.max(later.startOffset, base.endOffset)
   const pieces = [base, { ...later, startOffset: laterOffset }]
-  return judgeDeletion({ ...log, startOffset: base.startOffset, laterOffset, pieces }, copies, evidence)
+  return classifyDeletion({ ...log, startOffset: base.startOffset, laterOffset, pieces }, copies, evidence)
 }
 
 /**
  * Kafka does not record when it deletes records. Retention and queue cleanup are routine. Any other deletion may be a
  * deliberate erasure before the requested time, or the mistake that the restore should undo. Only the user knows which.
  */
-function judgeDeletion(log: LogToRestore, copies: Copies, { deleted }: Evidence): LogToRestore {
+function classifyDeletion(log: LogToRestore, copies: Copies, { deleted }: Evidence): LogToRestore {
   const { topic, partition, startOffset, pieces } = log
   const range = { topic, partition, startOffset, endOffset: Math.min(copies.later.startOffset, pieces[0].endOffset) }
   if (range.endOffset <= startOffset || copies.isQueue || COORDINATOR_TOPICS.includes(topic)) return log

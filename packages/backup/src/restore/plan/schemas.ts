@@ -62,7 +62,7 @@ export function listReferences(state: State, root: Version): Map<Version, string
 }
 
 /** The versions to add so that the schema's id has its saved meaning. Undefined if that is impossible. */
-export function findLackingVersions(
+export function findMissingVersions(
   root: Version,
   { saved, current }: { saved: State; current: State }
 ): Version[] | undefined {
@@ -126,7 +126,7 @@ class Merge {
 
   /** False if the schema conflicts with the registry. */
   add(root: Version, saved: State): boolean {
-    const lacking = findLackingVersions(root, { saved, current: this.#state })
+    const lacking = findMissingVersions(root, { saved, current: this.#state })
     if (lacking === undefined) return false
 
     // Several subjects can share an id.

@@ -5,7 +5,7 @@ import { configResourceKey, findDifferences, findLackingAcls, quotaEntityKey, to
 import { findWeakenedSettings } from '@odradek/config'
 import { CommandSetting } from '@odradek/protocol'
 import { type Configs, findTopic, type Manifest, type SavedSettings } from '../../archive/manifest.ts'
-import { isOfThisCluster } from '../../backup/cluster-settings.ts'
+import { isClusterSpecific } from '../../backup/cluster-settings.ts'
 import { SERVICE_TOPICS } from '../../backup/cluster-status.ts'
 import { listSettings } from '../../findings/restore.ts'
 import { filterConfigs, isEmpty } from '../../inheritance.ts'
@@ -63,7 +63,7 @@ export function savedDefaults({ settings }: Manifest): Configs {
   // Earlier releases also saved settings that apply only to the original cluster.
   return filterConfigs(
     settings.configs.find(({ type }) => type === 'BROKER')?.configs,
-    (name) => !isOfThisCluster(name)
+    (name) => !isClusterSpecific(name)
   )
 }
 
@@ -93,7 +93,7 @@ export function planSettings(
   const wanted = isWithheld ? savedDefaults(base) : fitDefaults(context, base)
   const others = base.settings.configs.filter(({ type, name }) => type !== 'BROKER' && !queues.includes(name))
   const lacking = {
-    configs: findLackingConfigs(context, [{ type: 'BROKER', name: '', configs: wanted }, ...others], current),
+    configs: findMissingConfigs(context, [{ type: 'BROKER', name: '', configs: wanted }, ...others], current),
     acls: planAcls(context, base.settings.acls, current),
     quotas: base.settings.quotas.flatMap(({ entity, quotas: saved }) => {
       const key = quotaEntityKey(entity)
@@ -111,7 +111,7 @@ export function planSettings(
   const additions = use.kind !== 'new' && use.others.length > 0 ? withoutUnsafeDefaults(context, lacking) : lacking
   const brokers = cluster.brokers.with(additions.configs.find(({ type }) => type === 'BROKER')?.configs ?? {})
   const internalReplicationFactor = brokers.highest(DEFAULT_FACTOR) || savedFactors(base).groups
-  return { ...additions, brokers, internalReplicationFactor, overrides: protectOthers(context, use, brokers) }
+  return { ...additions, brokers, internalReplicationFactor, overrides: protectRestoredTopics(context, use, brokers) }
 }
 
 /** The saved defaults, with a replication factor and a minimum ISR that suit this cluster. */
@@ -184,7 +184,7 @@ function withoutUnsafeDefaults({ cluster: { brokers }, findings }: Context, addi
  * Previously restored topics were planned against the current defaults. If a default becomes less safe, they keep its
  * current value as a topic-level override.
  */
-function protectOthers({ cluster, findings }: Context, use: ClusterUse, future: Brokers): Additions['configs'] {
+function protectRestoredTopics({ cluster, findings }: Context, use: ClusterUse, future: Brokers): Additions['configs'] {
   const weakened = future.findWeakened(cluster.brokers.inherited[0])
   const atRisk = filterConfigs(weakened, (name, value) => future.inherited[0][name] !== value)
   const usual = future.highest(DEFAULT_FACTOR)
@@ -200,7 +200,7 @@ function protectOthers({ cluster, findings }: Context, use: ClusterUse, future: 
   })
 }
 
-export function findLackingConfigs(context: Context, resources: Additions['configs'], current: CurrentSettings) {
+export function findMissingConfigs(context: Context, resources: Additions['configs'], current: CurrentSettings) {
   return resources.flatMap(({ type, name, configs: saved }) => {
     const present = current.configs.get(configResourceKey({ type, name }))
     const configs = findLacking(context, name || 'all brokers', { saved, present })

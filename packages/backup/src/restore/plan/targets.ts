@@ -14,7 +14,7 @@ import { listSentinels } from './sentinel.ts'
 import {
   type Additions,
   type CurrentSettings,
-  findLackingConfigs,
+  findMissingConfigs,
   inferClusterUse,
   planSettings,
   type SettingsPlan,
@@ -98,7 +98,7 @@ export function planLayout(
   }
 
   const mergedRegistry = settings !== undefined || options.topics !== undefined ? merged?.manifest : undefined
-  const queueGroups = findLackingConfigs(context, queues, current)
+  const queueGroups = findMissingConfigs(context, queues, current)
   const isNewCluster = use.kind === 'new'
   return { base, sources, targets, mergedRegistry, isNewCluster, settings, queueGroups, findings: context.findings }
 }

@@ -18,7 +18,7 @@ import { scanPieces } from './pieces.ts'
 import { listPositions, replayPositions } from './positions.ts'
 import { prepareSchemaScan, type SchemaFinder } from './schema-uses.ts'
 
-interface Scanning extends Context, Pick<Job, 'archive' | 'reporter'> {
+interface ScanContext extends Context, Pick<Job, 'archive' | 'reporter'> {
   readonly finders: ReadonlyMap<string, SchemaFinder>
   readonly topics: Map<string, TopicScan>
 }
@@ -35,7 +35,7 @@ export function scanKey({ options }: Inputs, { targets }: Layout): string {
 
 export async function scanBackups(job: Job, inputs: Inputs, layout: Layout): Promise<Scan> {
   const { finders, finish } = await prepareSchemaScan(job, inputs, layout)
-  const scanning: Scanning = { ...job, ...inputs, finders, topics: new Map(), findings: [] }
+  const scanning: ScanContext = { ...job, ...inputs, finders, topics: new Map(), findings: [] }
   for (const targets of Map.groupBy(layout.targets, ({ source }) => source.manifest).values()) {
     await scanBackup(scanning, targets)
   }
@@ -45,7 +45,7 @@ export async function scanBackups(job: Job, inputs: Inputs, layout: Layout): Pro
 }
 
 /** All targets come from the same backup. */
-async function scanBackup(scanning: Scanning, targets: readonly Target[]): Promise<void> {
+async function scanBackup(scanning: ScanContext, targets: readonly Target[]): Promise<void> {
   const { archive, cluster } = scanning
   const [{ source: first }] = targets
   const commits = await readCommits(scanning, first)
@@ -76,7 +76,10 @@ async function scanBackup(scanning: Scanning, targets: readonly Target[]): Promi
   }
 }
 
-async function select({ archive, reporter, finders, findings }: Scanning, items: readonly Selection[]): Promise<void> {
+async function select(
+  { archive, reporter, finders, findings }: ScanContext,
+  items: readonly Selection[]
+): Promise<void> {
   await runStep(
     reporter,
     { step: 'Verifying', items, size: ({ log }) => offsetCount(log) },
@@ -100,7 +103,7 @@ async function select({ archive, reporter, finders, findings }: Scanning, items:
 }
 
 /** Records that a coordinator cleaned up matter only if a position depends on them, which the replay determines. */
-async function readCoordinatorLogs(scanning: Scanning, source: Source, name: string) {
+async function readCoordinatorLogs(scanning: ScanContext, source: Source, name: string) {
   const topic = findTopic(source.manifest, name)
   if (topic === undefined) return []
 
@@ -110,7 +113,7 @@ async function readCoordinatorLogs(scanning: Scanning, source: Source, name: str
   return logs
 }
 
-async function readCommits(scanning: Scanning, source: Source): Promise<Commits> {
+async function readCommits(scanning: ScanContext, source: Source): Promise<Commits> {
   const commits = new Commits(source.asOfMs)
 
   for (const log of await readCoordinatorLogs(scanning, source, TRANSACTION_STATE_TOPIC)) {

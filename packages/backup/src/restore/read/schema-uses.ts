@@ -21,7 +21,7 @@ import type { Inputs } from '../plan/context.ts'
 import { leftOutTopics } from '../plan/history.ts'
 import { wholeLog } from '../plan/roll-forward.ts'
 import {
-  findLackingVersions,
+  findMissingVersions,
   listReferences,
   listVersions,
   type Registry,
@@ -70,7 +70,7 @@ export async function prepareSchemaScan(job: Job, inputs: Inputs, { targets, mer
   }
 
   const isLacking = (version: Version, { state }: Registry): boolean =>
-    current === undefined || findLackingVersions(version, { saved: state, current: current.state })?.length !== 0
+    current === undefined || findMissingVersions(version, { saved: state, current: current.state })?.length !== 0
   const differing = [...saved.values()].filter(
     (registry) => !registry.isIntact || listVersions(registry.state).some((version) => isLacking(version, registry))
   )

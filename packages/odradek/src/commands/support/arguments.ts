@@ -140,7 +140,7 @@ function parse(
   ])
   try {
     const { values, positionals } = parseArgs({
-      args: withNegatives(options, args),
+      args: joinNegativeValues(options, args),
       options: Object.fromEntries(known),
       allowPositionals: true
     })
@@ -151,7 +151,7 @@ function parse(
 }
 
 /** Reads `--offset -1` as an option with a value instead of an option -1. */
-function withNegatives(options: Readonly<Record<string, OptionSpec>>, args: readonly string[]): string[] {
+function joinNegativeValues(options: Readonly<Record<string, OptionSpec>>, args: readonly string[]): string[] {
   const joined: string[] = []
   for (let index = 0; index < args.length; index++) {
     const arg = args[index]
@@ -167,7 +167,7 @@ function withNegatives(options: Readonly<Record<string, OptionSpec>>, args: read
  * Moves shared options after the command: `-b HOST:PORT topic ls` becomes `topic ls -b HOST:PORT`. The arguments are
  * returned unchanged if other options come first, or if there is no command.
  */
-export function withWordFirst(args: readonly string[]): readonly string[] {
+export function moveSharedOptionsLast(args: readonly string[]): readonly string[] {
   let at = 0
   for (let width = 1; width > 0 && args[at]?.startsWith('-'); at += width) width = argumentWidth(args[at])
   const word = args[at]
@@ -207,7 +207,7 @@ export async function runVerb(
   args: readonly string[],
   io: CommandIo
 ): Promise<number> {
-  const [given, ...rest] = withWordFirst(args)
+  const [given, ...rest] = moveSharedOptionsLast(args)
   const name = Object.hasOwn(verbs, synonyms[given] ?? '') ? synonyms[given] : given
   const list = Object.values(verbs)
     .map(({ spec }) => `  odradek ${spec.usage}\n      ${wrapText(spec.about, 6)}`)

@@ -49,7 +49,7 @@ export async function connectionSettings(
 }
 
 /** Resolves config provider references in the settings. Profiles are saved with the references unresolved. */
-export async function lookedUp(
+export async function resolveConfigProviders(
   { brokers, settings }: Awaited<ReturnType<typeof connectionSettings>>,
   io: CommandIo
 ): ReturnType<typeof connectionSettings> {
@@ -104,7 +104,7 @@ export async function withKafka<T>(
   io: CommandIo,
   use: (kafka: Kafka, settings: Readonly<Record<string, string>>, brokers: string) => Promise<T>
 ): Promise<T> {
-  const { brokers, settings } = await lookedUp(await connectionSettings(args, io), io)
+  const { brokers, settings } = await resolveConfigProviders(await connectionSettings(args, io), io)
   const { Kafka, PartialFailureError } = await import('@odradek/client')
   const advertised = watchAdvertised(brokers)
   const withDefaults = { 'default.api.timeout.ms': '15000', ...settings }

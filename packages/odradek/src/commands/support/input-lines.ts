@@ -17,7 +17,7 @@ export async function* inputLines(input: AsyncIterable<Uint8Array>): AsyncGenera
     let start = 0
     for (let end = chunk.indexOf(NEWLINE); end >= 0; end = chunk.indexOf(NEWLINE, start)) {
       const line = chunk.subarray(start, end)
-      lines.push(withoutReturn(pieces.length === 0 ? line : Buffer.concat([...pieces, line])))
+      lines.push(stripCarriageReturn(pieces.length === 0 ? line : Buffer.concat([...pieces, line])))
       if (pieces.length > 0) [pieces, length] = [[], 0]
       start = end + 1
     }
@@ -27,7 +27,7 @@ export async function* inputLines(input: AsyncIterable<Uint8Array>): AsyncGenera
       throw new OdradekError('INPUT_INVALID', `A line of more than ${LINE_BYTES_MAX} bytes is too long for a record`)
     if (lines.length > 0) yield lines
   }
-  if (pieces.length > 0) yield [withoutReturn(Buffer.concat(pieces))]
+  if (pieces.length > 0) yield [stripCarriageReturn(Buffer.concat(pieces))]
 }
 
-const withoutReturn = (line: Buffer): Buffer => (line.at(-1) === RETURN ? line.subarray(0, -1) : line)
+const stripCarriageReturn = (line: Buffer): Buffer => (line.at(-1) === RETURN ? line.subarray(0, -1) : line)

@@ -14,7 +14,7 @@ const words: Readonly<Record<string, string>> = { earliest: 'start', beginning: 
 export const normalizePosition = (text: string): string => words[text] ?? text
 
 /** An offset that looks like a timestamp and is beyond all end offsets was probably meant as @TIME. */
-export function checkIsNoTime(offset: number, ends: Iterable<number>, option: string): void {
+export function rejectTimestampAsOffset(offset: number, ends: Iterable<number>, option: string): void {
   if (offset >= OLDEST_TIME && [...ends].every((end) => offset > end))
     throw usageError(`${option} ${offset} is beyond all offsets: for a timestamp, use @${offset}`)
 }

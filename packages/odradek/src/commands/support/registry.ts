@@ -4,7 +4,7 @@ import { connect } from 'node:net'
 import { checkSameCluster, connectRegistry, DEFAULT_REGISTRY, isDefaultCluster } from '@odradek/cli/registry-access'
 import type { SchemaRegistry } from '@odradek/schema-registry'
 import { type Arguments, usageError } from './arguments.ts'
-import { connectionSettings, lookedUp } from './connect.ts'
+import { connectionSettings, resolveConfigProviders } from './connect.ts'
 import type { CommandIo } from './io.ts'
 
 export const registryOption = {
@@ -16,7 +16,7 @@ export const registryOption = {
 
 /** `isAlone` is for a command that reads and writes no records, and so works without a broker. */
 export async function openRegistry(args: Arguments, io: CommandIo, { isAlone = false } = {}): Promise<SchemaRegistry> {
-  const { brokers, settings } = await lookedUp(await connectionSettings(args, io), io)
+  const { brokers, settings } = await resolveConfigProviders(await connectionSettings(args, io), io)
   const url = args.text('registry') ?? settings['schema.registry.url'] ?? io.env.ODRADEK_SCHEMA_REGISTRY
   if (url) return await connectRegistry(url, settings, io)
   const option = ['brokers', 'profile', 'command-config'].find((name) => args.has(name))

@@ -16,7 +16,7 @@ export function withClients(args: Arguments, io: CommandIo, use: (clients: TaskC
   })
 }
 
-export function carryOut(args: Arguments, io: CommandIo, plan: (clients: TaskClients) => Promise<Task>) {
+export function planAndRunTask(args: Arguments, io: CommandIo, plan: (clients: TaskClients) => Promise<Task>) {
   const [throttle, form] = [args.number('throttle', 1), outputForm(args, io)]
   return withClients(args, io, async (clients) => {
     const task = await plan(clients)

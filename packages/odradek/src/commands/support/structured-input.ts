@@ -132,7 +132,7 @@ export async function* csvLines(
     skip_empty_lines: true,
     max_record_size: ROW_BYTES_MAX
   })
-  const source = Readable.from(rejoined(head, chunks)).on('error', (error) => parser.destroy(error))
+  const source = Readable.from(prependChunk(head, chunks)).on('error', (error) => parser.destroy(error))
   let names: string[] | undefined
   let hasRecords = false
   let rowNumber = 0
@@ -148,7 +148,7 @@ export async function* csvLines(
       // Spreadsheets save the empty rows and columns that once had content.
       const width = cells.findLastIndex((cell) => cell.trim() !== '') + 1
       if (width === 0) continue
-      if (names?.length === 1 && !isNamed && !hasRecords) refuseTitle(cells[0], delimiter)
+      if (names?.length === 1 && !isNamed && !hasRecords) rejectTitleRow(cells[0], delimiter)
       hasRecords = names !== undefined
       if (names === undefined) names = columnNames(cells.slice(0, width))
       else if (width > names.length || cells.length < names.length)
@@ -203,7 +203,7 @@ function plainNumber(
 }
 
 /** A title line above the header has no delimiter, so each row below it would be read as one cell. */
-function refuseTitle(cell: string, delimiter: string): void {
+function rejectTitleRow(cell: string, delimiter: string): void {
   const other = DELIMITERS.find((each) => each !== delimiter && cell.includes(each))
   if (other !== undefined)
     throw invalid(
@@ -239,7 +239,7 @@ async function readHead(
   return { head, delimiter, isNamed: false }
 }
 
-async function* rejoined(head: Buffer, rest: AsyncIterator<Uint8Array>): AsyncGenerator<Uint8Array> {
+async function* prependChunk(head: Buffer, rest: AsyncIterator<Uint8Array>): AsyncGenerator<Uint8Array> {
   yield head
   yield* { [Symbol.asyncIterator]: () => rest }
 }

@@ -63,13 +63,13 @@ function noteRenamings({ changes, notes }: Draft): void {
     notes.push({ kind: 'connector', name, text: `starts over, without the offsets of ${deleted}` })
 }
 
-interface Planning {
+interface PlanContext {
   readonly worker: Worker
   readonly present: Connector | undefined
 }
 
 /** Deleting a topic that a connector still reads or writes counts as a loss, and needs consent. */
-async function markDeletedTopics(draft: Draft, connector: DeclaredConnector, { worker, present }: Planning) {
+async function markDeletedTopics(draft: Draft, connector: DeclaredConnector, { worker, present }: PlanContext) {
   const deletions = draft.changes.filter(({ kind, action }) => kind === 'topic' && action === 'delete')
   if (deletions.length === 0) return
 
@@ -77,12 +77,12 @@ async function markDeletedTopics(draft: Draft, connector: DeclaredConnector, { w
   const isSink = Boolean(connector.configs.topics || connector.configs['topics.regex'])
   const active = present === undefined || isSink ? [] : await worker.listActiveTopics(connector.name)
 
-  for (const deletion of deletions.filter(({ name }) => active.includes(name) || namesTopic(connector, name))) {
+  for (const deletion of deletions.filter(({ name }) => active.includes(name) || mentionsTopic(connector, name))) {
     draft.addLoss(deletion, `the connector ${connector.name} uses it, and would fail or create it again`)
   }
 }
 
-function namesTopic({ configs }: DeclaredConnector, topic: string): boolean {
+function mentionsTopic({ configs }: DeclaredConnector, topic: string): boolean {
   return Object.entries(configs).some(([setting, value]) => {
     if (!value) return false
     if (TOPIC_SETTING.test(setting)) return value.split(',').some((name) => name.trim() === topic)
@@ -115,7 +115,11 @@ function mergeConfigs(connector: DeclaredConnector, before: Connector['configs']
   }
 }
 
-async function planConnector(draft: Draft, connector: DeclaredConnector, { worker, present }: Planning): Promise<void> {
+async function planConnector(
+  draft: Draft,
+  connector: DeclaredConnector,
+  { worker, present }: PlanContext
+): Promise<void> {
   const { name } = connector
   const note = (text: string) => draft.notes.push({ kind: 'connector', name, text })
 
@@ -191,7 +195,7 @@ async function changeConnector(
 
   // A paused task keeps its old settings, and would process its backlog with them when resumed.
   if (from !== 'stopped') await setState('stopped')
-  await attempt(`change the connector ${name}`, () => worker.untilTasksEnd(name).then(save))
+  await attempt(`change the connector ${name}`, () => worker.waitForTasksToStop(name).then(save))
   if (to !== 'stopped') await setState(to)
 }
 

@@ -164,11 +164,11 @@ export class Report {
 
   /**
    * Records the outcome of an action. `what` is imperative, such as `create the topic orders`. The error codes in
-   * `overtaken` indicate that a concurrent run did it first, and are ignored.
+   * `ignoredCodes` indicate that a concurrent run did it first, and are ignored.
    */
-  add(declared: Declared, what: string, error: unknown, overtaken: readonly string[] = []): void {
+  add(declared: Declared, what: string, error: unknown, ignoredCodes: readonly string[] = []): void {
     if (error === undefined) this.done.push(what)
-    else if (!overtaken.includes(firstCause(error).code))
+    else if (!ignoredCodes.includes(firstCause(error).code))
       this.failures.push(toProblem(declared, `cannot ${what}`, error))
   }
 

@@ -4,7 +4,7 @@
 import { setAsideTopic } from '@odradek/base'
 import { queueLayout } from '@odradek/client'
 import { failedTopicSettings, findDifferences, KEEP_RECORDS, ownSettings, READ_ALL_JOBS } from '@odradek/client/admin'
-import { findNeeds } from '../../cluster/topic-owners.ts'
+import { findOwnerRequirements } from '../../cluster/topic-owners.ts'
 import { lookUpTopics } from '../../cluster/whole-lists.ts'
 import { type DeclaredQueue, type DeclaredTopic, queueTopics } from '../declarations.ts'
 import { type Draft, operational } from './draft.ts'
@@ -35,7 +35,7 @@ export async function planQueues(
     // A worker creates this topic on demand, and it holds the only copy of parked jobs. If hidden, it is rejected
     // later.
     const name = setAsideTopic(jobs.name)
-    const configs = findNeeds(name, {})?.configs ?? {}
+    const configs = findOwnerRequirements(name, {})?.configs ?? {}
     if ([...existing, ...forbidden].includes(name)) shaped.push({ ...jobs, name, partitions: undefined, configs })
   }
   return shaped

@@ -60,12 +60,12 @@ function inOrderOfReferences(subjects: readonly DeclaredSubject[]): DeclaredSubj
   return subjects.flatMap(({ name }) => visit(name))
 }
 
-interface Planning {
+interface PlanContext {
   readonly registry: Registry
   readonly coming: Map<string, number>
 }
 
-async function planSubject(draft: Draft, subject: DeclaredSubject, planning: Planning): Promise<void> {
+async function planSubject(draft: Draft, subject: DeclaredSubject, planning: PlanContext): Promise<void> {
   const { registry, coming } = planning
   const { name, schema, level, isNormalized: normalize } = subject
   const latest = await unlessAbsent(registry.getVersion(name, 'latest'))
@@ -130,7 +130,7 @@ async function findNextVersion(registry: Registry, name: string): Promise<number
 /**
  * Returns a referenced subject whose version is not registered yet. Adds a problem if this run will not register it.
  */
-async function findAwaitedReference(draft: Draft, subject: DeclaredSubject, { registry, coming }: Planning) {
+async function findAwaitedReference(draft: Draft, subject: DeclaredSubject, { registry, coming }: PlanContext) {
   let awaited: string | undefined
 
   for (const { subject: name, version } of subject.schema.references) {

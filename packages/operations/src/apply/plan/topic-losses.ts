@@ -35,8 +35,8 @@ export async function findLosses(clients: TaskClients, change: RiskyChange): Pro
 
   const isShortened = removesSooner(before, after)
   const compactsMore = compactsSooner(entries, settings)
-  const leavesTier = switches(REMOTE_STORAGE, 'false', change)
-  const electsUnclean = switches(UNCLEAN_ELECTION, 'true', change)
+  const leavesTier = changesSettingTo(REMOTE_STORAGE, 'false', change)
+  const electsUnclean = changesSettingTo(UNCLEAN_ELECTION, 'true', change)
   if (![isShortened, compactsMore, leavesTier, electsUnclean, movesKeys, removesReplicas].includes(true)) return []
 
   const partitions = await readExtents(clients, state, { withSizes: Number(after['retention.bytes']) >= 0 })
@@ -87,7 +87,7 @@ function compactsSooner(entries: ReadonlyMap<string, ConfigEntry>, settings: Ris
   return isCompacted(settings) && (!isCompacted({}) || COMPACTION_DELAYS.some(isLowered))
 }
 
-function switches(name: string, to: string, { state: { entries }, settings }: RiskyChange): boolean {
+function changesSettingTo(name: string, to: string, { state: { entries }, settings }: RiskyChange): boolean {
   const before = entries.get(name)?.value?.toLowerCase()
   return before !== undefined && before !== to && valueAfter(name, entries, settings).toLowerCase() === to
 }

@@ -5,9 +5,9 @@ import { findDifferences } from '@odradek/client/admin'
 import { topicConfigDefinitions } from '@odradek/config'
 import { describeFewReplicas, findMinIsrRisk } from '../../cluster/min-isr.ts'
 import {
+  explainIgnoredTieringReset,
   findInherited,
-  findOwnDifferences,
-  findWhyTierStays,
+  findOverrideDifferences,
   guardedContent,
   needsDefaultRetention,
   REMOTE_STORAGE,
@@ -15,13 +15,13 @@ import {
   readDefaultRetention,
   valueAfter
 } from '../../cluster/topic-changes.ts'
-import { findNeeds } from '../../cluster/topic-owners.ts'
+import { findOwnerRequirements } from '../../cluster/topic-owners.ts'
 import { lookUpTopics } from '../../cluster/whole-lists.ts'
 import { findOwningQueue } from '../../queues/queues.ts'
 import { Refusal } from '../../refusal.ts'
 import { MIN_ISR } from '../../tasks/layout.ts'
 import { type DeclaredTopic, isBare } from '../declarations.ts'
-import { completeNewTopics, findUnmetNeeds, type Obstacle } from '../owned-topics.ts'
+import { completeNewTopics, findUnmetRequirements, type Obstacle } from '../owned-topics.ts'
 import { addResets } from './complete.ts'
 import { type Draft, operational } from './draft.ts'
 import { countTopicRecords, describeDeletion, findLosses, type RiskyChange } from './topic-losses.ts'
@@ -157,7 +157,7 @@ function compare(
   }
 
   refuseUnknownResets(draft, topic, [...state.entries.keys()])
-  for (const { cause } of findUnrepairedNeeds({ topic, state })) note(`it ${cause}`)
+  for (const { cause } of findRemainingViolations({ topic, state })) note(`it ${cause}`)
 
   // A replica counts only once it has been copied, so that this run resumes a run that was killed.
   const replicas = view?.find(state)
@@ -167,7 +167,7 @@ function compare(
   const hasOtherReplicas = counts.some((count) => count !== topic.replicas)
   if (isMoving && topic.replicas !== undefined && !hasOtherReplicas) note('its replicas are being moved')
 
-  const settings = findOwnDifferences(topic.configs, state.own)
+  const settings = findOverrideDifferences(topic.configs, state.own)
   const partitions = hasOtherPartitions({ topic, state }) ? topic.partitions : undefined
   if (partitions === undefined && !hasOtherReplicas && Object.keys(settings).length === 0) return undefined
 
@@ -182,12 +182,12 @@ function compare(
 }
 
 /** The owner's requirements that the topic will still not meet after the run. */
-function findUnrepairedNeeds({ topic, state }: Pick<TopicChange, 'topic' | 'state'>): Obstacle[] {
-  const needs = findNeeds(topic.name, {})
+function findRemainingViolations({ topic, state }: Pick<TopicChange, 'topic' | 'state'>): Obstacle[] {
+  const needs = findOwnerRequirements(topic.name, {})
   if (needs === undefined || needs.isGuess) return []
 
   const after = Object.keys(needs.configs).map((name) => [name, valueAfter(name, state.entries, topic.configs)])
-  return findUnmetNeeds(needs, { partitions: state.partitions.length, configs: Object.fromEntries(after) })
+  return findUnmetRequirements(needs, { partitions: state.partitions.length, configs: Object.fromEntries(after) })
 }
 
 /** Loads the synonyms of the settings, which show the value that applies after a reset. */
@@ -324,11 +324,11 @@ function findObstacles(change: TopicChange): Obstacle[] {
     add('replicas', `has ${MIN_ISR}=${minIsr}, which is more than its replicas: declare a lower one too`)
   }
 
-  const tieringObstacle = findWhyTierStays(state.entries, settings)
+  const tieringObstacle = explainIgnoredTieringReset(state.entries, settings)
   if (tieringObstacle !== undefined) add(REMOTE_STORAGE, tieringObstacle)
 
   const content = guardedContent(topic.name)
-  const needed = findNeeds(topic.name, {})?.configs ?? {}
+  const needed = findOwnerRequirements(topic.name, {})?.configs ?? {}
   const isHarmful = (name: string) => changesValue(name, change) && settings[name] !== needed[name]
   const guarded = partitions === undefined ? RETENTION.find(isHarmful) : 'partitions'
   if (content !== undefined && guarded !== undefined)
@@ -370,11 +370,14 @@ async function checkOwner(
   // If the queue lookup fails, assume that the topic belongs to a queue.
   const found = await findOwningQueue(clients.admin, topic.name).catch(operational)
   const queue = found instanceof Error ? topic.name.replace(/\.jobs(\.failed)?$/, '') : found
-  const needs = findNeeds(topic.name, { queue })
+  const needs = findOwnerRequirements(topic.name, { queue })
   if (needs === undefined) return { obstacles: [], warnings: [] }
 
   const configs = Object.fromEntries(changed.map((name) => [name, valueAfter(name, state.entries, settings)]))
-  const unmet = findUnmetNeeds({ ...needs, isGuess: needs.isGuess || found instanceof Error }, { partitions, configs })
+  const unmet = findUnmetRequirements(
+    { ...needs, isGuess: needs.isGuess || found instanceof Error },
+    { partitions, configs }
+  )
   if (needs.isGuess) return { obstacles: [], warnings: unmet.map(({ cause }) => `the topic ${cause}`) }
   return { obstacles: unmet, warnings: [] }
 }

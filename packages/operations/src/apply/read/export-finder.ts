@@ -78,7 +78,7 @@ export class ExportFinder {
     else if (value instanceof Map || value instanceof Set) this.#add([...value], origin)
     else if (value instanceof Iterator) this.#add(value.take(this.#search.itemsMax).toArray(), origin)
     else {
-      const doubt = this.#findDoubt(value)
+      const doubt = this.#findSkipReason(value)
       if (doubt !== undefined) this.#skip(origin.path, doubt)
     }
   }
@@ -102,7 +102,7 @@ export class ExportFinder {
   }
 
   /** If an export looks like a topic or queue but does not declare one, returns the reason. */
-  #findDoubt(value: Fields): string | undefined {
+  #findSkipReason(value: Fields): string | undefined {
     if (value[Symbol.toStringTag] === 'AsyncGenerator') return 'is an asynchronous generator, which is not run'
 
     if (typeof value === 'function') {

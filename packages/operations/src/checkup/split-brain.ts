@@ -11,7 +11,7 @@ interface Half {
   readonly addresses: readonly string[]
 }
 
-export interface Suspects {
+export interface ProbeTargets {
   readonly clusterId: string
   /** All brokers, including fenced brokers. */
   readonly nodes: readonly (Node & { readonly isFenced?: boolean })[]
@@ -23,14 +23,16 @@ export interface Suspects {
 const TIMEOUT_MS = 2000
 const ADDRESSES_MAX = 32
 
-export async function secondClusterFindings(clients: Clients, suspects: Suspects): Promise<Finding[]> {
-  const { clusterId, nodes, reachable, bootstrapAddresses } = suspects
+export async function splitBrainFindings(clients: Clients, targets: ProbeTargets): Promise<Finding[]> {
+  const { clusterId, nodes, reachable, bootstrapAddresses } = targets
   const serving = nodes.filter(({ isFenced }) => !isFenced).map(formatAddress)
   // A single bootstrap address can only belong to the half that the client is connected to.
   const named = bootstrapAddresses.length > 1 ? bootstrapAddresses : []
   const others = [...new Set([...named, ...nodes.map(formatAddress)])].filter((address) => !serving.includes(address))
 
-  const asked = others.slice(0, ADDRESSES_MAX).map((address) => askAt(clients, { address, clusterId }).catch(() => []))
+  const asked = others
+    .slice(0, ADDRESSES_MAX)
+    .map((address) => probeAddress(clients, { address, clusterId }).catch(() => []))
   const halves = (await Promise.all(asked)).flat()
   const generation = halves.length === 0 ? undefined : await readGeneration(clients.admin, reachable)
   const other = halves.find((half) => half.generation !== generation)
@@ -48,7 +50,7 @@ export async function secondClusterFindings(clients: Clients, suspects: Suspects
 }
 
 /** Empty if the address belongs to an unrelated cluster. Rejects if nothing responds at the address. */
-async function askAt(
+async function probeAddress(
   clients: Clients,
   { address, clusterId }: { address: string; clusterId: string }
 ): Promise<Half[]> {
