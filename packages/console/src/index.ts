@@ -94,7 +94,7 @@ export class Console {
     try {
       requireSameOrigin(request, this.#options.hostNames ?? [])
       if (request.exceededBytes !== undefined)
-        throw new HttpError(413, `A request has at most ${request.exceededBytes} bytes`)
+        throw new HttpError(413, `The request body exceeds the limit of ${request.exceededBytes} bytes`)
       if (Object.hasOwn(assets, path)) return assets[path]
       clients = await this.#clientsFor(request)
       if (this.#options.isReadOnly && request.method !== 'GET' && request.method !== 'HEAD')

@@ -99,7 +99,8 @@ async function describeWanted(job: Job, names: readonly string[]) {
 
 function toSourceTopic(topic: TopicDescription, entries: ConfigEntries, moves: Moves): SourceTopic {
   const { name, topicId, partitions } = topic
-  if (topicId === ZERO_UUID) throw new OdradekError('USAGE', 'A backup needs topic ids, which Kafka has since 2.8.')
+  if (topicId === ZERO_UUID)
+    throw new OdradekError('USAGE', 'A backup needs topic ids, which require Kafka 2.8 or later.')
 
   const value = (setting: string): string => entries.get(setting)?.value ?? ''
   const delays = entries.get('odradek.deliver.at.enable')

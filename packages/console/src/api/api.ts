@@ -160,8 +160,8 @@ export const apiRoutes: readonly ApiRoute[] = [
       const kind = SERIES_KINDS.find((one) => one === (query.get('kind') || (group === undefined ? 'records' : 'lag')))
       if (kind === undefined) throw new HttpError(400, 'kind must be records, lag or latency, or bytesIn or bytesOut')
       if (group !== undefined && (kind !== 'lag' || topic !== undefined))
-        throw new HttpError(400, 'A group has only its lag in all topics')
-      if (topic !== undefined && kind !== 'records') throw new HttpError(400, 'A topic has only the kind records')
+        throw new HttpError(400, 'With group, kind must be lag and topic must be omitted')
+      if (topic !== undefined && kind !== 'records') throw new HttpError(400, 'With topic, kind must be records')
       // All users share the samples, so check with the cluster that this user may see the group or topic.
       if (group !== undefined) await describeGroup(clients.admin, group)
       else if (topic !== undefined) await clients.admin.describeTopics([topic])
@@ -169,7 +169,7 @@ export const apiRoutes: readonly ApiRoute[] = [
       if (found === undefined)
         throw new HttpError(
           404,
-          'There is no history: it needs the permission DescribeConfigs on the cluster, and for Apache Kafka a console with credentials of its own'
+          'There is no history. Reading it requires the DescribeConfigs permission on the cluster. For Apache Kafka, the console also needs credentials in its own settings'
         )
       return { body: found }
     }

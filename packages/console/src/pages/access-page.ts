@@ -57,7 +57,7 @@ const PRESETS = new Map<string, Readonly<Record<string, readonly string[]>>>([
 
 function presetAcls(field: Form): Required<AclBinding>[] {
   const preset = PRESETS.get(field('preset'))
-  if (preset === undefined) throw new HttpError(400, 'The preset is producer or consumer')
+  if (preset === undefined) throw new HttpError(400, 'The preset must be producer or consumer')
   return Object.entries(preset)
     .filter(([resourceType]) => resourceType !== 'TRANSACTIONAL_ID' || field(resourceType) !== '')
     .flatMap(([resourceType, allowed]) =>

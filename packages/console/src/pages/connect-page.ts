@@ -74,7 +74,7 @@ async function save({ clients, params, request }: Call): Promise<Page | Redirect
   }
   for (const line of further.split('\n').filter((one) => one.trim() !== '')) {
     const [, name, value] = /^\s*([^=\s]+)\s*=(.*)$/.exec(line) ?? []
-    if (name === undefined) throw new HttpError(400, `A further setting is written name=value, not ${line}`)
+    if (name === undefined) throw new HttpError(400, `Each further setting must have the form name=value, not ${line}`)
     config[name] = value.trim()
   }
   const { name = '', 'connector.class': className = '' } = config

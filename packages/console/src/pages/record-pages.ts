@@ -199,7 +199,7 @@ function parseRecordForm(form: URLSearchParams, original?: RecordView): RecordTo
       const [same] = at < 0 ? [] : kept.splice(at, 1)
       if (same !== undefined) return { key: same.key, value: same.value?.text ?? null }
       const [, key, value] = /^([^:]+):\s?(.*)$/s.exec(line) ?? []
-      if (key === undefined) throw new HttpError(400, `A header is written name: value, not ${line}`)
+      if (key === undefined) throw new HttpError(400, `Each header must have the form name: value, not ${line}`)
       return { key, value }
     })
   }

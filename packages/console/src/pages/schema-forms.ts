@@ -59,7 +59,8 @@ function parseDraft(form: URLSearchParams): ShownSchema {
   const lines = (form.get('references') ?? '').split('\n').filter((line) => line.trim() !== '')
   const references = lines.map((line) => {
     const [, name, subject, version] = /^([^=]+)=(.+):(\d+)$/.exec(line.trim()) ?? []
-    if (name === undefined) throw new HttpError(400, `A reference is written NAME=SUBJECT:VERSION, not ${line}`)
+    if (name === undefined)
+      throw new HttpError(400, `Each reference must have the form NAME=SUBJECT:VERSION, not ${line}`)
     return { name: name.trim(), subject: subject.trim(), version: Number(version) }
   })
   return { schemaType: form.get('schemaType') ?? 'AVRO', schema: form.get('schema') ?? '', references }

@@ -139,7 +139,7 @@ export function parseQuotaEntity(text: string): QuotaEntity {
     if (!entityTypes.includes(type as (typeof entityTypes)[number]))
       throw new Refusal(
         'USAGE',
-        `A quota is for user=NAME, client-id=NAME, both with a comma, or ip=ADDRESS, not ${text || 'nobody'}`
+        `A quota entity must be user=NAME, client-id=NAME, both separated by a comma, or ip=ADDRESS, not ${text || 'nobody'}`
       )
     entity[type] = name === '*' ? null : name
   }
@@ -157,7 +157,7 @@ export async function setQuota(
   { entity, name, value }: { entity: string; name: string; value: string }
 ): Promise<void> {
   const limit = value.trim() === '' ? null : Number(value)
-  if (limit !== null && !(limit > 0)) throw new Refusal('USAGE', `A quota is a number above 0, not ${value}`)
+  if (limit !== null && !(limit > 0)) throw new Refusal('USAGE', `A quota must be a number above 0, not ${value}`)
   const parsed = parseQuotaEntity(entity)
   await clients.admin.alterClientQuotas([{ entity: parsed, ops: { [name]: limit } }])
   await untilPropagated(clients, async () => {

@@ -158,7 +158,8 @@ export async function skipRecord(clients: Clients, skip: Skip, signal: AbortSign
   if (risk !== undefined) throw new Refusal('CONFLICT', `Nothing was skipped: ${groupId} could repeat finished records`)
 
   if (deadLetterTopic !== undefined) {
-    if (deadLetterTopic === topic) throw new Refusal('USAGE', 'The dead letters need a topic of their own')
+    if (deadLetterTopic === topic)
+      throw new Refusal('USAGE', 'The dead letter topic must differ from the topic of the skipped record')
     await readPartitions(clients.admin, deadLetterTopic).catch((error) => {
       if (!(error instanceof Refusal && error.code === 'NOT_FOUND')) throw error
       return createTopic(clients, { name: deadLetterTopic })

@@ -46,7 +46,7 @@ const SEARCH_LENGTH_MAX = 4096
 export function compileFilter(search: string | undefined): Test {
   if (search === undefined || search.trim() === '') return () => true
   if (search.length > SEARCH_LENGTH_MAX)
-    throw new Refusal('USAGE', `A search has at most ${SEARCH_LENGTH_MAX} characters`)
+    throw new Refusal('USAGE', `A search can have at most ${SEARCH_LENGTH_MAX} characters`)
   const [, quoted] = /^"(.*)"$/.exec(search) ?? []
   if (quoted !== undefined) return textFilter(quoted)
   if (!CONDITION.test(search.trim())) return textFilter(search)

@@ -37,7 +37,7 @@ export async function withArchive(
   const [given] = args.rest
   const isBucket = /^s3:\/\/[^/]/.test(given)
   if (!isBucket && (given === '' || /^\w\w+:\//.test(given)))
-    throw usageError(`The location of backups is a folder or s3://BUCKET/PREFIX, not "${given}"`)
+    throw usageError(`The location must be a folder or s3://BUCKET/PREFIX, not "${given}"`)
   const world = createNodeWorld({ logger: createLogger(io), onHalt: () => {} })
   const ended = new AbortController()
   const location = isBucket ? given : resolve(io.cwd, given).split(sep).join('/')

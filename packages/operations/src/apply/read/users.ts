@@ -178,7 +178,8 @@ function readSecret(
   const problemCount = problems.length
   const [value, ...others] = new Set(named.flatMap((secret) => readKey(secret, key, problems) ?? []))
   if (problems.length > problemCount) return undefined
-  if (others.length > 0) return secretKeyRef.refuse(`names the Secret ${name}, which the files have with two values`)
+  if (others.length > 0)
+    return secretKeyRef.refuse(`refers to the Secret ${name}, which the files declare with conflicting values`)
 
   const variable = `${name}_${key}`.toUpperCase().replace(/\W/g, '_')
   const found = value ?? sources.env[variable]
