@@ -166,7 +166,9 @@ test('an unknown id is an error of the registry, for callers that wait and for t
 })
 
 test('random ids in bytes lead to at most 64 requests at a time', async () => {
-  const { registry, requests } = scripted(() => new Error('reset'))
+  const { registry, requests } = scripted((request) =>
+    request.startsWith('GET /schemas') ? new Error('reset') : 40401
+  )
   const serde = await avro<object>({ registry, topic: 'orders' })
   const bytes = Buffer.alloc(6)
   for (let id = 1; id <= 1_000; id++) {
